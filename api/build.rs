@@ -18,28 +18,28 @@ fn main() -> io::Result<()> {
     let mut files = Vec::new();
     collect_files(&dist, &dist, &mut files)?;
     files.sort();
-    let mut text = String::from("static FILES: &[EmbeddedFile] = &[\n");
+    let mut source = String::from("static FILES: &[EmbeddedFile] = &[\n");
     for (name, path) in &files {
         let is_compressed = |(_, extension): &(_, &str)| name.ends_with(extension);
         if ENCODINGS.iter().any(is_compressed) {
             continue;
         }
-        text += &format!(
+        source += &format!(
             "    EmbeddedFile {{ path: {name:?}, bytes: include_bytes!({path:?}), packed: &["
         );
         for (encoding, extension) in ENCODINGS {
             let compressed = format!("{path}{extension}");
             if Path::new(&compressed).exists() {
-                text += &format!("({encoding:?}, include_bytes!({compressed:?})), ");
+                source += &format!("({encoding:?}, include_bytes!({compressed:?})), ");
             }
         }
-        text += "] },\n";
+        source += "] },\n";
     }
-    text += "];\n";
-    let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
-    fs::write(out.join("ui.rs"), text)?;
+    source += "];\n";
+    let out_dir = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
+    fs::write(out_dir.join("ui.rs"), source)?;
     fs::write(
-        out.join("pages.rs"),
+        out_dir.join("pages.rs"),
         error_page_table(&manifest_dir.join("../docs/errors"))?,
     )
 }
@@ -50,16 +50,16 @@ fn error_page_table(dir: &Path) -> io::Result<String> {
     let mut files = Vec::new();
     collect_files(dir, dir, &mut files)?;
     files.sort();
-    let mut text = String::from("static PAGES: &[(&str, &str)] = &[\n");
+    let mut source = String::from("static PAGES: &[(&str, &str)] = &[\n");
     for (name, path) in &files {
         if let Some(code) = name
             .strip_suffix(".md")
             .filter(|name| name.starts_with("HMD-"))
         {
-            text += &format!("    ({code:?}, include_str!({path:?})),\n");
+            source += &format!("    ({code:?}, include_str!({path:?})),\n");
         }
     }
-    Ok(text + "];\n")
+    Ok(source + "];\n")
 }
 
 /// Recursively collects each file's path relative to `root` and its absolute path.

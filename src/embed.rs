@@ -195,13 +195,13 @@ impl Engine {
     }
 
     fn from_catalog(document: &Value, catalog: &ConnectorCatalog) -> Result<Self, Error> {
-        let checked = hermod_engine::check(document, catalog).map_err(Error::Document)?;
-        for warning in &checked.warnings {
+        let validated = hermod_engine::check(document, catalog).map_err(Error::Document)?;
+        for warning in &validated.warnings {
             tracing::warn!(pointer = warning.pointer, "{}", warning.message);
         }
-        let engine = Self::new(checked.plan.id.clone());
+        let engine = Self::new(validated.plan.id.clone());
         Ok(Self {
-            document: Some(Box::new(checked.plan)),
+            document: Some(Box::new(validated.plan)),
             ..engine
         })
     }
@@ -210,7 +210,7 @@ impl Engine {
     /// requires reopening it. Use [`Engine::source_with`] for a source that can be reopened at a
     /// position.
     pub fn source(self, source: impl Source + 'static) -> Self {
-        self.source_from(factory::source_object(Box::new(source)))
+        self.source_from(factory::source_instance(Box::new(source)))
     }
 
     /// Reads from the source that `open` returns. It is called on start and after each failure,
@@ -237,7 +237,7 @@ impl Engine {
 
     /// Adds a sink instance. The ID names its cursor in the write-ahead log.
     pub fn sink(self, id: impl Into<Text>, sink: impl Sink + 'static) -> Self {
-        self.sink_from(id, factory::sink_object(Box::new(sink)))
+        self.sink_from(id, factory::sink_instance(Box::new(sink)))
     }
 
     /// Adds a sink connector with the given configuration, such as one from [`crate::connectors`].
@@ -359,7 +359,7 @@ fn check_id(id: &Text) -> Result<(), Error> {
 }
 
 fn delivery_plan(config: &Config, buffer: BufferPlan) -> DeliveryPlan {
-    let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let default_policy = match buffer {
         BufferPlan::Ring { .. } => OnSlowSink::Block,
         BufferPlan::File { .. } => OnSlowSink::Lag,

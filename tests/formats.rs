@@ -100,7 +100,7 @@ async fn posted_rows_are_written_as_json_and_backlog_keeps_its_decode_settings()
             r#"{"id":5,"total":1.10}"#,
         ]
     );
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;

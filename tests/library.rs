@@ -30,8 +30,8 @@ fn example(name: &str) -> PathBuf {
 /// Runs an example, asserts that it succeeds and returns its standard output.
 fn run(name: &str, argument: &Path) -> String {
     let output = Command::new(example(name)).arg(argument).output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{name}: {errors}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{name}: {stderr}");
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -55,8 +55,8 @@ fn embedding_example_delivers_and_resumes_from_its_position() {
 
 #[test]
 fn programs_for_every_release_compile_and_run() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
-    let entries = fs::read_dir(folder).unwrap();
+    let releases_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
+    let entries = fs::read_dir(releases_dir).unwrap();
     let releases = entries.map(|entry| entry.unwrap().path());
     let releases: Vec<_> = releases.filter(|path| path.is_dir()).collect();
     assert!(!releases.is_empty());

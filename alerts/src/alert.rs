@@ -51,12 +51,12 @@ impl Alert {
         format!("{}.{prefix}-{digest}", kind.name())
     }
 
-    pub(crate) fn from_finding(finding: RuleViolation, since_ms: u64) -> Self {
+    pub(crate) fn from_violation(violation: RuleViolation, since_ms: u64) -> Self {
         Self {
-            id: Self::id(finding.kind, &finding.subject),
-            kind: finding.kind,
-            subject: finding.subject,
-            text: finding.text,
+            id: Self::id(violation.kind, &violation.subject),
+            kind: violation.kind,
+            subject: violation.subject,
+            text: violation.text,
             since_ms,
             told_ms: None,
             silenced_until_ms: None,
@@ -90,14 +90,14 @@ mod tests {
     #[test]
     fn ids_are_url_safe_and_distinct() {
         assert_eq!(Alert::id(AlertKind::Lag, "orders-1"), "lag.orders-1");
-        let (one, other) = (
+        let (with_space, with_slash) = (
             Alert::id(AlertKind::Disk, "a b"),
             Alert::id(AlertKind::Disk, "a/b"),
         );
-        assert_ne!(one, other);
+        assert_ne!(with_space, with_slash);
         for id in [
-            one,
-            other,
+            with_space,
+            with_slash,
             Alert::id(AlertKind::WorkflowStalled, &"ä".repeat(500)),
         ] {
             assert!(id.len() <= 100 && id.is_ascii(), "{id}");

@@ -15,7 +15,7 @@ use tokio::{sync::oneshot, time::timeout};
 use crate::{AlertNotification, AlertSettingError};
 pub use web::client as web_client;
 
-/// Deadline for sending one notice over one channel, from the DNS lookup to the last reply.
+/// Deadline for sending one notification over one channel, from the DNS lookup to the last reply.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a channel test may run before the next one starts concurrently.
@@ -101,12 +101,14 @@ impl NotificationSettings {
         };
         let validate = |(name, value): (&String, &Value)| {
             let pointer = format!("/{name}");
-            let Some((_, expects_url)) = SETTING_KEYS.iter().find(|(known, _)| known == name)
+            let Some((_, expects_url)) = SETTING_KEYS
+                .iter()
+                .find(|(known_keys, _)| known_keys == name)
             else {
-                let known = SETTING_KEYS.map(|(name, _)| name).join("`, `");
+                let known_keys = SETTING_KEYS.map(|(name, _)| name).join("`, `");
                 return Some(AlertSettingError::new(
                     pointer,
-                    format!("unknown key; expected one of `{known}`"),
+                    format!("unknown key; expected one of `{known_keys}`"),
                 ));
             };
             let text = match value {
@@ -206,21 +208,21 @@ impl NotificationSender {
     pub async fn send(
         &self,
         channel: NotificationChannel,
-        notice: &AlertNotification,
+        notification: &AlertNotification,
         settings: &NotificationSettings,
     ) -> Result<(), String> {
         match channel {
             // lettre's own timeout covers only the TCP connect.
             NotificationChannel::Email => {
-                let sent = timeout(TIMEOUT, email::send(notice, settings)).await;
-                sent.unwrap_or_else(|_| {
+                let result = timeout(TIMEOUT, email::send(notification, settings)).await;
+                result.unwrap_or_else(|_| {
                     Err(format!(
                         "the mail server did not accept the message within {} s; check `smtp_host`, `smtp_port` and `smtp_ssl`",
                         TIMEOUT.as_secs()
                     ))
                 })
             }
-            _ => web::send(&self.http, channel, notice, settings).await,
+            _ => web::send(&self.http, channel, notification, settings).await,
         }
     }
 
@@ -231,7 +233,7 @@ impl NotificationSender {
         now_ms: u64,
         settings: &NotificationSettings,
     ) -> Vec<ChannelTestResult> {
-        let notice = &AlertNotification::test(now_ms);
+        let notification = &AlertNotification::test(now_ms);
         let mut previous: Option<oneshot::Receiver<()>> = None;
         let tests = NotificationChannel::ALL.map(|channel| {
             // Dropping `release` lets the next channel start.
@@ -241,10 +243,10 @@ impl NotificationSender {
                 if let Some(predecessor) = predecessor {
                     predecessor.await.unwrap_or_default();
                 }
-                let mut test = std::pin::pin!(self.test_channel(channel, notice, settings));
-                let early = timeout(HEAD_START, &mut test).await;
+                let mut test = std::pin::pin!(self.test_channel(channel, notification, settings));
+                let early_result = timeout(HEAD_START, &mut test).await;
                 drop(release);
-                match early {
+                match early_result {
                     Ok(result) => result,
                     Err(_) => test.await,
                 }
@@ -256,13 +258,13 @@ impl NotificationSender {
     async fn test_channel(
         &self,
         channel: NotificationChannel,
-        notice: &AlertNotification,
+        notification: &AlertNotification,
         settings: &NotificationSettings,
     ) -> ChannelTestResult {
         let started = Instant::now();
         let configured = settings.channels().contains(&channel);
-        let sent = if configured {
-            self.send(channel, notice, settings).await
+        let result = if configured {
+            self.send(channel, notification, settings).await
         } else {
             let required = channel.required_settings().join("` and `");
             Err(format!("not configured; set `{required}`"))
@@ -270,8 +272,8 @@ impl NotificationSender {
         ChannelTestResult {
             channel,
             configured,
-            ok: sent.is_ok(),
-            error: sent.err(),
+            ok: result.is_ok(),
+            error: result.err(),
             took_ms: started.elapsed().as_millis() as u64,
         }
     }
@@ -299,7 +301,7 @@ mod tests {
     fn reports_unknown_keys_and_invalid_urls() {
         let setting = json!({"slack_webhok": "x", "base_url": "hermod.example", "smtp_password": {"$sealed": "x"}});
         let errors = NotificationSettings::check(&setting).unwrap_err();
-        let pointers: Vec<_> = errors.iter().map(|fault| &*fault.pointer).collect();
+        let pointers: Vec<_> = errors.iter().map(|error| &*error.pointer).collect();
         assert_eq!(pointers, ["/slack_webhok", "/base_url"]);
     }
 }

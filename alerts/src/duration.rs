@@ -10,18 +10,18 @@ impl fmt::Display for CompactDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1)];
         let seconds = self.0.as_secs();
-        let first = UNITS.iter().position(|(_, unit)| seconds >= *unit);
-        let Some(first) = first else {
+        let largest_unit = UNITS.iter().position(|(_, unit)| seconds >= *unit);
+        let Some(largest_unit) = largest_unit else {
             return f.write_str("0 s");
         };
-        let mut rest = seconds;
+        let mut remaining = seconds;
         let mut separator = "";
-        for (name, unit) in UNITS.iter().skip(first).take(2) {
-            if rest >= *unit {
-                write!(f, "{separator}{} {name}", rest / unit)?;
+        for (name, unit) in UNITS.iter().skip(largest_unit).take(2) {
+            if remaining >= *unit {
+                write!(f, "{separator}{} {name}", remaining / unit)?;
                 separator = " ";
             }
-            rest %= unit;
+            remaining %= unit;
         }
         Ok(())
     }

@@ -48,30 +48,34 @@ impl AlertEvaluator {
     ) -> AlertUpdate {
         let now_ms = snapshot.now_ms;
         let mut update = AlertUpdate::default();
-        let mut present = HashSet::new();
-        for finding in snapshot.evaluate(rules) {
-            let id = Alert::id(finding.kind, &finding.subject);
-            present.insert(id.clone());
+        let mut active_ids = HashSet::new();
+        for violation in snapshot.evaluate(rules) {
+            let id = Alert::id(violation.kind, &violation.subject);
+            active_ids.insert(id.clone());
             self.last_seen.insert(id.clone(), now_ms);
             let firing = alerts.get(&id).filter(|alert| alert.is_firing());
             let alert = if let Some(firing) = firing {
                 self.pending_since.remove(&id);
                 let mut alert = firing.clone();
-                alert.text = finding.text;
+                alert.text = violation.text;
                 alert
             } else {
-                let first = *self.pending_since.entry(id.clone()).or_insert(now_ms);
-                let since_ms = finding.since_ms.map_or(first, |since| since.min(first));
+                let first_seen_ms = *self.pending_since.entry(id.clone()).or_insert(now_ms);
+                let since_ms = violation
+                    .since_ms
+                    .map_or(first_seen_ms, |since| since.min(first_seen_ms));
                 let after_s = rules
-                    .enabled_rule(finding.kind)
+                    .enabled_rule(violation.kind)
                     .map_or(0, |rule| rule.after_s);
                 if now_ms < since_ms + after_s * 1_000 {
                     continue;
                 }
-                let mut alert = Alert::from_finding(finding, since_ms);
+                let mut alert = Alert::from_violation(violation, since_ms);
                 // A silence carries over when the alert fires again.
-                let before = alerts.get(&id).and_then(|before| before.silenced_until_ms);
-                alert.silenced_until_ms = before.filter(|until| now_ms < *until);
+                let previous = alerts
+                    .get(&id)
+                    .and_then(|previous| previous.silenced_until_ms);
+                alert.silenced_until_ms = previous.filter(|until| now_ms < *until);
                 alert
             };
             let alert = notify_if_due(alert, rules, now_ms, &mut update.told);
@@ -79,11 +83,15 @@ impl AlertEvaluator {
                 update.kept.push(alert);
             }
         }
-        for alert in alerts.values().filter(|alert| !present.contains(&alert.id)) {
+        for alert in alerts
+            .values()
+            .filter(|alert| !active_ids.contains(&alert.id))
+        {
             self.resolve_if_cleared(alert, now_ms, &mut update);
         }
-        self.last_seen
-            .retain(|id, seen| alerts.contains_key(id) || now_ms < *seen + RESOLVE_DELAY_MS);
+        self.last_seen.retain(|id, last_seen_ms| {
+            alerts.contains_key(id) || now_ms < *last_seen_ms + RESOLVE_DELAY_MS
+        });
         self.pending_since
             .retain(|id, _| self.last_seen.contains_key(id));
         prune_resolved(alerts, now_ms, &mut update);
@@ -94,8 +102,8 @@ impl AlertEvaluator {
         if !alert.is_firing() {
             return;
         }
-        let seen = *self.last_seen.entry(alert.id.clone()).or_insert(now_ms);
-        if now_ms < seen + RESOLVE_DELAY_MS {
+        let last_seen_ms = *self.last_seen.entry(alert.id.clone()).or_insert(now_ms);
+        if now_ms < last_seen_ms + RESOLVE_DELAY_MS {
             return;
         }
         let mut alert = alert.clone();
@@ -138,7 +146,7 @@ fn prune_resolved(alerts: &BTreeMap<String, Alert>, now_ms: u64, update: &mut Al
     let mut resolved: Vec<_> = alerts
         .values()
         .filter_map(|alert| Some((alert.solved_ms?, &alert.id)))
-        .filter(|(_, id)| update.kept.iter().all(|kept| kept.id != **id))
+        .filter(|(_, id)| update.kept.iter().all(|updated| updated.id != **id))
         .collect();
     resolved.sort_unstable();
     let excess = alerts.len().saturating_sub(MAX_ALERTS);
@@ -162,7 +170,7 @@ mod tests {
     /// Evaluates one workflow with a given dead letter count and stores the resulting alerts, as a
     /// node would.
     struct EvaluatorHarness {
-        watch: AlertEvaluator,
+        evaluator: AlertEvaluator,
         alerts: BTreeMap<String, Alert>,
         rules: AlertRules,
     }
@@ -170,7 +178,7 @@ mod tests {
     impl EvaluatorHarness {
         fn new(rules: &serde_json::Value) -> Self {
             Self {
-                watch: AlertEvaluator::default(),
+                evaluator: AlertEvaluator::default(),
                 alerts: BTreeMap::new(),
                 rules: AlertRules::read(rules).unwrap(),
             }
@@ -186,7 +194,7 @@ mod tests {
                 }],
                 nodes: Vec::new(),
             };
-            let update = self.watch.update(&self.alerts, &snapshot, &self.rules);
+            let update = self.evaluator.update(&self.alerts, &snapshot, &self.rules);
             for alert in update.kept {
                 self.alerts.insert(alert.id.clone(), alert);
             }
@@ -250,9 +258,9 @@ mod tests {
     fn takeover_resumes_from_stored_alerts() {
         let mut harness = EvaluatorHarness::new(&json!({"dead_letters": {"limit": 5}}));
         assert_eq!(harness.evaluate(0, 6), [AlertEvent::Begun]);
-        harness.watch = AlertEvaluator::default();
+        harness.evaluator = AlertEvaluator::default();
         assert_eq!(harness.evaluate(10, 6), []);
-        harness.watch = AlertEvaluator::default();
+        harness.evaluator = AlertEvaluator::default();
         assert_eq!(harness.evaluate(20, 0), []);
         assert_eq!(harness.evaluate(80, 0), [AlertEvent::Solved]);
     }

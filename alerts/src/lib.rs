@@ -2,7 +2,7 @@
 //!
 //! A [`PlatformSnapshot`] is one node's snapshot of the platform. [`AlertEvaluator`] evaluates
 //! [`AlertRules`] against it and tracks one [`Alert`] per matching condition, from firing to
-//! resolved. A [`AlertNotification`] reports alerts over the channels configured in
+//! resolved. An [`AlertNotification`] reports alerts over the channels configured in
 //! [`NotificationSettings`].
 //!
 //! This crate does not read the wall clock or persist state; the caller does both.

@@ -46,7 +46,7 @@ pub struct NotificationLine {
 }
 
 impl NotificationLine {
-    pub(crate) fn new(what: AlertEvent, alert: &Alert) -> Self {
+    pub(crate) fn new(event: AlertEvent, alert: &Alert) -> Self {
         let path = if alert.is_workflow_alert() {
             format!("/workflows/{}", alert.subject)
         } else {
@@ -58,7 +58,7 @@ impl NotificationLine {
             text.push('…');
         }
         Self {
-            what,
+            what: event,
             alert: alert.id.clone(),
             text,
             path,
@@ -210,7 +210,7 @@ impl AlertNotification {
                 format!("Hermod: {}{}", event_prefix(line.what), line.text)
             }
             lines => {
-                let count = |what| lines.iter().filter(|line| line.what == what).count();
+                let count = |event| lines.iter().filter(|line| line.what == event).count();
                 let firing = count(AlertEvent::Begun) + count(AlertEvent::Lasts) + self.left_out;
                 match (firing, count(AlertEvent::Solved)) {
                     (0, resolved) => format!("Hermod: {resolved} alerts resolved"),
@@ -223,13 +223,13 @@ impl AlertNotification {
         }
     }
 
-    /// Returns the full text. Links are included only if `base`, the platform's base URL, is given.
-    pub(crate) fn body(&self, base: Option<&str>) -> String {
+    /// Returns the full text. Links are included only if `base_url`, the platform's base URL, is given.
+    pub(crate) fn body(&self, base_url: Option<&str>) -> String {
         let mut body = String::new();
         for line in &self.lines {
             body += &format!("{}{}\n", event_prefix(line.what), line.text);
-            if let Some(base) = base {
-                body += &format!("{}{}\n", base.trim_end_matches('/'), line.path);
+            if let Some(base_url) = base_url {
+                body += &format!("{}{}\n", base_url.trim_end_matches('/'), line.path);
             }
         }
         if self.left_out > 0 {
@@ -251,7 +251,7 @@ fn event_prefix(event: AlertEvent) -> &'static str {
 mod tests {
     use super::*;
 
-    fn notice() -> AlertNotification {
+    fn sample_notification() -> AlertNotification {
         let line = AlertNotification::test(0).lines[0].clone();
         AlertNotification::new(
             1_000,
@@ -263,44 +263,44 @@ mod tests {
 
     #[test]
     fn failed_delivery_is_retried_for_one_day() {
-        let mut notice = notice();
+        let mut notification = sample_notification();
         assert_eq!(
-            notice.due(1_000),
+            notification.due(1_000),
             [NotificationChannel::Email, NotificationChannel::Slack]
         );
-        notice.record_attempt(NotificationChannel::Email, 1_000, Ok(()));
-        notice.record_attempt(
+        notification.record_attempt(NotificationChannel::Email, 1_000, Ok(()));
+        notification.record_attempt(
             NotificationChannel::Slack,
             1_000,
             Err("no route".to_owned()),
         );
-        assert_eq!(notice.due(1_000), []);
-        assert_eq!(notice.due(16_000), [NotificationChannel::Slack]);
-        notice.record_attempt(
+        assert_eq!(notification.due(1_000), []);
+        assert_eq!(notification.due(16_000), [NotificationChannel::Slack]);
+        notification.record_attempt(
             NotificationChannel::Slack,
             16_000,
             Err("no route".to_owned()),
         );
-        assert_eq!(notice.due(45_999), []);
-        assert_eq!(notice.due(46_000), [NotificationChannel::Slack]);
-        notice.record_attempt(
+        assert_eq!(notification.due(45_999), []);
+        assert_eq!(notification.due(46_000), [NotificationChannel::Slack]);
+        notification.record_attempt(
             NotificationChannel::Slack,
             1_000 + RETRY_WINDOW_MS,
             Err("no route".to_owned()),
         );
         assert_eq!(
-            notice.deliveries[1].state,
+            notification.deliveries[1].state,
             NotificationDeliveryState::GivenUp
         );
-        assert_eq!(notice.due(u64::MAX), []);
+        assert_eq!(notification.due(u64::MAX), []);
     }
 
     #[test]
     fn i9_alert_storm_yields_one_bounded_notification() {
-        let notice = notice();
-        let body = notice.body(Some("https://h/"));
+        let notification = sample_notification();
+        let body = notification.body(Some("https://h/"));
         assert!(body.ends_with("and 5 more\n"), "{body}");
         assert!(body.contains("https://h/settings"));
-        assert_eq!(notice.title(), "Hermod: 5 alerts firing, 20 resolved");
+        assert_eq!(notification.title(), "Hermod: 5 alerts firing, 20 resolved");
     }
 }

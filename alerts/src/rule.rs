@@ -97,8 +97,8 @@ const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 9] = [
 impl AlertKind {
     /// Returns the name used in settings and alert IDs.
     pub fn name(self) -> &'static str {
-        let found = DEFAULTS.iter().find(|(kind, ..)| *kind == self);
-        found.map_or("", |(_, name, ..)| name)
+        let entry = DEFAULTS.iter().find(|(kind, ..)| *kind == self);
+        entry.map_or("", |(_, name, ..)| name)
     }
 }
 
@@ -142,7 +142,9 @@ impl AlertRules {
                 }
                 continue;
             }
-            let kind = DEFAULTS.iter().find(|(_, known, ..)| known == name);
+            let kind = DEFAULTS
+                .iter()
+                .find(|(_, known_names, ..)| known_names == name);
             let rule = rules
                 .rules
                 .iter_mut()
@@ -157,8 +159,9 @@ impl AlertRules {
                     "must be an object, or `false`",
                 )),
                 (None, _) => {
-                    let known = DEFAULTS.map(|(_, name, ..)| name).join("`, `");
-                    let message = format!("unknown rule; expected one of `{known}` or `repeat`");
+                    let known_names = DEFAULTS.map(|(_, name, ..)| name).join("`, `");
+                    let message =
+                        format!("unknown rule; expected one of `{known_names}` or `repeat`");
                     errors.push(AlertSettingError::new(pointer, message));
                 }
             }
@@ -184,7 +187,7 @@ fn apply_overrides(
     errors: &mut Vec<AlertSettingError>,
 ) {
     for (name, value) in fields {
-        let changed = match name.as_str() {
+        let result = match name.as_str() {
             "enabled" => value
                 .as_bool()
                 .map(|enabled| rule.enabled = enabled)
@@ -197,7 +200,7 @@ fn apply_overrides(
             "after" => parse_seconds(value).map(|after_s| rule.after_s = after_s),
             _ => Err("unknown key; expected `enabled`, `limit` or `after`".to_owned()),
         };
-        if let Err(message) = changed {
+        if let Err(message) = result {
             errors.push(AlertSettingError::new(format!("{pointer}/{name}"), message));
         }
     }
@@ -205,8 +208,8 @@ fn apply_overrides(
 
 /// Parses a duration, given as a string with a unit or as a number of seconds.
 fn parse_seconds(value: &Value) -> Result<u64, String> {
-    let text = value.as_str().and_then(hermod_sdk::parse_duration);
-    let seconds = text.as_ref().map(Duration::as_secs).or(value.as_u64());
+    let duration = value.as_str().and_then(hermod_sdk::parse_duration);
+    let seconds = duration.as_ref().map(Duration::as_secs).or(value.as_u64());
     seconds.ok_or_else(|| "must be a duration such as `5m` or `4h`".to_owned())
 }
 
@@ -240,7 +243,7 @@ mod tests {
             "dead_leters": {},
         });
         let errors = AlertRules::read(&setting).unwrap_err();
-        let pointers: Vec<_> = errors.iter().map(|fault| &*fault.pointer).collect();
+        let pointers: Vec<_> = errors.iter().map(|error| &*error.pointer).collect();
         assert_eq!(
             pointers,
             [

@@ -142,28 +142,28 @@ impl PlatformSnapshot {
                 }
             }
         }
-        let above = |kind, number: Option<u64>| {
+        let exceeding_limit = |kind, value: Option<u64>| {
             let limit = rules.enabled_rule(kind)?.limit?;
-            number.filter(|number| *number > limit)
+            value.filter(|value| *value > limit)
         };
-        if let Some(count) = above(AlertKind::DeadLetters, workflow.dead_letters) {
+        if let Some(count) = exceeding_limit(AlertKind::DeadLetters, workflow.dead_letters) {
             add(
                 AlertKind::DeadLetters,
                 format!("workflow `{id}` has {count} open dead letters"),
                 None,
             );
         }
-        let age = workflow
+        let age_s = workflow
             .oldest_ms
             .map(|oldest| self.now_ms.saturating_sub(oldest) / 1_000);
-        if let Some(seconds) = above(AlertKind::Lag, age) {
-            let span = CompactDuration(Duration::from_secs(seconds));
-            let text = format!("workflow `{id}` is {span} behind");
+        if let Some(seconds) = exceeding_limit(AlertKind::Lag, age_s) {
+            let lag = CompactDuration(Duration::from_secs(seconds));
+            let text = format!("workflow `{id}` is {lag} behind");
             add(AlertKind::Lag, text, None);
         }
         let largest = workflow.slots.iter().max_by_key(|slot| slot.bytes);
         if let Some(slot) =
-            largest.filter(|slot| above(AlertKind::Slot, Some(slot.bytes)).is_some())
+            largest.filter(|slot| exceeding_limit(AlertKind::Slot, Some(slot.bytes)).is_some())
         {
             let gigabytes = slot.bytes / 1_000_000_000;
             let source = &slot.source;
@@ -180,22 +180,22 @@ impl PlatformSnapshot {
         const DAY_MS: u64 = 86_400_000;
         let name = &node.name;
         let mut matches = Vec::new();
-        let above = |kind, number: Option<u64>| {
+        let reaching_limit = |kind, value: Option<u64>| {
             let limit = rules.enabled_rule(kind)?.limit?;
-            number.filter(|number| *number >= limit)
+            value.filter(|value| *value >= limit)
         };
-        if let (Some(since), Some(_)) = (
+        if let (Some(since_ms), Some(_)) = (
             node.silent_since_ms,
             rules.enabled_rule(AlertKind::NodeGone),
         ) {
             let text = format!("node `{name}` has stopped sending heartbeats and may be down");
-            matches.push((AlertKind::NodeGone, text, Some(since)));
+            matches.push((AlertKind::NodeGone, text, Some(since_ms)));
         }
-        if let Some(percent) = above(AlertKind::Disk, node.disk_percent) {
+        if let Some(percent) = reaching_limit(AlertKind::Disk, node.disk_percent) {
             let text = format!("the disk of node `{name}` is {percent}% full");
             matches.push((AlertKind::Disk, text, None));
         }
-        if let Some(percent) = above(AlertKind::Quota, node.quota_percent) {
+        if let Some(percent) = reaching_limit(AlertKind::Quota, node.quota_percent) {
             let text =
                 format!("the write-ahead log of node `{name}` is at {percent}% of its quota");
             matches.push((AlertKind::Quota, text, None));
@@ -257,10 +257,10 @@ mod tests {
             }],
         };
         let kinds = |snapshot: &PlatformSnapshot| -> Vec<AlertKind> {
-            let findings = snapshot.evaluate(&AlertRules::default());
-            findings.iter().map(|finding| finding.kind).collect()
+            let violations = snapshot.evaluate(&AlertRules::default());
+            violations.iter().map(|violation| violation.kind).collect()
         };
-        let all = [
+        let expected = [
             AlertKind::WorkflowFailed,
             AlertKind::DeadLetters,
             AlertKind::Lag,
@@ -270,7 +270,7 @@ mod tests {
             AlertKind::Quota,
             AlertKind::Certificate,
         ];
-        assert_eq!(kinds(&snapshot), all);
+        assert_eq!(kinds(&snapshot), expected);
         let workflow = &mut snapshot.workflows[0];
         workflow.standing = WorkflowAlertStatus::Waits("no worker".to_owned());
         workflow.dead_letters = Some(100);

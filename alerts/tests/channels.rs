@@ -1,6 +1,6 @@
 //! Tests notifications on every channel: email against a real server, the others against a
 //! recording mock.
-#![allow(clippy::unwrap_used, reason = "a failed set-up is a failed test")]
+#![allow(clippy::unwrap_used, reason = "a failed setup should fail the test")]
 
 use hermod_alerts::{
     AlertNotification, NotificationChannel, NotificationSender, NotificationSettings,
@@ -69,9 +69,9 @@ async fn i10_delivery_error_gives_reason_without_secrets() {
         "telegram_api_url": "http://127.0.0.1:1", "telegram_token": "hunter2", "telegram_chat_id": 1,
     }));
     let sender = NotificationSender::new().unwrap();
-    let notice = AlertNotification::test(0);
+    let notification = AlertNotification::test(0);
     let rejected = sender
-        .send(NotificationChannel::Slack, &notice, &settings)
+        .send(NotificationChannel::Slack, &notification, &settings)
         .await
         .unwrap_err();
     assert!(
@@ -79,7 +79,7 @@ async fn i10_delivery_error_gives_reason_without_secrets() {
         "{rejected}"
     );
     let unreachable = sender
-        .send(NotificationChannel::Telegram, &notice, &settings)
+        .send(NotificationChannel::Telegram, &notification, &settings)
         .await
         .unwrap_err();
     assert!(

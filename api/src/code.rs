@@ -226,7 +226,8 @@ impl ErrorCode {
             None => &text,
         };
         // Integer parsing accepts a sign, which a code never has.
-        let digits = Some(digits).filter(|all| all.bytes().all(|byte| byte.is_ascii_digit()))?;
+        let digits = Some(digits)
+            .filter(|digits_text| digits_text.bytes().all(|byte| byte.is_ascii_digit()))?;
         let number: u16 = digits.parse().ok()?;
         let canonical = format!("HMD-{number:04}");
         Self::ALL.into_iter().find(|code| code.text() == canonical)
@@ -294,7 +295,10 @@ impl ErrorCode {
     }
 
     /// Returns a one-sentence remedy.
-    #[expect(clippy::too_many_lines, reason = "a table: one line a code")]
+    #[expect(
+        clippy::too_many_lines,
+        reason = "a lookup table with one entry per code"
+    )]
     pub const fn hint(self) -> &'static str {
         match self {
             Self::Configuration => {

@@ -49,29 +49,29 @@ pub struct LogLine {
 /// A bounded ring buffer of log lines (I9). Clones share the same buffer.
 #[derive(Clone, Debug)]
 pub struct LogRing {
-    shared: Arc<LogRingInner>,
+    inner: Arc<LogRingInner>,
 }
 
 #[derive(Debug)]
 struct LogRingInner {
     lines: Mutex<LogRingEntries>,
-    next: watch::Sender<u64>,
+    next_sequence: watch::Sender<u64>,
     capacity: usize,
 }
 
 #[derive(Debug, Default)]
 struct LogRingEntries {
     entries: VecDeque<LogLine>,
-    next: u64,
+    next_sequence: u64,
 }
 
 impl LogRing {
     /// Creates an empty ring that holds up to `capacity` lines.
     pub fn new(capacity: usize) -> Self {
         Self {
-            shared: Arc::new(LogRingInner {
+            inner: Arc::new(LogRingInner {
                 lines: Mutex::default(),
-                next: watch::Sender::new(0),
+                next_sequence: watch::Sender::new(0),
                 capacity: capacity.max(1),
             }),
         }
@@ -83,15 +83,15 @@ impl LogRing {
         let end = line.message.floor_char_boundary(MAX_MESSAGE_BYTES);
         line.message.truncate(end);
         let mut lines = self.lines();
-        line.sequence = lines.next;
-        lines.next += 1;
-        if lines.entries.len() == self.shared.capacity {
+        line.sequence = lines.next_sequence;
+        lines.next_sequence += 1;
+        if lines.entries.len() == self.inner.capacity {
             lines.entries.pop_front();
         }
         lines.entries.push_back(line);
-        let next = lines.next;
+        let next = lines.next_sequence;
         drop(lines);
-        self.shared.next.send_replace(next);
+        self.inner.next_sequence.send_replace(next);
     }
 
     /// Returns the latest `limit` lines at or after `sequence`, and the next sequence number.
@@ -102,12 +102,12 @@ impl LogRing {
             .iter()
             .filter(|line| line.sequence >= sequence);
         let skip = matching.clone().count().saturating_sub(limit);
-        (matching.skip(skip).cloned().collect(), lines.next)
+        (matching.skip(skip).cloned().collect(), lines.next_sequence)
     }
 
     /// Returns the sequence number of the next line.
     pub fn next(&self) -> u64 {
-        self.lines().next
+        self.lines().next_sequence
     }
 
     /// Waits until a line at or after `sequence` exists.
@@ -115,7 +115,7 @@ impl LogRing {
     /// # Cancel safety
     /// Cancel-safe: it consumes nothing.
     pub async fn reached(&self, sequence: u64) {
-        let mut next = self.shared.next.subscribe();
+        let mut next = self.inner.next_sequence.subscribe();
         // The ring owns the sender, so the channel cannot be closed.
         if next.wait_for(|next| *next > sequence).await.is_err() {
             std::future::pending::<()>().await;
@@ -123,7 +123,7 @@ impl LogRing {
     }
 
     fn lines(&self) -> MutexGuard<'_, LogRingEntries> {
-        self.shared
+        self.inner
             .lines
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -27,7 +27,7 @@ pub(crate) fn is_credential(name: &str) -> bool {
     let normalized: String = normalized.map(|c| c.to_ascii_lowercase()).collect();
     CREDENTIAL_MARKERS
         .iter()
-        .any(|part| normalized.contains(part))
+        .any(|marker| normalized.contains(marker))
 }
 
 /// Returns `text` with credential values masked.
@@ -59,36 +59,36 @@ fn mask_form(text: &str) -> String {
 fn mask_json(text: &str) -> String {
     let bytes = text.as_bytes();
     let mut output = String::with_capacity(text.len());
-    let (mut at, mut copied) = (0, 0);
-    while at < bytes.len() {
-        if bytes[at] != b'"' {
-            at += 1;
+    let (mut offset, mut copied_until) = (0, 0);
+    while offset < bytes.len() {
+        if bytes[offset] != b'"' {
+            offset += 1;
             continue;
         }
-        let end = string_end(bytes, at);
+        let end = string_end(bytes, offset);
         let (start, replacement);
         match value_after(bytes, end) {
-            Some(value) if is_credential(&unquote(&text[at..end])) => {
-                at = value_end(bytes, value);
-                let is_empty = matches!(&text[value..at], "" | "null");
-                (start, replacement) = (value, (!is_empty).then(|| format!("\"{MASK}\"")));
+            Some(value_start) if is_credential(&unquote(&text[offset..end])) => {
+                offset = value_end(bytes, value_start);
+                let is_empty = matches!(&text[value_start..offset], "" | "null");
+                (start, replacement) = (value_start, (!is_empty).then(|| format!("\"{MASK}\"")));
             }
-            Some(value) => {
-                at = value;
+            Some(value_start) => {
+                offset = value_start;
                 continue;
             }
             None => {
-                (start, replacement) = (at, mask_nested_json(&text[at..end]));
-                at = end;
+                (start, replacement) = (offset, mask_nested_json(&text[offset..end]));
+                offset = end;
             }
         }
         if let Some(replacement) = replacement {
-            output.push_str(&text[copied..start]);
+            output.push_str(&text[copied_until..start]);
             output.push_str(&replacement);
-            copied = at;
+            copied_until = offset;
         }
     }
-    output.push_str(&text[copied..]);
+    output.push_str(&text[copied_until..]);
     output
 }
 
@@ -109,14 +109,14 @@ fn mask_nested_json(quoted: &str) -> Option<String> {
     Some(requoted)
 }
 
-/// Returns the offset just past the string that starts at `at`.
-fn string_end(bytes: &[u8], at: usize) -> usize {
-    let mut at = at + 1;
-    while let Some(byte) = bytes.get(at) {
+/// Returns the offset just past the string that starts at `offset`.
+fn string_end(bytes: &[u8], offset: usize) -> usize {
+    let mut offset = offset + 1;
+    while let Some(byte) = bytes.get(offset) {
         match byte {
-            b'"' => return at + 1,
-            b'\\' => at += 2,
-            _ => at += 1,
+            b'"' => return offset + 1,
+            b'\\' => offset += 2,
+            _ => offset += 1,
         }
     }
     bytes.len()
@@ -132,39 +132,39 @@ fn is_closed(quoted: &str) -> bool {
     bytes.len() > 1 && bytes.last() == Some(&b'"') && escapes.count() % 2 == 0
 }
 
-/// Returns the offset of the value whose key ends at `at`, or `None` if the string is not a key.
-fn value_after(bytes: &[u8], at: usize) -> Option<usize> {
-    let colon = skip_whitespace(bytes, at);
+/// Returns the offset of the value whose key ends at `offset`, or `None` if the string is not a key.
+fn value_after(bytes: &[u8], offset: usize) -> Option<usize> {
+    let colon = skip_whitespace(bytes, offset);
     (bytes.get(colon) == Some(&b':')).then(|| skip_whitespace(bytes, colon + 1))
 }
 
-fn skip_whitespace(bytes: &[u8], at: usize) -> usize {
-    let space = bytes[at..]
+fn skip_whitespace(bytes: &[u8], offset: usize) -> usize {
+    let whitespace = bytes[offset..]
         .iter()
         .take_while(|byte| byte.is_ascii_whitespace());
-    at + space.count()
+    offset + whitespace.count()
 }
 
-/// Returns the offset just past the value that starts at `at`.
-fn value_end(bytes: &[u8], mut at: usize) -> usize {
+/// Returns the offset just past the value that starts at `offset`.
+fn value_end(bytes: &[u8], mut offset: usize) -> usize {
     let mut depth = 0_usize;
-    while let Some(byte) = bytes.get(at) {
+    while let Some(byte) = bytes.get(offset) {
         match byte {
             b'"' => {
-                at = string_end(bytes, at);
+                offset = string_end(bytes, offset);
                 if depth == 0 {
-                    return at;
+                    return offset;
                 }
                 continue;
             }
             b'{' | b'[' => depth += 1,
-            b'}' | b']' if depth <= 1 => return at + depth,
+            b'}' | b']' if depth <= 1 => return offset + depth,
             b'}' | b']' => depth -= 1,
-            b',' if depth == 0 => return at,
-            byte if depth == 0 && byte.is_ascii_whitespace() => return at,
+            b',' if depth == 0 => return offset,
+            byte if depth == 0 && byte.is_ascii_whitespace() => return offset,
             _ => {}
         }
-        at += 1;
+        offset += 1;
     }
     bytes.len()
 }
@@ -177,7 +177,7 @@ fn unquote(quoted: &str) -> String {
     if let Ok(text) = serde_json::from_str(quoted) {
         return text;
     }
-    let boundaries = quoted.char_indices().rev().map(|(at, _)| at);
+    let boundaries = quoted.char_indices().rev().map(|(offset, _)| offset);
     let mut ends = std::iter::once(quoted.len())
         .chain(boundaries)
         .take(MAX_ESCAPE_BYTES);
@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn i10_masks_credentials_and_preserves_everything_else() {
-        for (text, output) in [
+        for (text, expected) in [
             (
                 r#"{ "n": 1E400, "apiKey" : "a\"b", "b": [0.10, {"X-Auth-Token": 12}] }"#,
                 r#"{ "n": 1E400, "apiKey" : "***", "b": [0.10, {"X-Auth-Token": "***"}] }"#,
@@ -219,7 +219,7 @@ mod tests {
             ),
             ("no credential at all", "no credential at all"),
         ] {
-            assert_eq!(mask_credentials(text), output);
+            assert_eq!(mask_credentials(text), expected);
         }
     }
 

@@ -125,7 +125,7 @@ pub trait Node: Send + Sync + 'static {
     /// `deadline_ms`.
     ///
     /// Called only if [`intake`](Self::intake) returns `None`, and never for a request that was
-    /// itself forwarded; those are handled by [`answer_forwarded`](crate::answer_forwarded).
+    /// itself forwarded; those are handled by [`handle_forwarded`](crate::handle_forwarded).
     ///
     /// # Cancel safety
     /// If the future is dropped, it is unknown whether the messages were stored.

@@ -181,7 +181,7 @@ impl RestApi {
         registry: MetadataRegistry,
         platform: PlatformServices,
     ) -> Result<Self, ApiError> {
-        let registration = match &options.worker_registration_token {
+        let registration_token = match &options.worker_registration_token {
             None => None,
             Some(token) => Some(resolve_registration_token(token)?),
         };
@@ -198,19 +198,19 @@ impl RestApi {
             login_limiter: LoginRateLimiter::default(),
             login_audit: LoginAudit::default(),
             validators,
-            registration_token: registration,
-            streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
-            traces: Arc::new(Semaphore::new(trace::MAX_CONCURRENT_TRACES)),
-            latest: WorkflowStatusCache::default(),
+            registration_token,
+            stream_permits: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
+            trace_permits: Arc::new(Semaphore::new(trace::MAX_CONCURRENT_TRACES)),
+            status_cache: WorkflowStatusCache::default(),
             ingress_address: Arc::default(),
             openapi_document: openapi::document(&routes),
             options: options.clone(),
             hsts,
         });
-        let shared = Arc::new(ApiContext { registry, services });
+        let context = Arc::new(ApiContext { registry, services });
         Ok(Self {
-            router: middleware::router(&shared, routes),
-            ingress_address: shared.ingress_address.clone(),
+            router: middleware::router(&context, routes),
+            ingress_address: context.ingress_address.clone(),
             options,
             hsts,
         })
@@ -262,9 +262,9 @@ pub(crate) struct ApiServices {
     login_audit: LoginAudit,
     validators: RequestValidators,
     registration_token: Option<String>,
-    streams: Arc<Semaphore>,
-    traces: Arc<Semaphore>,
-    latest: WorkflowStatusCache,
+    stream_permits: Arc<Semaphore>,
+    trace_permits: Arc<Semaphore>,
+    status_cache: WorkflowStatusCache,
     ingress_address: Arc<OnceLock<IngressAddresses>>,
     openapi_document: Value,
 }

@@ -37,17 +37,17 @@ impl NewSchema {
     pub fn read(document: &Map<String, Value>) -> Result<Self, InvalidSchemaError> {
         let mut document = document.clone();
         // JSON definitions may be given inline instead of as a string.
-        let as_text = |schema: &mut Value| {
+        let stringify = |schema: &mut Value| {
             if schema.is_object() || schema.is_array() || schema.is_boolean() {
                 *schema = schema.to_string().into();
             }
         };
-        document.get_mut("schema").into_iter().for_each(as_text);
+        document.get_mut("schema").into_iter().for_each(stringify);
         let references = document.get_mut("references").and_then(Value::as_array_mut);
         let references = references.into_iter().flatten();
         references
             .filter_map(|reference| reference.get_mut("schema"))
-            .for_each(as_text);
+            .for_each(stringify);
         let definition = SchemaDefinition::deserialize(Value::Object(document.clone()));
         let name = document.get("name").and_then(Value::as_str);
         let name = name.unwrap_or_default().to_owned();
@@ -99,12 +99,14 @@ pub enum SchemaError {
 /// Fails if the version is invalid or incompatible; see [`SchemaError`].
 pub async fn register_schema(
     registry: &MetadataRegistry,
-    new: &NewSchema,
+    new_schema: &NewSchema,
     audit: &AuditAction,
 ) -> Result<SchemaRegistration, SchemaError> {
     for _ in 0..MAX_ATTEMPTS {
-        let existing = registry.latest(ObjectKind::Schema, &new.name).await?;
-        let (settings, is_latest) = check(registry, existing.as_ref(), new).await?;
+        let existing = registry
+            .latest(ObjectKind::Schema, &new_schema.name)
+            .await?;
+        let (settings, is_latest) = check(registry, existing.as_ref(), new_schema).await?;
         let is_same = existing.as_ref().is_some_and(|existing| {
             let is_unchanged = |key: &&str| existing.document.get(*key) == settings.get(*key);
             is_latest && SETTINGS.iter().all(is_unchanged)
@@ -116,30 +118,31 @@ pub async fn register_schema(
                 was_there: true,
             });
         }
-        let version = match json!(new.definition) {
+        let version = match json!(new_schema.definition) {
             Value::Object(version) if !is_latest => Some(version),
             _ => None,
         };
-        let expect = existing
+        let precondition = existing
             .as_ref()
             .map_or(ObjectPrecondition::Absent, |entity| {
                 ObjectPrecondition::Version(entity.version)
             });
-        let number = existing.as_ref().map_or(0, latest_version) + u64::from(version.is_some());
-        let saved = registry.save_schema(&new.name, settings, version, expect, audit);
+        let version_number =
+            existing.as_ref().map_or(0, latest_version) + u64::from(version.is_some());
+        let saved = registry.save_schema(&new_schema.name, settings, version, precondition, audit);
         match saved.await {
             // A concurrent registration won. Retry, comparing with that version too.
             Err(registry::RegistryError::Conflict { .. }) => {}
             saved => {
                 return Ok(SchemaRegistration {
-                    version: number,
+                    version: version_number,
                     revision: saved?,
                     was_there: is_latest,
                 });
             }
         }
     }
-    let key = hermod_storage::ObjectKey::new(ObjectKind::Schema, &*new.name);
+    let key = hermod_storage::ObjectKey::new(ObjectKind::Schema, &*new_schema.name);
     Err(registry::RegistryError::Contended(key).into())
 }
 
@@ -147,9 +150,16 @@ pub async fn register_schema(
 ///
 /// # Errors
 /// Same as [`register_schema`].
-pub async fn check_schema(registry: &MetadataRegistry, new: &NewSchema) -> Result<(), SchemaError> {
-    let existing = registry.latest(ObjectKind::Schema, &new.name).await?;
-    check(registry, existing.as_ref(), new).await.map(drop)
+pub async fn check_schema(
+    registry: &MetadataRegistry,
+    new_schema: &NewSchema,
+) -> Result<(), SchemaError> {
+    let existing = registry
+        .latest(ObjectKind::Schema, &new_schema.name)
+        .await?;
+    check(registry, existing.as_ref(), new_schema)
+        .await
+        .map(drop)
 }
 
 /// Returns the settings that the schema would have, and whether the definition is identical to the
@@ -157,10 +167,10 @@ pub async fn check_schema(registry: &MetadataRegistry, new: &NewSchema) -> Resul
 async fn check(
     registry: &MetadataRegistry,
     existing: Option<&RegistryEntity>,
-    new: &NewSchema,
+    new_schema: &NewSchema,
 ) -> Result<(Map<String, Value>, bool), SchemaError> {
     let mut settings = existing.map_or_else(Map::new, |existing| existing.document.clone());
-    settings.extend(new.settings.clone());
+    settings.extend(new_schema.settings.clone());
     let mode = settings.entry("compatibility");
     let mode = mode.or_insert_with(|| json!(CompatibilityLevel::default()));
     let mode = CompatibilityLevel::deserialize(&*mode);
@@ -169,49 +179,52 @@ async fn check(
     let mut versions = Vec::new();
     if existing.is_some() {
         let stored = registry
-            .schema_versions(&new.name, ReadConsistency::Latest)
+            .schema_versions(&new_schema.name, ReadConsistency::Latest)
             .await?;
         for version in stored {
             let number = version.document.get("version").and_then(Value::as_u64);
             let definition = SchemaDefinition::deserialize(Value::Object(version.document));
             let definition = definition.map_err(|_| registry::RegistryError::Invalid {
-                reason: format!("a version of schema `{}` cannot be read", new.name).into(),
+                reason: format!("a version of schema `{}` cannot be read", new_schema.name).into(),
             })?;
             versions.push((number.unwrap_or_default(), definition));
         }
     }
     let is_latest = versions
         .last()
-        .is_some_and(|(_, latest)| *latest == new.definition);
-    let new = Arc::new(new.definition.clone());
+        .is_some_and(|(_, latest)| *latest == new_schema.definition);
+    let new_schema = Arc::new(new_schema.definition.clone());
     // Compiling large schemas is slow, so keep it off the async runtime.
-    let compared = tokio::task::spawn_blocking(move || compare(&new, mode, &versions));
-    let compared = compared
+    let comparison = tokio::task::spawn_blocking(move || compare(&new_schema, mode, &versions));
+    let comparison = comparison
         .await
         .map_err(|_| InvalidSchemaError::new("the schema cannot be parsed"))?;
-    let lines = compared?;
-    if lines.is_empty() || is_latest {
+    let incompatibilities = comparison?;
+    if incompatibilities.is_empty() || is_latest {
         Ok((settings, is_latest))
     } else {
-        Err(SchemaError::Incompatible { mode, lines })
+        Err(SchemaError::Incompatible {
+            mode,
+            lines: incompatibilities,
+        })
     }
 }
 
 /// Lists the incompatibilities between a new version and the existing ones.
 fn compare(
-    new: &SchemaDefinition,
+    new_schema: &SchemaDefinition,
     mode: CompatibilityLevel,
     versions: &[(u64, SchemaDefinition)],
 ) -> Result<Vec<String>, InvalidSchemaError> {
-    let new = Schema::compile(new)?;
+    let new_schema = Schema::compile(new_schema)?;
     let skipped = versions.len().saturating_sub(mode.versions());
     let compared = &versions[skipped..];
     let earlier = compared
         .iter()
         .map(|(_, definition)| Schema::compile(definition));
     let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
-    let found = mode.check(&new, &earlier);
-    let lines = found.iter().map(|incompatibility| {
+    let incompatibilities = mode.check(&new_schema, &earlier);
+    let lines = incompatibilities.iter().map(|incompatibility| {
         let (version, _) = &compared[incompatibility.earlier];
         let (reader, writer) = if incompatibility.is_backward {
             (
@@ -249,15 +262,15 @@ pub async fn import_schemas(
     audit: &AuditAction,
 ) -> Result<(), SchemaError> {
     for schema in schemas.iter().filter_map(Value::as_object) {
-        let new = NewSchema::read(schema)?;
-        let registered = register_schema(registry, &new, audit).await?;
-        let named = registry::referenced_schema(workflow);
+        let new_schema = NewSchema::read(schema)?;
+        let registration = register_schema(registry, &new_schema, audit).await?;
+        let reference = registry::referenced_schema(workflow);
         let bundle_version = schema.get("version").and_then(Value::as_u64);
-        if named.is_some_and(|(name, version)| {
-            name == new.name && version.is_some() && version == bundle_version
+        if reference.is_some_and(|(name, version)| {
+            name == new_schema.name && version.is_some() && version == bundle_version
         }) {
-            let named = format!("registry:{}@{}", new.name, registered.version);
-            workflow.insert("schema".to_owned(), named.into());
+            let reference = format!("registry:{}@{}", new_schema.name, registration.version);
+            workflow.insert("schema".to_owned(), reference.into());
         }
     }
     Ok(())

@@ -56,7 +56,7 @@ pub struct Server<N> {
     address: SocketAddr,
     ingress: Option<SocketAddr>,
     probes: Option<SocketAddr>,
-    shared: Arc<HttpServerState<N>>,
+    state: Arc<HttpServerState<N>>,
     grpc: Option<GrpcIngressListener<N>>,
     tls: Option<(Tls, tls::TlsMetrics)>,
 }
@@ -111,23 +111,23 @@ impl<N: Node> Server<N> {
             Some(tls) => Some((tls, tls::TlsMetrics::register(node.registry())?)),
             None => None,
         };
-        let tls_for = |purpose| tls.as_ref().map(|(tls, _)| (tls.clone(), purpose));
-        let main_routes = ListenerRoles {
+        let tls_for = |profile| tls.as_ref().map(|(tls, _)| (tls.clone(), profile));
+        let main_roles = ListenerRoles {
             ingress: listener_options.ingress.is_none(),
             probes: listener_options.probes.is_none(),
             platform: true,
         };
         let mut listeners = Vec::new();
-        let mut open = async |address, routes, purpose| {
+        let mut open = async |address, roles, profile| {
             let (listener, address) = listen(address).await?;
             listeners.push(HttpListener::new(
                 ListenSocket::Tcp(listener),
-                routes,
-                tls_for(purpose),
+                roles,
+                tls_for(profile),
             ));
             Ok::<_, BindError>(address)
         };
-        let address = open(options.address, main_routes, TlsProfile::Http).await?;
+        let address = open(options.address, main_roles, TlsProfile::Http).await?;
         let ingress = match listener_options.ingress {
             Some(address) => Some(open(address, ListenerRoles::INGRESS, TlsProfile::Http).await?),
             None => None,
@@ -139,11 +139,11 @@ impl<N: Node> Server<N> {
         if let Some(path) = &listener_options.socket {
             listeners.push(HttpListener::new(
                 ListenSocket::bind_unix(path).await?,
-                main_routes,
+                main_roles,
                 None,
             ));
         }
-        let shared = Arc::new(HttpServerState {
+        let state = Arc::new(HttpServerState {
             ingress: Arc::new(IngressState::new(node, options.clone(), &limits)),
             router,
             api,
@@ -152,14 +152,14 @@ impl<N: Node> Server<N> {
             proxies: listener_options.proxies,
             workers: listener_options.workers,
         });
-        let grpc = match shared.options.grpc {
+        let grpc = match state.options.grpc {
             Some(address) => {
                 let tls = tls.as_ref().map(|(tls, _)| tls.clone());
-                Some(GrpcIngressListener::bind(address, tls, shared.ingress.clone()).await?)
+                Some(GrpcIngressListener::bind(address, tls, state.ingress.clone()).await?)
             }
             None => None,
         };
-        if let Some(api) = &shared.api {
+        if let Some(api) = &state.api {
             api.set_ingress_address(IngressAddresses {
                 http: ingress,
                 grpc: grpc.as_ref().map(GrpcIngressListener::address),
@@ -170,7 +170,7 @@ impl<N: Node> Server<N> {
             address,
             ingress,
             probes,
-            shared,
+            state,
             grpc,
             tls,
         })
@@ -200,7 +200,7 @@ impl<N: Node> Server<N> {
     /// timeout for in-flight requests, and aborts the rest.
     pub async fn run(self, stop: CancellationToken) {
         let listeners = self.listeners.into_iter();
-        let http = join_all(listeners.map(|listener| listener.run(self.shared.clone(), &stop)));
+        let http = join_all(listeners.map(|listener| listener.run(self.state.clone(), &stop)));
         let grpc = async {
             if let Some(grpc) = self.grpc {
                 grpc.run(&stop).await;

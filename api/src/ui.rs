@@ -97,10 +97,10 @@ impl EmbeddedFile {
 async fn read_from_disk(directory: &Path, name: &str) -> Option<EncodedAsset> {
     let name = Path::new(name);
     // Prevents path traversal out of the directory.
-    let inside = name
+    let is_inside = name
         .components()
-        .all(|part| matches!(part, Component::Normal(_)));
-    if !inside {
+        .all(|component| matches!(component, Component::Normal(_)));
+    if !is_inside {
         return None;
     }
     let bytes = tokio::fs::read(directory.join(name)).await.ok()?;
@@ -114,14 +114,14 @@ fn response(name: &str, bytes: Cow<'static, [u8]>, coding: Option<&'static str>)
     };
     let mut response = Response::new(Body::from(bytes));
     *response.status_mut() = StatusCode::OK;
-    let cache = if name.starts_with(HASHED_ASSETS_PREFIX) {
+    let cache_control = if name.starts_with(HASHED_ASSETS_PREFIX) {
         "public, max-age=31536000, immutable"
     } else {
         "no-cache"
     };
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type(name)));
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static(cache));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static(cache_control));
     headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
     if let Some(coding) = coding {
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static(coding));

@@ -61,15 +61,15 @@ impl BenchCase {
         self.subjects.retain(|(name, _)| *name != subject);
     }
 
-    /// Returns the minimum and maximum per-repetition ratio of `subject` to `other`.
+    /// Returns the minimum and maximum per-repetition ratio of `subject` to another subject.
     pub(crate) fn ratio_range(&self, subject: &str, other: &str) -> (f64, f64) {
         let samples = |subject: &str| {
-            let found = self.subjects.iter().find(|(name, _)| *name == subject);
-            found.map_or(&[][..], |(_, samples)| samples)
+            let entry = self.subjects.iter().find(|(name, _)| *name == subject);
+            entry.map_or(&[][..], |(_, samples)| samples)
         };
         let ratios = samples(subject).iter().zip(samples(other));
-        ratios.fold((f64::INFINITY, 0.0), |(min, max), (one, other)| {
-            (min.min(one / other), f64::max(max, one / other))
+        ratios.fold((f64::INFINITY, 0.0), |(min, max), (sample, other)| {
+            (min.min(sample / other), f64::max(max, sample / other))
         })
     }
 
@@ -176,9 +176,9 @@ mod tests {
     #[test]
     fn removed_subject_has_no_row_and_ratio_range_is_per_repetition() {
         let mut case = BenchCase::new("w", "rec/s", "raw");
-        for (raw, again) in [(10.0, 9.0), (100.0, 120.0)] {
+        for (raw, rerun) in [(10.0, 9.0), (100.0, 120.0)] {
             case.sample("raw", raw);
-            case.sample("again", again);
+            case.sample("again", rerun);
         }
         case.sample("failed", 1.0);
         case.remove_subject("failed");

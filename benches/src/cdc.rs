@@ -21,15 +21,15 @@ const DEBEZIUM: &str = "debezium";
 
 /// Runs the three workloads.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
-    let peer = debezium::DebeziumRunner::find();
+    let debezium = debezium::DebeziumRunner::find();
     if options.is_selected("postgres-stream") {
-        postgres::stream(options, report, peer.as_ref())?;
+        postgres::stream(options, report, debezium.as_ref())?;
     }
     if options.is_selected("postgres-copy") {
-        postgres::snapshot(options, report, peer.as_ref())?;
+        postgres::snapshot(options, report, debezium.as_ref())?;
     }
     if options.is_selected("mariadb-stream") {
-        mariadb::stream(options, report, peer.as_ref())?;
+        mariadb::stream(options, report, debezium.as_ref())?;
     }
     Ok(())
 }

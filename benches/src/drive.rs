@@ -19,12 +19,12 @@ pub(crate) fn measure_latencies(
 ) -> anyhow::Result<Vec<Duration>> {
     let (started, mut latencies) = (Instant::now(), Vec::new());
     loop {
-        let before = Instant::now();
-        if before - started >= window {
+        let call_started = Instant::now();
+        if call_started - started >= window {
             return Ok(latencies);
         }
         operation(latencies.len())?;
-        latencies.push(before.elapsed());
+        latencies.push(call_started.elapsed());
     }
 }
 
@@ -36,7 +36,7 @@ pub(crate) fn run_concurrently(
     operation: impl Fn(usize, usize) -> anyhow::Result<()> + Sync,
 ) -> anyhow::Result<f64> {
     let (started, operation) = (Instant::now(), &operation);
-    let call = |thread: usize| {
+    let run_thread = |thread: usize| {
         let mut count = 0;
         while started.elapsed() < window {
             operation(thread, count)?;
@@ -45,10 +45,10 @@ pub(crate) fn run_concurrently(
         anyhow::Ok(count)
     };
     let total: usize = thread::scope(|scope| {
-        let running: Vec<_> = (0..threads)
-            .map(|thread| scope.spawn(move || call(thread)))
+        let handles: Vec<_> = (0..threads)
+            .map(|thread| scope.spawn(move || run_thread(thread)))
             .collect();
-        running.into_iter().try_fold(0, |total, thread| {
+        handles.into_iter().try_fold(0, |total, thread| {
             let result = thread.join().map_err(|_| anyhow!("a producer panicked"))?;
             anyhow::Ok(total + result?)
         })
@@ -56,33 +56,33 @@ pub(crate) fn run_concurrently(
     Ok(total as f64 / started.elapsed().as_secs_f64())
 }
 
-/// Runs `w2` through group commit: each thread waits until its record is durable. Returns records
-/// per second.
+/// Runs the blocking workload (`w2` in the WAL benchmark) through group commit: each thread waits
+/// until its record is durable. Returns records per second.
 pub(crate) fn run_blocking<C: CommitTarget>(
-    committer: C,
+    target: C,
     records: &[Vec<u8>],
     producers: usize,
     window: Duration,
 ) -> anyhow::Result<(C, f64)> {
-    let grouped = GroupCommitter::start(committer);
-    let submitter = grouped.submitter();
+    let group_committer = GroupCommitter::start(target);
+    let submitter = group_committer.submitter();
     let rate = run_concurrently(producers, window, |thread, call| {
         submitter.wait(submitter.append(&records[(thread + call) % records.len()]));
         Ok(())
     })?;
-    Ok((grouped.finish()?, rate))
+    Ok((group_committer.finish()?, rate))
 }
 
-/// Runs `w2p` through group commit: one thread keeps `max_in_flight` records in flight. Returns
-/// records per second.
+/// Runs the pipelined workload (`w2p` in the WAL benchmark) through group commit: one thread keeps
+/// `max_in_flight` records in flight. Returns records per second.
 pub(crate) fn run_pipelined<C: CommitTarget>(
-    committer: C,
+    target: C,
     records: &[Vec<u8>],
     max_in_flight: u64,
     window: Duration,
 ) -> anyhow::Result<(C, f64)> {
-    let grouped = GroupCommitter::start(committer);
-    let submitter = grouped.submitter();
+    let group_committer = GroupCommitter::start(target);
+    let submitter = group_committer.submitter();
     let started = Instant::now();
     let (mut appended, mut durable) = (0, 0);
     while started.elapsed() < window {
@@ -93,7 +93,7 @@ pub(crate) fn run_pipelined<C: CommitTarget>(
     }
     submitter.wait(appended);
     let rate = appended as f64 / started.elapsed().as_secs_f64();
-    Ok((grouped.finish()?, rate))
+    Ok((group_committer.finish()?, rate))
 }
 
 /// Returns the payload throughput in megabytes (10^6 bytes) per second.
@@ -134,8 +134,8 @@ mod tests {
 
     #[test]
     fn stops_on_first_error() {
-        let long = Duration::from_hours(1);
-        assert!(run_concurrently(2, long, |_, _| anyhow::bail!("no")).is_err());
+        let window = Duration::from_hours(1);
+        assert!(run_concurrently(2, window, |_, _| anyhow::bail!("no")).is_err());
     }
 
     #[test]

@@ -86,8 +86,8 @@ pub(crate) fn run(bench_options: &BenchOptions, report: &mut BenchReport) -> any
 }
 
 fn messages() -> Arc<Vec<Message>> {
-    let record = |(index, bytes)| Message::new(format!("message-{index:04}"), bytes);
-    Arc::new(records().into_iter().enumerate().map(record).collect())
+    let message = |(index, bytes)| Message::new(format!("message-{index:04}"), bytes);
+    Arc::new(records().into_iter().enumerate().map(message).collect())
 }
 
 /// Measures the engine with a ring buffer and no WAL.
@@ -100,12 +100,12 @@ async fn ram(messages: Arc<Vec<Message>>, count: u64) -> anyhow::Result<f64> {
         messages: 16 * 1024,
         bytes: 64 << 20,
     };
-    let memory = Arc::new(MemorySourceFactory::new(
+    let source = Arc::new(MemorySourceFactory::new(
         messages,
         SourceLimit::Messages(count),
         u64::MAX,
     ));
-    run_to_end(&engine, buffer, AcknowledgmentLevel::Delivered, &memory).await
+    run_to_end(&engine, buffer, AcknowledgmentLevel::Delivered, &source).await
 }
 
 /// Measures the engine with its own WAL in a new directory.
@@ -124,7 +124,7 @@ fn durable(
         ..EngineOptions::default()
     };
     let engine = Engine::new(options);
-    let memory = Arc::new(MemorySourceFactory::new(
+    let source = Arc::new(MemorySourceFactory::new(
         messages,
         SourceLimit::Time(duration),
         IN_FLIGHT,
@@ -133,7 +133,7 @@ fn durable(
         &engine,
         BufferPlan::FILE,
         AcknowledgmentLevel::Durable,
-        &memory,
+        &source,
     );
     let rate = runtime.block_on(run)?;
     drop(engine);
@@ -146,36 +146,36 @@ async fn run_to_end(
     engine: &Engine,
     buffer: BufferPlan,
     level: AcknowledgmentLevel,
-    memory: &Arc<MemorySourceFactory>,
+    source: &Arc<MemorySourceFactory>,
 ) -> anyhow::Result<f64> {
-    let null = Arc::new(NullSinkFactory::default());
-    let plan = plan::plan(buffer, level, memory.clone(), null.clone());
-    run_plan(engine, plan, memory, &null).await
+    let sink = Arc::new(NullSinkFactory::default());
+    let plan = plan::plan(buffer, level, source.clone(), sink.clone());
+    run_plan(engine, plan, source, &sink).await
 }
 
 /// Runs a plan with an in-memory source and sink to completion and returns messages per second.
 pub(crate) async fn run_plan(
     engine: &Engine,
     plan: WorkflowPlan,
-    memory: &MemorySourceFactory,
-    null: &NullSinkFactory,
+    source: &MemorySourceFactory,
+    sink: &NullSinkFactory,
 ) -> anyhow::Result<f64> {
     let outcome = engine.start(plan).await?.ended().await;
     let finished = Instant::now();
     if let WorkflowOutcome::Failed { error } = outcome {
         bail!("the workflow failed: {error}");
     }
-    let (count, delivered) = (memory.emitted(), null.count());
+    let (count, delivered) = (source.emitted(), sink.count());
     ensure!(
         delivered == count,
         "{delivered} of {count} messages were delivered"
     );
-    let acknowledged = memory.acknowledged();
+    let acknowledged = source.acknowledged();
     ensure!(
         acknowledged == count,
         "{acknowledged} of {count} messages were acknowledged"
     );
-    Ok(count as f64 / (finished - memory.opened_at()?).as_secs_f64())
+    Ok(count as f64 / (finished - source.opened_at()?).as_secs_f64())
 }
 
 /// Measures the baseline: the same reads sent through a channel between two tasks, without the
@@ -218,8 +218,8 @@ fn raw_pipelined(
     duration: Duration,
 ) -> anyhow::Result<(PreallocatedFile, f64)> {
     let records = records();
-    let grouped = GroupCommitter::start(raw);
-    let submitter = grouped.submitter();
+    let committer = GroupCommitter::start(raw);
+    let submitter = committer.submitter();
     let started = Instant::now();
     let (mut appended, mut durable) = (0, 0);
     while started.elapsed() < duration {
@@ -230,5 +230,5 @@ fn raw_pipelined(
     }
     submitter.wait(appended);
     let rate = appended as f64 / started.elapsed().as_secs_f64();
-    Ok((grouped.finish()?, rate))
+    Ok((committer.finish()?, rate))
 }

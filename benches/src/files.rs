@@ -62,9 +62,9 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
                 }
             }
             fs::remove_file(&output)?;
-            let home = report.fresh_dir()?;
+            let work_dir = report.fresh_dir()?;
             let started = Instant::now();
-            hermod(&binary, home.path(), (&input, &output))?;
+            hermod(&binary, work_dir.path(), (&input, &output))?;
             case.sample("hermod", rate(started));
             ensure!(
                 files_equal(&input, &output)?,
@@ -91,14 +91,14 @@ fn write_rows(file: &Path, (rows, row_bytes): (usize, usize)) -> anyhow::Result<
 }
 
 fn copy(input: &Path, output: &Path) -> anyhow::Result<()> {
-    let (mut from, mut to) = (File::open(input)?, File::create(output)?);
-    let mut bytes = vec![0; COPY_BYTES];
+    let (mut reader, mut writer) = (File::open(input)?, File::create(output)?);
+    let mut buffer = vec![0; COPY_BYTES];
     loop {
-        let count = from.read(&mut bytes)?;
+        let count = reader.read(&mut buffer)?;
         if count == 0 {
-            return Ok(to.sync_all()?);
+            return Ok(writer.sync_all()?);
         }
-        to.write_all(&bytes[..count])?;
+        writer.write_all(&buffer[..count])?;
     }
 }
 
@@ -154,22 +154,22 @@ fn hermod(binary: &Path, dir: &Path, (input, output): (&Path, &Path)) -> anyhow:
     Ok(())
 }
 
-fn files_equal(one: &Path, other: &Path) -> anyhow::Result<bool> {
-    if fs::metadata(one)?.len() != fs::metadata(other)?.len() {
+fn files_equal(a: &Path, b: &Path) -> anyhow::Result<bool> {
+    if fs::metadata(a)?.len() != fs::metadata(b)?.len() {
         return Ok(false);
     }
-    let (mut one, mut other) = (
-        BufReader::new(File::open(one)?),
-        BufReader::new(File::open(other)?),
+    let (mut a, mut b) = (
+        BufReader::new(File::open(a)?),
+        BufReader::new(File::open(b)?),
     );
-    let (mut left, mut right) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES]);
+    let (mut a_buffer, mut b_buffer) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES]);
     loop {
-        let count = one.read(&mut left)?;
+        let count = a.read(&mut a_buffer)?;
         if count == 0 {
             return Ok(true);
         }
-        other.read_exact(&mut right[..count])?;
-        if left[..count] != right[..count] {
+        b.read_exact(&mut b_buffer[..count])?;
+        if a_buffer[..count] != b_buffer[..count] {
             return Ok(false);
         }
     }

@@ -31,7 +31,7 @@ pub(crate) struct RecordSubmitter {
 struct GroupCommitShared {
     append_to_group: fn(&mut Vec<u8>, &[u8]),
     state: Mutex<GroupCommitState>,
-    work: Condvar,
+    work_available: Condvar,
 }
 
 #[derive(Default)]
@@ -54,14 +54,14 @@ impl GroupCommitShared {
 }
 
 impl<C: CommitTarget> GroupCommitter<C> {
-    pub(crate) fn start(committer: C) -> Self {
+    pub(crate) fn start(target: C) -> Self {
         let shared = Arc::new(GroupCommitShared {
             append_to_group: C::append_to_group,
             state: Mutex::default(),
-            work: Condvar::new(),
+            work_available: Condvar::new(),
         });
-        let inner = shared.clone();
-        let writer = thread::spawn(move || inner.commit(committer));
+        let writer_shared = shared.clone();
+        let writer = thread::spawn(move || writer_shared.commit(target));
         Self { shared, writer }
     }
 
@@ -74,7 +74,7 @@ impl<C: CommitTarget> GroupCommitter<C> {
     /// Stops the thread and returns the commit target.
     pub(crate) fn finish(self) -> anyhow::Result<C> {
         self.shared.state().closed = true;
-        self.shared.work.notify_one();
+        self.shared.work_available.notify_one();
         self.writer
             .join()
             .map_err(|_| anyhow::anyhow!("the writer panicked"))?
@@ -91,7 +91,7 @@ impl RecordSubmitter {
         let must_wake = mem::take(&mut state.writer_is_idle);
         drop(state);
         if must_wake {
-            self.shared.work.notify_one();
+            self.shared.work_available.notify_one();
         }
         appended
     }
@@ -112,8 +112,8 @@ impl RecordSubmitter {
 }
 
 impl GroupCommitShared {
-    fn commit<C: CommitTarget>(&self, committer: C) -> anyhow::Result<C> {
-        let result = self.commit_groups(committer);
+    fn commit<C: CommitTarget>(&self, target: C) -> anyhow::Result<C> {
+        let result = self.commit_groups(target);
         if result.is_err() {
             let mut state = self.state();
             state.failed = true;
@@ -122,17 +122,17 @@ impl GroupCommitShared {
         result
     }
 
-    fn commit_groups<C: CommitTarget>(&self, mut committer: C) -> anyhow::Result<C> {
-        let (mut group, mut wake) = (Vec::new(), Vec::new());
+    fn commit_groups<C: CommitTarget>(&self, mut target: C) -> anyhow::Result<C> {
+        let (mut group, mut waiters) = (Vec::new(), Vec::new());
         loop {
             let mut state = self.state();
             while state.group.is_empty() {
                 if state.closed {
-                    return Ok(committer);
+                    return Ok(target);
                 }
                 state.writer_is_idle = true;
                 state = self
-                    .work
+                    .work_available
                     .wait(state)
                     .unwrap_or_else(PoisonError::into_inner);
             }
@@ -140,13 +140,13 @@ impl GroupCommitShared {
             mem::swap(&mut group, &mut state.group);
             let appended = state.appended;
             drop(state);
-            committer.commit(&group)?;
+            target.commit(&group)?;
             group.clear();
             let mut state = self.state();
             state.durable = appended;
-            mem::swap(&mut wake, &mut state.waiting);
+            mem::swap(&mut waiters, &mut state.waiting);
             drop(state);
-            wake.drain(..).for_each(|thread| thread.unpark());
+            waiters.drain(..).for_each(|thread| thread.unpark());
         }
     }
 }
@@ -172,28 +172,28 @@ mod tests {
 
     #[test]
     fn commits_each_record_exactly_once() {
-        let grouped = GroupCommitter::start(RecordingTarget(Vec::new()));
+        let committer = GroupCommitter::start(RecordingTarget(Vec::new()));
         thread::scope(|scope| {
             for n in 0..8_u8 {
-                let submitter = grouped.submitter();
+                let submitter = committer.submitter();
                 scope.spawn(move || {
                     for _ in 0..50 {
-                        let mine = submitter.append(&[n]);
-                        assert!(submitter.wait(mine) >= mine);
+                        let appended = submitter.append(&[n]);
+                        assert!(submitter.wait(appended) >= appended);
                     }
                 });
             }
         });
-        let mut all = grouped.finish().unwrap().0.concat();
-        all.sort_unstable();
+        let mut committed = committer.finish().unwrap().0.concat();
+        committed.sort_unstable();
         let expected: Vec<u8> = (0..8).flat_map(|n| [n; 50]).collect();
-        assert_eq!(all, expected);
+        assert_eq!(committed, expected);
     }
 
     #[test]
     fn finish_reports_failed_commit() {
-        let grouped = GroupCommitter::start(RecordingTarget(Vec::new()));
-        grouped.submitter().append(b"bad");
-        assert!(grouped.finish().is_err());
+        let committer = GroupCommitter::start(RecordingTarget(Vec::new()));
+        committer.submitter().append(b"bad");
+        assert!(committer.finish().is_err());
     }
 }

@@ -12,8 +12,8 @@ use tokio::runtime::Runtime;
 use crate::{case::BenchCase, options::BenchOptions, report::BenchReport};
 
 /// Limits on disk usage, in MB, and on CPU usage, in percent of one core.
-const DISK_MB_MAX: f64 = 200.0;
-const CPU_PERCENT_MAX: f64 = 1.0;
+const MAX_DISK_MB: f64 = 200.0;
+const MAX_CPU_PERCENT: f64 = 1.0;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -36,17 +36,17 @@ const MEASURED_MS: u64 = 10 * 60_000;
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
     let runtime = Runtime::new()?;
     let workflows = options.pick(100, 1_000);
-    let mut size = BenchCase::new("size", "MB", "limit");
-    let mut processor = BenchCase::new("processor", "% core", "limit");
+    let mut disk_case = BenchCase::new("size", "MB", "limit");
+    let mut cpu_case = BenchCase::new("processor", "% core", "limit");
     // Runs only once: it takes minutes and always writes the same data.
     let dir = report.fresh_dir()?;
     let (bytes, seconds) = runtime.block_on(simulate(dir.path(), workflows))?;
-    size.sample("limit", DISK_MB_MAX);
-    size.sample("hermod", bytes as f64 / 1e6);
-    processor.sample("limit", CPU_PERCENT_MAX);
-    processor.sample("hermod", 1e5 * seconds / MEASURED_MS as f64);
-    report.add(&size)?;
-    report.add(&processor)
+    disk_case.sample("limit", MAX_DISK_MB);
+    disk_case.sample("hermod", bytes as f64 / 1e6);
+    cpu_case.sample("limit", MAX_CPU_PERCENT);
+    cpu_case.sample("hermod", 1e5 * seconds / MEASURED_MS as f64);
+    report.add(&disk_case)?;
+    report.add(&cpu_case)
 }
 
 /// Simulates 30 days. Returns the bytes on disk and the CPU seconds used in the final period.
@@ -56,18 +56,18 @@ async fn simulate(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
     let mut samples: Vec<_> = (0..workflows).map(workflow_sample).collect();
     let end_ms = START_MS + RETENTION_MS;
     let (mut now_ms, mut compacted_ms) = (START_MS, 0);
-    let mut before = 0.0;
+    let mut cpu_before = 0.0;
     while now_ms < end_ms {
         let remaining = end_ms - now_ms;
-        let step = SAMPLE_INTERVALS
+        let step_ms = SAMPLE_INTERVALS
             .iter()
-            .find(|(until, _)| remaining > *until);
-        let step = step.map_or(SAMPLE_INTERVAL_MS, |(_, step)| *step);
+            .find(|(min_age_ms, _)| remaining > *min_age_ms);
+        let step_ms = step_ms.map_or(SAMPLE_INTERVAL_MS, |(_, step_ms)| *step_ms);
         if remaining > MEASURED_MS {
-            before = cpu_seconds()?;
+            cpu_before = cpu_seconds()?;
         }
         for sample in &mut samples {
-            advance_sample(sample, now_ms, step);
+            advance_sample(sample, now_ms, step_ms);
         }
         recorder.observe(now_ms, &samples, &[], (1 << 39, 1 << 40));
         store.store(now_ms, &recorder.take_updates()).await?;
@@ -76,9 +76,9 @@ async fn simulate(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
             store.downsample().await?;
             store.expire(now_ms).await?;
         }
-        now_ms += step;
+        now_ms += step_ms;
     }
-    let seconds = cpu_seconds()? - before;
+    let seconds = cpu_seconds()? - cpu_before;
     let mut bytes = 0;
     for file in std::fs::read_dir(dir)? {
         bytes += file?.metadata()?.len();
@@ -87,13 +87,13 @@ async fn simulate(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
     Ok((bytes, seconds))
 }
 
-fn workflow_sample(number: usize) -> WorkflowCounterSample {
+fn workflow_sample(index: usize) -> WorkflowCounterSample {
     WorkflowCounterSample {
-        id: format!("workflow-{number}"),
-        source: format!("source-{number}"),
+        id: format!("workflow-{index}"),
+        source: format!("source-{index}"),
         epoch: 1,
         sinks: vec![SinkCounterSample {
-            id: format!("sink-{number}"),
+            id: format!("sink-{index}"),
             ..SinkCounterSample::default()
         }],
         ..WorkflowCounterSample::default()

@@ -77,7 +77,7 @@ fn bench_puts(
             }
             let cluster = cluster::start(dir.path()).await?;
             let result = run_load(cluster.clients(), warm_up, window).await?;
-            cluster.check(&result.last).await?;
+            cluster.check(&result.last_acknowledged).await?;
             cluster.close().await;
             Ok::<_, anyhow::Error>(result.rate)
         })?;
@@ -92,20 +92,20 @@ fn bench_lists(
     report: &mut BenchReport,
 ) -> anyhow::Result<()> {
     let mut case = BenchCase::new("list", "ms p99", ETCD);
-    let (count, times) = (1000, options.pick(100, 1000));
+    let (count, repetitions) = (1000, options.pick(100, 1000));
     let servers = etcd::start(report.fresh_dir()?)?;
     let dir = report.fresh_dir()?;
     runtime()?.block_on(async {
         let mut client = servers.clients().await?.remove(0);
-        for number in 0..count {
-            let key = format!("workflow-{number:04}");
+        for index in 0..count {
+            let key = format!("workflow-{index:04}");
             client.put(&key, 0).await?;
         }
         let nodes = nodes::start(dir, binary).await?;
         nodes.import(count).await?;
         for _ in 0..options.runs {
-            case.sample(ETCD, p99(client.list("workflow-", 200, times).await?));
-            case.sample("hermod", p99(nodes.list(times, count).await?));
+            case.sample(ETCD, p99(client.list("workflow-", 200, repetitions).await?));
+            case.sample("hermod", p99(nodes.list(repetitions, count).await?));
         }
         Ok::<_, anyhow::Error>(())
     })?;
@@ -139,7 +139,7 @@ struct PutLoadResult<C> {
     /// Acknowledged puts per second.
     rate: f64,
     /// Sequence number of each client's last acknowledged put.
-    last: Vec<u64>,
+    last_acknowledged: Vec<u64>,
 }
 
 /// Has every client put documents sequentially and counts those acknowledged within `window`.
@@ -149,10 +149,10 @@ async fn run_load<C: PutClient>(
     window: Duration,
 ) -> anyhow::Result<PutLoadResult<C>> {
     let completed = Arc::new(AtomicU64::new(0));
-    let from = Instant::now() + warm_up;
-    let until = from + window;
-    let mut last = vec![0; clients.len()];
-    let mut returned: Vec<_> = clients.iter().map(|_| None).collect();
+    let window_start = Instant::now() + warm_up;
+    let window_end = window_start + window;
+    let mut last_acknowledged = vec![0; clients.len()];
+    let mut finished_clients: Vec<_> = clients.iter().map(|_| None).collect();
     let mut tasks = JoinSet::new();
     for (index, mut client) in clients.into_iter().enumerate() {
         let completed = Arc::clone(&completed);
@@ -162,10 +162,10 @@ async fn run_load<C: PutClient>(
                 client.put(&key(index), number + 1).await?;
                 number += 1;
                 let now = Instant::now();
-                if now > until {
+                if now > window_end {
                     return Ok::<_, anyhow::Error>((index, number, client));
                 }
-                if now >= from {
+                if now >= window_start {
                     completed.fetch_add(1, Ordering::Relaxed);
                 }
             }
@@ -174,15 +174,15 @@ async fn run_load<C: PutClient>(
     while let Some(joined) = tasks.join_next().await {
         let (index, number, client) =
             joined.map_err(|error| anyhow!("a client panicked: {error}"))??;
-        last[index] = number;
-        returned[index] = Some(client);
+        last_acknowledged[index] = number;
+        finished_clients[index] = Some(client);
     }
     let rate = completed.load(Ordering::Relaxed) as f64 / window.as_secs_f64();
-    let clients = returned.into_iter().flatten().collect();
+    let clients = finished_clients.into_iter().flatten().collect();
     Ok(PutLoadResult {
         clients,
         rate,
-        last,
+        last_acknowledged,
     })
 }
 

@@ -62,9 +62,9 @@ fn copy(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> 
         let started = Instant::now();
         runtime.block_on(write(&*factory(&server, &json!({}))?, &batches))?;
         case.sample("hermod", rows as f64 / started.elapsed().as_secs_f64());
-        let equal = "SELECT (SELECT count(*) FROM theirs JOIN ours USING (id, data)), \
+        let count_query = "SELECT (SELECT count(*) FROM theirs JOIN ours USING (id, data)), \
                      (SELECT count(*) FROM ours)";
-        let counts = server.psql(equal);
+        let counts = server.psql(count_query);
         ensure!(
             counts == format!("{rows}|{rows}"),
             "the tables differ: {counts} of {rows} rows"
@@ -154,12 +154,12 @@ fn document(n: usize) -> String {
     let mut text = format!(r#"{{"n": {n}, "fill": ""#);
     // Pseudorandom letters, so that compression does not make the server store far less than it
     // receives.
-    let mut letter = n as u64 + 1;
+    let mut rng_state = n as u64 + 1;
     while text.len() < RECORD_BYTES - 2 {
-        letter = letter
+        rng_state = rng_state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        text.push(char::from(b'a' + (letter >> 33) as u8 % 26));
+        text.push(char::from(b'a' + (rng_state >> 33) as u8 % 26));
     }
     text.push_str("\"}");
     text

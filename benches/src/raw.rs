@@ -29,7 +29,7 @@ const READ_BYTES: usize = 1 << 20;
 /// A preallocated file and its write offset.
 pub(crate) struct PreallocatedFile {
     file: File,
-    bytes: u64,
+    capacity: u64,
     offset: u64,
 }
 
@@ -39,19 +39,19 @@ impl PreallocatedFile {
         Self::with_size(dir, FILE_BYTES)
     }
 
-    /// Creates and zero-fills a file of size `bytes`.
-    pub(crate) fn with_size(dir: &Path, bytes: u64) -> io::Result<Self> {
-        let file = zero_filled(&dir.join("raw-prealloc"), bytes)?;
+    /// Creates and zero-fills a file of the given size in bytes.
+    pub(crate) fn with_size(dir: &Path, capacity: u64) -> io::Result<Self> {
+        let file = zero_filled(&dir.join("raw-prealloc"), capacity)?;
         Ok(Self {
             file,
-            bytes,
+            capacity,
             offset: 0,
         })
     }
 
     /// Writes framed records without syncing.
     pub(crate) fn write(&mut self, frames: &[u8]) -> io::Result<()> {
-        if self.offset + frames.len() as u64 > self.bytes {
+        if self.offset + frames.len() as u64 > self.capacity {
             self.offset = 0;
         }
         self.file.write_all_at(frames, self.offset)?;

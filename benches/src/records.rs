@@ -13,10 +13,10 @@ const COUNT: usize = 256;
 
 /// Generates the records, identical in every run.
 pub(crate) fn records() -> Vec<Vec<u8>> {
-    let mut random = StdRng::seed_from_u64(1);
+    let mut rng = StdRng::seed_from_u64(1);
     let record = |_| {
         let mut bytes = vec![0; RECORD_BYTES];
-        random.fill_bytes(&mut bytes);
+        rng.fill_bytes(&mut bytes);
         bytes
     };
     (0..COUNT).map(record).collect()
@@ -29,10 +29,15 @@ pub(crate) fn frame(frames: &mut Vec<u8>, payload: &[u8]) {
     frames.extend_from_slice(payload);
 }
 
-/// Replaces the contents of `frames` with group number `call`, which has `count` records.
-pub(crate) fn frame_group(frames: &mut Vec<u8>, records: &[Vec<u8>], count: usize, call: usize) {
+/// Replaces the contents of `frames` with the group at the given index, which has `count` records.
+pub(crate) fn frame_group(
+    frames: &mut Vec<u8>,
+    records: &[Vec<u8>],
+    count: usize,
+    group_index: usize,
+) {
     frames.clear();
-    for n in call * count..(call + 1) * count {
+    for n in group_index * count..(group_index + 1) * count {
         frame(frames, &records[n % records.len()]);
     }
 }

@@ -55,10 +55,10 @@ impl BenchReport {
 
     /// Creates a temporary directory on the disk being measured, not on an in-memory file system.
     pub(crate) fn fresh_dir(&self) -> anyhow::Result<TempDir> {
-        let created = tempfile::Builder::new()
+        let result = tempfile::Builder::new()
             .prefix("run-")
             .tempdir_in(&self.dir);
-        created.context("cannot create a directory for the run")
+        result.context("cannot create a directory for the run")
     }
 
     /// Records and prints a workload's rows.

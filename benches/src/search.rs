@@ -23,7 +23,7 @@ use crate::{case::BenchCase, options::BenchOptions, records::RECORD_BYTES, repor
 const REFERENCE: &str = "requests by hand";
 
 /// Number of messages that the engine passes to the sink per batch.
-const BATCH: usize = 5000;
+const BATCH_SIZE: usize = 5000;
 
 /// Runs the `bulk` workload.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
@@ -46,21 +46,21 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
         }
         let started = Instant::now();
         send(server.port(), &requests)?;
-        let theirs = started.elapsed();
+        let reference_elapsed = started.elapsed();
         let started = Instant::now();
         runtime.block_on(write(&*factory(&server)?, &batches))?;
-        let ours = started.elapsed();
+        let hermod_elapsed = started.elapsed();
         for index in ["theirs", "ours"] {
             server.ask("POST", &format!("/{index}/_refresh"), "");
-            let found = server.ask("GET", &format!("/{index}/_count?filter_path=count"), "");
+            let response = server.ask("GET", &format!("/{index}/_count?filter_path=count"), "");
             ensure!(
-                found == format!("{{\"count\":{count}}}"),
-                "`{index}` has {found} of {count} documents"
+                response == format!("{{\"count\":{count}}}"),
+                "`{index}` has {response} of {count} documents"
             );
         }
         if repetition > 0 {
-            case.sample(REFERENCE, count as f64 / theirs.as_secs_f64());
-            case.sample("hermod", count as f64 / ours.as_secs_f64());
+            case.sample(REFERENCE, count as f64 / reference_elapsed.as_secs_f64());
+            case.sample("hermod", count as f64 / hermod_elapsed.as_secs_f64());
         }
     }
     report.add(&case)
@@ -103,7 +103,7 @@ fn batches(count: usize) -> Vec<Batch> {
             seq: n as u64,
             message: Message::new(id(n), document(n)),
         };
-        let records: Vec<_> = (first..count.min(first + BATCH)).map(record).collect();
+        let records: Vec<_> = (first..count.min(first + BATCH_SIZE)).map(record).collect();
         let token = BatchToken {
             stream: Text::from_static("bench/1"),
             epoch: 1,
@@ -113,7 +113,7 @@ fn batches(count: usize) -> Vec<Batch> {
         };
         Batch { records, token }
     };
-    (0..count).step_by(BATCH).map(batch).collect()
+    (0..count).step_by(BATCH_SIZE).map(batch).collect()
 }
 
 /// Returns the same documents as bulk request bodies.
@@ -125,8 +125,8 @@ fn requests(count: usize) -> Vec<String> {
             document(n)
         )
     };
-    let request = |first: usize| (first..count.min(first + BATCH)).map(line).collect();
-    (0..count).step_by(BATCH).map(request).collect()
+    let request = |first: usize| (first..count.min(first + BATCH_SIZE)).map(line).collect();
+    (0..count).step_by(BATCH_SIZE).map(request).collect()
 }
 
 /// Sends the requests sequentially over one connection.
@@ -171,12 +171,12 @@ fn id(n: usize) -> String {
 fn document(n: usize) -> String {
     let mut text = format!(r#"{{"n":{n},"fill":""#);
     // Pseudorandom letters, so that the text does not compress away.
-    let mut letter = n as u64 + 1;
+    let mut rng_state = n as u64 + 1;
     while text.len() < RECORD_BYTES - 2 {
-        letter = letter
+        rng_state = rng_state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        text.push(char::from(b'a' + (letter >> 33) as u8 % 26));
+        text.push(char::from(b'a' + (rng_state >> 33) as u8 % 26));
     }
     text.push_str("\"}");
     text

@@ -22,7 +22,7 @@ pub(crate) const RECORDS: usize = (256 << 20) / RECORD_BYTES;
 
 /// In-flight batches of 64 records for workloads without their own limit: 8 MiB, half of what the
 /// log accepts.
-pub(crate) const CALLS_IN_FLIGHT: usize = (8 << 20) / (64 * RECORD_BYTES);
+pub(crate) const MAX_BATCHES_IN_FLIGHT: usize = (8 << 20) / (64 * RECORD_BYTES);
 
 /// Number of records after which a caught-up consumer trims: 16 MiB.
 pub(crate) const RECORDS_PER_TRIM: usize = (16 << 20) / RECORD_BYTES;
@@ -35,12 +35,12 @@ const STEP: (usize, Duration) = (256, Duration::from_millis(5));
 /// Brings a log into its steady state by filling its segment pool at the rate of a busy node and
 /// then trimming it.
 pub(crate) fn warm_up(log: &Log, stream: StreamId, records: &[Vec<u8>]) -> anyhow::Result<()> {
-    let (count, pause) = STEP;
+    let (count, step_duration) = STEP;
     // Fill half of a new log's first file, which triggers creation of the next one.
     fill(log, stream, records, 2 * count)?;
     thread::sleep(Duration::from_secs(1));
     for _ in 0..RECORDS / count {
-        let deadline = Instant::now() + pause;
+        let deadline = Instant::now() + step_duration;
         fill(log, stream, records, count)?;
         thread::sleep(deadline.saturating_duration_since(Instant::now()));
     }
@@ -55,9 +55,9 @@ pub(crate) fn fill(
     count: usize,
 ) -> anyhow::Result<()> {
     let mut tickets = VecDeque::new();
-    for call in 0..count / 64 {
-        wait_for_capacity(&mut tickets, CALLS_IN_FLIGHT)?;
-        tickets.push_back(log.append(batch(stream, records, call))?);
+    for batch_index in 0..count / 64 {
+        wait_for_capacity(&mut tickets, MAX_BATCHES_IN_FLIGHT)?;
+        tickets.push_back(log.append(batch(stream, records, batch_index))?);
     }
     tickets.into_iter().try_for_each(wait)
 }
@@ -73,15 +73,20 @@ pub(crate) fn trim_all(log: &Log, stream: StreamId) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns batch number `call`, with 64 records.
-pub(crate) fn batch(stream: StreamId, records: &[Vec<u8>], call: usize) -> Batch {
-    batch_of(stream, records, 64, call)
+/// Returns the batch at the given index, with 64 records.
+pub(crate) fn batch(stream: StreamId, records: &[Vec<u8>], batch_index: usize) -> Batch {
+    batch_of(stream, records, 64, batch_index)
 }
 
-/// Returns batch number `call`, with `count` records.
-pub(crate) fn batch_of(stream: StreamId, records: &[Vec<u8>], count: usize, call: usize) -> Batch {
+/// Returns the batch at the given index, with `count` records.
+pub(crate) fn batch_of(
+    stream: StreamId,
+    records: &[Vec<u8>],
+    count: usize,
+    batch_index: usize,
+) -> Batch {
     let mut batch = Batch::with_capacity(count * (RECORD_BYTES + OPERATION_BYTES));
-    for n in call * count..(call + 1) * count {
+    for n in batch_index * count..(batch_index + 1) * count {
         batch.append(stream, &records[n % records.len()]);
     }
     batch

@@ -92,10 +92,10 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
         }
         let mut case = BenchCase::new(kind, "µs", "first");
         for _ in 0..options.runs {
-            let one = 1e6 / measure(&[(kind, config.clone())])?;
-            let nine = 1e6 / measure(&vec![(kind, config.clone()); 9])?;
-            case.sample("first", one);
-            case.sample("hermod", (nine - one) / 8.0);
+            let one_step_us = 1e6 / measure(&[(kind, config.clone())])?;
+            let nine_steps_us = 1e6 / measure(&vec![(kind, config.clone()); 9])?;
+            case.sample("first", one_step_us);
+            case.sample("hermod", (nine_steps_us - one_step_us) / 8.0);
         }
         report.add(&case)?;
     }
@@ -130,28 +130,28 @@ async fn measure_steps(
         messages: 16 * 1024,
         bytes: 64 << 20,
     };
-    let memory = Arc::new(MemorySourceFactory::new(
+    let source = Arc::new(MemorySourceFactory::new(
         messages,
         SourceLimit::Messages(count),
         u64::MAX,
     ));
-    let null = Arc::new(NullSinkFactory::default());
+    let sink = Arc::new(NullSinkFactory::default());
     let mut plan = plan::plan(
         buffer,
         AcknowledgmentLevel::Delivered,
-        memory.clone(),
-        null.clone(),
+        source.clone(),
+        sink.clone(),
     );
     insert_steps(&mut plan, steps)?;
     if steps.iter().any(|(kind, _)| *kind == "lookup") {
         plan.sinks.push(lookup::lookup_plan());
     }
-    run_plan(&engine, plan, &memory, &null).await
+    run_plan(&engine, plan, &source, &sink).await
 }
 
 /// Inserts a chain of steps into the graph's only edge.
 fn insert_steps(plan: &mut WorkflowPlan, steps: &[(&str, Value)]) -> anyhow::Result<()> {
-    let last = plan.graph.edges.pop().context("the graph has no edge")?;
+    let original_edge = plan.graph.edges.pop().context("the graph has no edge")?;
     let edge = |from: &str, to: &str, label: &str| EdgeDocument {
         id: String::new(),
         source_id: from.to_owned(),
@@ -159,7 +159,7 @@ fn insert_steps(plan: &mut WorkflowPlan, steps: &[(&str, Value)]) -> anyhow::Res
         label: label.to_owned(),
         source_handle: String::new(),
     };
-    let (mut from, mut label) = (last.source_id, "");
+    let (mut from, mut label) = (original_edge.source_id, "");
     for (index, (kind, config)) in steps.iter().enumerate() {
         let id = format!("{kind}-{index}");
         plan.graph.edges.push(edge(&from, &id, label));
@@ -176,7 +176,9 @@ fn insert_steps(plan: &mut WorkflowPlan, steps: &[(&str, Value)]) -> anyhow::Res
         };
         from = id;
     }
-    plan.graph.edges.push(edge(&from, &last.target_id, label));
+    plan.graph
+        .edges
+        .push(edge(&from, &original_edge.target_id, label));
     Ok(())
 }
 
@@ -201,8 +203,8 @@ fn measure_vrl(messages: &[Message], count: u64) -> anyhow::Result<f64> {
         };
         for program in &programs {
             let mut runtime = Runtime::default();
-            let run = runtime.resolve(&mut target, &program.program, &zone);
-            run.map_err(|error| anyhow!("{error}"))?;
+            let result = runtime.resolve(&mut target, &program.program, &zone);
+            result.map_err(|error| anyhow!("{error}"))?;
         }
         bytes += serde_json::to_vec(&target.value)?.len();
     }

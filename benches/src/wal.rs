@@ -183,16 +183,16 @@ impl WalBench {
         report: &BenchReport,
     ) -> anyhow::Result<Vec<PeerProcess>> {
         let include_peers = !self.options.quick || QUICK_PEER_WORKLOADS.contains(&workload);
-        let mut ready = Vec::new();
+        let mut started = Vec::new();
         for peers in self.peers.iter().filter(|_| include_peers) {
             for name in peers.supporting(workload) {
                 match peers.start(name, workload, amount, report) {
-                    Ok(peer) => ready.push(peer),
+                    Ok(peer) => started.push(peer),
                     Err(error) => print_line(&format!("skipping `{name}`: {error:#}"))?,
                 }
             }
         }
-        Ok(ready)
+        Ok(started)
     }
 }
 

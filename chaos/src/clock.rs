@@ -8,10 +8,10 @@ const SECONDS_PER_DAY: u64 = 86_400;
 
 /// Formats a time as RFC 3339 in UTC with second precision. Times before 1970 are clamped to the
 /// epoch.
-pub fn rfc3339(at: SystemTime) -> String {
-    let seconds = at
+pub fn rfc3339(time: SystemTime) -> String {
+    let seconds = time
         .duration_since(UNIX_EPOCH)
-        .map_or(0, |since| since.as_secs());
+        .map_or(0, |since_epoch| since_epoch.as_secs());
     let (year, month, day) = civil_from_days((seconds / SECONDS_PER_DAY) as i64);
     let second = seconds % SECONDS_PER_DAY;
     let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);

@@ -108,7 +108,7 @@ pub fn run(options: &ChaosOptions) -> anyhow::Result<ChaosReport> {
 }
 
 fn execute(options: &ChaosOptions, dir: &Path, seed: u64) -> anyhow::Result<ChaosReport> {
-    let mut random = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let clock = RunClock::start();
     let mut cluster = ChaosCluster::start(options, dir)?;
     let balancer = cluster.balancer.address();
@@ -119,19 +119,19 @@ fn execute(options: &ChaosOptions, dir: &Path, seed: u64) -> anyhow::Result<Chao
         clock,
         WRITERS,
         REGISTERS,
-        random.random(),
+        rng.random(),
     );
     let mut rounds = RoundRunner::new(&mut cluster, &pushes, &registers, clock);
     rounds.wait_until_busy()?;
     for round in 0..options.rounds {
         rounds
-            .run_round(options.nemesis, &mut random)
+            .run_round(options.nemesis, &mut rng)
             .with_context(|| format!("round {}", round + 1))?;
     }
     let measurements = rounds.finish();
-    let written = registers.finish()?;
-    let sent = pushes.finish()?;
-    let mut report = drain::drain_and_verify(&mut cluster, &sent, &written)?;
+    let register_history = registers.finish()?;
+    let push_history = pushes.finish()?;
+    let mut report = drain::drain_and_verify(&mut cluster, &push_history, &register_history)?;
     if !report.holds() {
         cluster.database.dump(dir)?;
     }
@@ -256,8 +256,8 @@ impl ChaosCluster {
     /// Returns an insert-only sink. Existing rows are never replaced, so duplicates stay visible.
     fn sink(&self, table: &str, columns: &[&str]) -> serde_json::Value {
         let column = |text: &&str| {
-            let (from, to) = text.split_once(' ').unwrap_or((text, text));
-            json!({"source_field": from, "target_column": to})
+            let (source_field, target_column) = text.split_once(' ').unwrap_or((text, text));
+            json!({"source_field": source_field, "target_column": target_column})
         };
         let columns: Vec<_> = columns.iter().map(column).collect();
         json!({
@@ -273,11 +273,11 @@ impl ChaosCluster {
     }
 }
 
-fn workflow(id: &str, level: &str, source: &str, sink: &str) -> serde_json::Value {
+fn workflow(id: &str, acknowledge: &str, source: &str, sink: &str) -> serde_json::Value {
     json!({
         "id": id,
         "name": id,
-        "acknowledge": level,
+        "acknowledge": acknowledge,
         "nodes": [
             {"id": "in", "type": "source", "ref_id": source},
             {"id": "out", "type": "sink", "ref_id": sink},

@@ -10,7 +10,7 @@ use std::{
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Maximum size of a response head and of a response body.
-const RESPONSE_BYTES_MAX: usize = 1 << 20;
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// A keep-alive connection with a buffer that is reused across requests.
 pub(crate) struct KeepAliveConnection {
@@ -25,13 +25,13 @@ pub(crate) struct RawHttpResponse {
     head: String,
     pub(crate) body: Vec<u8>,
     /// Whether the server closes the connection after this response.
-    closes: bool,
+    closes_connection: bool,
 }
 
 struct RawResponseHead {
     status: u16,
     body_bytes: usize,
-    closes: bool,
+    closes_connection: bool,
 }
 
 impl KeepAliveConnection {
@@ -89,7 +89,7 @@ impl KeepAliveConnection {
         let RawResponseHead {
             status,
             body_bytes,
-            closes,
+            closes_connection,
         } = parse_head(&self.buffer[..head_end])?;
         while self.buffer.len() < head_end + body_bytes {
             self.receive()?;
@@ -101,12 +101,12 @@ impl KeepAliveConnection {
             status,
             head: String::from_utf8_lossy(&self.buffer[..head_end]).into_owned(),
             body: self.buffer[head_end..].to_vec(),
-            closes,
+            closes_connection,
         })
     }
 
     fn receive(&mut self) -> io::Result<()> {
-        if self.buffer.len() > RESPONSE_BYTES_MAX {
+        if self.buffer.len() > MAX_RESPONSE_BYTES {
             return Err(malformed("the response is too large"));
         }
         let mut chunk = [0; 4096];
@@ -129,7 +129,7 @@ impl RawHttpResponse {
 
     /// Returns whether the connection can be reused.
     pub(crate) fn is_keep_alive(&self) -> bool {
-        !self.closes
+        !self.closes_connection
     }
 }
 
@@ -151,7 +151,7 @@ fn parse_head(bytes: &[u8]) -> io::Result<RawResponseHead> {
         status,
         // A 204 response has no `Content-Length`.
         body_bytes: if status == 204 { 0 } else { usize::MAX },
-        closes: false,
+        closes_connection: false,
     };
     for (name, value) in lines.filter_map(|line| line.split_once(':')) {
         let value = value.trim();
@@ -160,10 +160,10 @@ fn parse_head(bytes: &[u8]) -> io::Result<RawResponseHead> {
                 .parse()
                 .map_err(|_| malformed("`Content-Length` is not a number"))?;
         } else if name.eq_ignore_ascii_case("connection") {
-            head.closes = value.eq_ignore_ascii_case("close");
+            head.closes_connection = value.eq_ignore_ascii_case("close");
         }
     }
-    if head.body_bytes > RESPONSE_BYTES_MAX {
+    if head.body_bytes > MAX_RESPONSE_BYTES {
         return Err(malformed("`Content-Length` is missing or too large"));
     }
     Ok(head)
@@ -217,10 +217,10 @@ mod tests {
 
     #[test]
     fn truncated_response_is_an_error() {
-        for cut in 1..38 {
-            let whole = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
-            let response = get(scripted_server(vec![&whole[..cut]]), "/");
-            assert!(response.is_err(), "{cut}");
+        for length in 1..38 {
+            let full_response = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
+            let response = get(scripted_server(vec![&full_response[..length]]), "/");
+            assert!(response.is_err(), "{length}");
         }
     }
 

@@ -24,14 +24,16 @@ impl MachineInfo {
     /// reported as `unknown`.
     pub fn of(dir: &Path) -> Self {
         let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-        let (cpus, memory) = (read("/proc/cpuinfo"), read("/proc/meminfo"));
-        let memory_kib = field(&memory, "MemTotal").and_then(|text| {
+        let (cpuinfo, meminfo) = (read("/proc/cpuinfo"), read("/proc/meminfo"));
+        let memory_kib = field(&meminfo, "MemTotal").and_then(|text| {
             text.trim_end_matches("kB").trim().parse::<u64>().ok() // "MemTotal: 24644400 kB"
         });
         let release = read("/proc/sys/kernel/osrelease");
         Self {
             cores: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
-            cpu: field(&cpus, "model name").unwrap_or("unknown").to_owned(),
+            cpu: field(&cpuinfo, "model name")
+                .unwrap_or("unknown")
+                .to_owned(),
             memory_mib: memory_kib.unwrap_or(0) / 1024,
             kernel: format!("{} {}", std::env::consts::OS, or_unknown(release.trim())),
             file_system: file_system(&read("/proc/self/mounts"), dir),
@@ -71,8 +73,9 @@ fn file_system(mounts: &str, dir: &Path) -> String {
     let dir = fs::canonicalize(dir).unwrap_or_else(|_| dir.to_owned());
     let matching_mount = |line: &str| {
         let mut columns = line.split_whitespace().skip(1);
-        let (point, kind) = (columns.next()?.to_owned(), columns.next()?.to_owned());
-        dir.starts_with(&point).then_some((point.len(), kind))
+        let (mount_point, kind) = (columns.next()?.to_owned(), columns.next()?.to_owned());
+        dir.starts_with(&mount_point)
+            .then_some((mount_point.len(), kind))
     };
     // A later mount hides an earlier one at the same point, and `max_by_key` returns the last of
     // equal elements.

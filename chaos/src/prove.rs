@@ -106,10 +106,10 @@ pub fn run(options: &CrashTestOptions) -> anyhow::Result<CrashTestReport> {
     let report = match prove(options, dir.path()) {
         Ok(report) => report,
         Err(error) => {
-            let kept = dir.keep();
+            let kept_dir = dir.keep();
             return Err(error.context(format!(
                 "no verdict; the run's files are kept in `{}`",
-                kept.display()
+                kept_dir.display()
             )));
         }
     };
@@ -121,21 +121,21 @@ pub fn run(options: &CrashTestOptions) -> anyhow::Result<CrashTestReport> {
 
 fn prove(options: &CrashTestOptions, dir: &Path) -> anyhow::Result<CrashTestReport> {
     let seed = options.seed.unwrap_or_else(rand::random);
-    let mut random = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let (started_at, started) = (SystemTime::now(), Instant::now());
     let port = options.port.map_or_else(node::free_port, Ok)?;
     let setup = node::CrashTestSetup::create(dir, &options.program, port)?;
-    let messages = RunMessages::new(random.random());
+    let messages = RunMessages::new(rng.random());
     let load = CrashTestLoad::start(options, setup.port(), messages);
 
     for _ in 0..options.cycles {
         let node = CrashTestNode::start(&setup)?;
-        wait_for_kill_time(&load, &node, KillTime::sample(&mut random))?;
+        wait_for_kill_time(&load, &node, KillTime::sample(&mut rng))?;
         node.kill()?;
     }
     let node = CrashTestNode::start(&setup)?;
-    let (before, restarted_at) = (load.acknowledged(), Instant::now());
-    while load.acknowledged() == before {
+    let (acknowledged_before, restarted_at) = (load.acknowledged(), Instant::now());
+    while load.acknowledged() == acknowledged_before {
         node.ensure_running()?;
         load.ensure_running()?;
         ensure!(
@@ -146,12 +146,12 @@ fn prove(options: &CrashTestOptions, dir: &Path) -> anyhow::Result<CrashTestRepo
     }
     let history = load.finish()?;
     let mut checker = check::OutputChecker::new(messages, &history.keys);
-    let mut delivered = drain::SinkFileReader::open(setup.sink_path());
-    drain::wait(&node, &mut delivered, &mut checker, options.stuck_after)?;
+    let mut sink_file = drain::SinkFileReader::open(setup.sink_path());
+    drain::wait(&node, &mut sink_file, &mut checker, options.stuck_after)?;
     node.terminate(STOP_TIMEOUT)?;
-    delivered.read(&mut checker)?;
+    sink_file.read(&mut checker)?;
     ensure!(
-        !delivered.has_partial_line(),
+        !sink_file.has_partial_line(),
         "the sink's file ends with a partial line after a graceful shutdown"
     );
 
@@ -160,7 +160,7 @@ fn prove(options: &CrashTestOptions, dir: &Path) -> anyhow::Result<CrashTestRepo
         kills: options.cycles,
         sent: history.sent(),
         acknowledged: history.acknowledged(),
-        repeated: history.repeated,
+        repeated: history.retries,
         verdict: checker.verdict(),
         seed,
         connections: options.connections,
@@ -179,12 +179,12 @@ fn wait_for_kill_time(
     kill_time: KillTime,
 ) -> anyhow::Result<()> {
     let started = Instant::now();
-    let before = load.acknowledged();
+    let acknowledged_before = load.acknowledged();
     let wait =
         match kill_time {
             KillTime::AfterStart(wait) => wait,
             KillTime::UnderLoad(wait) => {
-                while load.acknowledged() == before {
+                while load.acknowledged() == acknowledged_before {
                     node.ensure_running()?;
                     load.ensure_running()?;
                     if started.elapsed() > START_TIMEOUT {
@@ -210,11 +210,11 @@ pub(crate) enum RunDir {
 }
 
 impl RunDir {
-    pub(crate) fn create(given: Option<&Path>, prefix: &str) -> anyhow::Result<Self> {
-        let Some(path) = given else {
-            let created = tempfile::Builder::new().prefix(prefix).tempdir();
+    pub(crate) fn create(requested: Option<&Path>, prefix: &str) -> anyhow::Result<Self> {
+        let Some(path) = requested else {
+            let result = tempfile::Builder::new().prefix(prefix).tempdir();
             return Ok(Self::Temporary(
-                created.context("cannot create a temporary directory")?,
+                result.context("cannot create a temporary directory")?,
             ));
         };
         fs::create_dir_all(path).with_context(|| format!("cannot create `{}`", path.display()))?;

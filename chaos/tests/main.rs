@@ -1,7 +1,7 @@
 //! Runs the crash test against known-good and known-bad nodes, to verify that the checker detects
 //! faults.
 
-#![allow(clippy::unwrap_used, reason = "a failed set-up is a failed test")]
+#![allow(clippy::unwrap_used, reason = "a failed setup should fail the test")]
 
 #[path = "main/cluster.rs"]
 mod cluster;

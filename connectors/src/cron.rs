@@ -24,7 +24,7 @@ const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(20);
 #[non_exhaustive]
 pub struct CronConfig {
     /// A cron expression with minute, hour, day of month, month and day of week, such as
-    /// `*/5 * * * *`. With six fields, the first is the second. `@hourly`, `@daily`, `@weekly`,
+    /// `*/5 * * * *`. With six fields, the first one is seconds. `@hourly`, `@daily`, `@weekly`,
     /// `@monthly` and `@yearly` are also supported.
     pub schedule: String,
     /// The time zone in which the schedule is evaluated, such as `Europe/Berlin`.
@@ -113,8 +113,8 @@ impl CronSource {
         Position::encode(self.generation, &CronPosition { until_ms })
     }
 
-    fn message(&self, at: Timestamp) -> Message {
-        let time = self.schedule.format_time(at);
+    fn message(&self, scheduled_at: Timestamp) -> Message {
+        let time = self.schedule.format_time(scheduled_at);
         let payload = match &self.payload {
             Value::Null => json!({ "time": time }).to_string(),
             Value::String(text) => text.clone(),
@@ -124,7 +124,7 @@ impl CronSource {
         let mut message = Message::new(Text::from(id), payload)
             .with_table("cron")
             .with_position(self.position());
-        message.event_time_ms = Some(at.as_millisecond());
+        message.event_time_ms = Some(scheduled_at.as_millisecond());
         message
     }
 
@@ -133,14 +133,16 @@ impl CronSource {
         let (mut messages, mut bytes) = (Vec::new(), 0);
         while messages.is_empty() || messages.len() < limit.messages && bytes < limit.bytes {
             let next = self.schedule.next(self.until).filter(|next| *next <= now);
-            let at = if self.emits_all_missed {
+            let scheduled_at = if self.emits_all_missed {
                 next
             } else {
                 next.and_then(|_| self.schedule.latest(now))
             };
-            let Some(at) = at else { break };
-            self.until = at;
-            let message = self.message(at);
+            let Some(scheduled_at) = scheduled_at else {
+                break;
+            };
+            self.until = scheduled_at;
+            let message = self.message(scheduled_at);
             bytes += message.size();
             messages.push(message);
         }

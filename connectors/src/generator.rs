@@ -143,13 +143,13 @@ impl GeneratorSource {
         };
         payload.reserve(pad_len + frame.len() + 1);
         payload.extend_from_slice(&frame[..frame.len() - 1]);
-        let mut from = random as usize % self.padding.len();
-        let mut left = pad_len;
-        while left > 0 {
-            let part = left.min(self.padding.len() - from);
-            payload.extend_from_slice(&self.padding[from..from + part]);
-            left -= part;
-            from = 0;
+        let mut offset = random as usize % self.padding.len();
+        let mut remaining = pad_len;
+        while remaining > 0 {
+            let chunk_len = remaining.min(self.padding.len() - offset);
+            payload.extend_from_slice(&self.padding[offset..offset + chunk_len]);
+            remaining -= chunk_len;
+            offset = 0;
         }
         payload.push(b'"');
     }
@@ -160,15 +160,15 @@ impl Source for GeneratorSource {
     /// # Cancel safety
     /// State changes only while the batch is built, which happens after the last await point.
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
-        let left = match self.config.count {
+        let remaining = match self.config.count {
             0 => u64::MAX,
             count => count.saturating_sub(self.next),
         };
-        if left == 0 {
+        if remaining == 0 {
             return Ok(ReadOutcome::End);
         }
         let due = self.pacer.due(self.next).await;
-        let max_messages = due.min(left).min(limit.messages.max(1) as u64);
+        let max_messages = due.min(remaining).min(limit.messages.max(1) as u64);
         let mut messages = Vec::with_capacity(max_messages as usize);
         let mut bytes = 0;
         for index in self.next..self.next.saturating_add(max_messages) {
@@ -237,15 +237,15 @@ impl SourceConnector for GeneratorSource {
 struct GeneratorPacer {
     rate: u64,
     started_at: Instant,
-    first: u64,
+    first_index: u64,
 }
 
 impl GeneratorPacer {
-    fn new(rate: u64, first: u64) -> Self {
+    fn new(rate: u64, first_index: u64) -> Self {
         Self {
             rate,
             started_at: Instant::now(),
-            first,
+            first_index,
         }
     }
 
@@ -255,17 +255,17 @@ impl GeneratorPacer {
             return u64::MAX;
         }
         loop {
-            let nanos = self.started_at.elapsed().as_nanos() * u128::from(self.rate);
-            let elapsed_messages = (nanos / 1_000_000_000) as u64;
-            let due = (self.first + elapsed_messages + 1).saturating_sub(next);
+            let scaled_elapsed = self.started_at.elapsed().as_nanos() * u128::from(self.rate);
+            let elapsed_messages = (scaled_elapsed / 1_000_000_000) as u64;
+            let due = (self.first_index + elapsed_messages + 1).saturating_sub(next);
             if due > self.rate + 1 {
                 *self = Self::new(self.rate, next);
             } else if due > 0 {
                 return due;
             } else {
-                let ahead = u128::from(next - self.first) * 1_000_000_000;
-                let at = ahead.div_ceil(u128::from(self.rate)) as u64;
-                tokio::time::sleep_until(self.started_at + Duration::from_nanos(at)).await;
+                let scaled_count = u128::from(next - self.first_index) * 1_000_000_000;
+                let due_nanos = scaled_count.div_ceil(u128::from(self.rate)) as u64;
+                tokio::time::sleep_until(self.started_at + Duration::from_nanos(due_nanos)).await;
             }
         }
     }

@@ -43,18 +43,18 @@ fn resources(document: &Value, schema: Option<Value>) -> Vec<ResourceUse> {
     let mut finder = ResourceFinder {
         kind: document["type"].as_str().unwrap_or_default(),
         config: &document["config"],
-        found: embedded_resources(&document, ""),
+        uses: embedded_resources(&document, ""),
     };
     finder.files();
     finder.servers();
     finder.object_storage();
-    finder.found
+    finder.uses
 }
 
 struct ResourceFinder<'a> {
     kind: &'a str,
     config: &'a Value,
-    found: Vec<ResourceUse>,
+    uses: Vec<ResourceUse>,
 }
 
 impl<'a> ResourceFinder<'a> {
@@ -66,7 +66,7 @@ impl<'a> ResourceFinder<'a> {
     fn add(&mut self, key: &str, resources: impl IntoIterator<Item = ExternalResource>) {
         let uses = resources.into_iter();
         let uses = uses.map(|resource| ResourceUse::new(format!("/config{key}"), resource));
-        self.found.extend(uses);
+        self.uses.extend(uses);
     }
 
     fn files(&mut self) {
@@ -114,8 +114,8 @@ impl<'a> ResourceFinder<'a> {
         }
         let brokers = self.config["brokers"].as_array().into_iter().flatten();
         for (index, broker) in brokers.enumerate() {
-            let found = hosts::from_list(broker.as_str().unwrap_or_default(), default_port);
-            self.add(&format!("/brokers/{index}"), found);
+            let servers = hosts::from_list(broker.as_str().unwrap_or_default(), default_port);
+            self.add(&format!("/brokers/{index}"), servers);
         }
         for key in CONNECTION_STRINGS {
             // A secret reference is trusted: an administrator allowed it and controls its value.
@@ -129,11 +129,11 @@ impl<'a> ResourceFinder<'a> {
                 );
             }
         }
-        let names_no_server = ["/host", "/path"]
+        let has_no_server = ["/host", "/path"]
             .iter()
             .chain(&CONNECTION_STRINGS)
             .all(|key| self.text(key).is_none());
-        if names_no_server && hosts::is_database(self.kind) {
+        if has_no_server && hosts::is_database(self.kind) {
             self.add(
                 "/host",
                 hosts::from_list("localhost", port.or(default_port)),
@@ -170,10 +170,10 @@ impl<'a> ResourceFinder<'a> {
         }
         // A Google service account key can name another server.
         let key = serde_json::from_str::<Value>(text("/credentials_json")).unwrap_or_default();
-        let other = key["gcs_base_url"].as_str();
+        let base_url = key["gcs_base_url"].as_str();
         self.add(
             "/credentials_json",
-            other.map(|url| hosts::from_url(url, None)),
+            base_url.map(|url| hosts::from_url(url, None)),
         );
         self.add("/endpoint", [hosts::from_url(&endpoint, None)]);
     }

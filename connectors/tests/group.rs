@@ -171,9 +171,9 @@ async fn fallback_takes_over_until_primary_recovers() {
         next += 1;
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let mut all = [a.written(), b.written()].concat();
-    all.sort_unstable();
-    assert_eq!(all, (1..next).collect::<Vec<_>>());
+    let mut all_written = [a.written(), b.written()].concat();
+    all_written.sort_unstable();
+    assert_eq!(all_written, (1..next).collect::<Vec<_>>());
     sink.close().await.unwrap();
 }
 

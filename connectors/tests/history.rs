@@ -167,12 +167,12 @@ async fn history_columns_of_existing_table_are_configurable() {
         "w"
     );
     server.sql("UPDATE dim SET by_hand = 'vip'");
-    let more = [
+    let second = [
         change_at(2, UPDATE, &thing(1, "a", 5)),
         change_at(3, UPDATE, &thing(1, "b", 6)),
     ];
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(2, more)).await),
+        outcome_codes(&write(&mut sink, &batch(2, second)).await),
         "ww"
     );
     assert_eq!(

@@ -116,14 +116,14 @@ async fn forwards_original_content_type() {
             .set(MessageMetadata::CONTENT_TYPE, content_type);
     }
     assert_eq!(sink.write(&batch).await.unwrap(), SinkWriteResult::All);
-    let seen = server.seen();
-    let seen: Vec<_> = seen
+    let actual = server.seen();
+    let actual: Vec<_> = actual
         .iter()
         .map(|request| request.header("content-type"))
         .collect();
     // `curl -d` labels every body as a form, so a JSON payload is relabeled.
     let expected = [FORM, "application/json", content_types[2]];
-    assert_eq!(seen, expected.map(Some));
+    assert_eq!(actual, expected.map(Some));
 }
 
 #[tokio::test]
@@ -193,15 +193,20 @@ async fn ndjson_mode_sends_one_request_with_one_line_per_message() {
 async fn batch_idempotency_key_is_stable_and_unique_per_batch() {
     let server = MockHttpServer::start();
     let mut sink = open(json!({"url": server.url("/"), "mode": "json_array"})).await;
-    let three = texts(&["1", "2", "3"]);
+    let full = texts(&["1", "2", "3"]);
     // Same first and last message but without the second one, so this is a different request.
-    let mut two = three.clone();
-    two.records.remove(1);
-    for batch in [&three, &three, &two] {
+    let mut without_second = full.clone();
+    without_second.records.remove(1);
+    for batch in [&full, &full, &without_second] {
         assert_eq!(sink.write(batch).await.unwrap(), SinkWriteResult::All);
     }
     let requests = server.seen();
-    let key = |n: usize| requests[n].header("idempotency-key").unwrap().to_owned();
+    let key = |index: usize| {
+        requests[index]
+            .header("idempotency-key")
+            .unwrap()
+            .to_owned()
+    };
     assert_eq!(key(0), key(1));
     assert_ne!(key(0), key(2));
     assert_eq!(requests[0].text(), "[1,2,3]");
@@ -218,8 +223,8 @@ async fn json_array_mode_rejects_only_non_json_messages() {
     assert!(is_rejected(&outcomes[0]));
     assert_eq!(outcomes[1], RecordOutcome::Written);
     assert_eq!(server.seen()[0].text(), "[{\"a\": 1}]");
-    let nothing = sink.write(&texts(&["{"])).await.unwrap();
-    assert!(matches!(nothing, SinkWriteResult::Each(outcomes) if is_rejected(&outcomes[0])));
+    let all_rejected = sink.write(&texts(&["{"])).await.unwrap();
+    assert!(matches!(all_rejected, SinkWriteResult::Each(outcomes) if is_rejected(&outcomes[0])));
     assert_eq!(server.seen().len(), 1);
 }
 
@@ -276,8 +281,8 @@ async fn conflict_after_unanswered_request_is_retried() {
         assert_eq!(error.kind(), ErrorKind::Unavailable);
     }
     server.script([MockHttpAction::status(409)]);
-    let other = batch([("another", b"1".to_vec())]);
-    let SinkWriteResult::Each(outcomes) = sink.write(&other).await.unwrap() else {
+    let other_batch = batch([("another", b"1".to_vec())]);
+    let SinkWriteResult::Each(outcomes) = sink.write(&other_batch).await.unwrap() else {
         panic!("expected a per-message conflict");
     };
     assert!(is_rejected(&outcomes[0]));
@@ -287,11 +292,11 @@ async fn conflict_after_unanswered_request_is_retried() {
 async fn unsupported_per_message_content_type_rejects_only_that_message() {
     let server = MockHttpServer::start();
     let mut sink = open(json!({"url": server.url("/")})).await;
-    let mut one = texts(&["a=1"]);
-    let metadata = &mut one.records[0].message.metadata;
+    let mut form_batch = texts(&["a=1"]);
+    let metadata = &mut form_batch.records[0].message.metadata;
     metadata.set("content-type", "application/x-www-form-urlencoded");
     server.script([MockHttpAction::status(415), MockHttpAction::status(415)]);
-    let written = sink.write(&one).await.unwrap();
+    let written = sink.write(&form_batch).await.unwrap();
     assert!(matches!(written, SinkWriteResult::Each(outcomes) if is_rejected(&outcomes[0])));
     let error = sink.write(&texts(&["1"])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);

@@ -22,7 +22,7 @@ fn lookup(kind: &str, config: &Value, request: &LookupQuery) -> Arc<dyn Lookup> 
 /// Returns the validation errors for a lookup request.
 fn validation_errors(kind: &str, config: &Value, request: &LookupQuery) -> Vec<String> {
     let problems = source(kind, config).lookup(request).err();
-    let problems = problems.expect("it should be invalid");
+    let problems = problems.expect("the lookup should be invalid");
     problems.iter().map(ToString::to_string).collect()
 }
 
@@ -30,9 +30,9 @@ fn validation_errors(kind: &str, config: &Value, request: &LookupQuery) -> Vec<S
 /// key.
 async fn find_rendered(lookup: &Arc<dyn Lookup>, keys: &[Value]) -> Vec<String> {
     let keys: Vec<Vec<Value>> = keys.iter().map(|key| vec![key.clone()]).collect();
-    let facts = lookup.find(&keys).await;
-    let facts = facts.unwrap_or_else(|error| panic!("{}", error.report()));
-    let rendered = facts.into_iter().map(|fact| match fact {
+    let results = lookup.find(&keys).await;
+    let results = results.unwrap_or_else(|error| panic!("{}", error.report()));
+    let rendered = results.into_iter().map(|result| match result {
         LookupResult::Found(value) => value.to_string(),
         LookupResult::Nothing => "-".to_owned(),
         other => format!("! {other:?}"),
@@ -50,9 +50,12 @@ fn databases(dir: &Path) -> Vec<(String, SqlRunner)> {
         PostgresTestServer::shared().database(),
         MariaDbTestServer::shared().database(),
     );
-    let lite = sqlite_url(&file);
+    let sqlite_address = sqlite_url(&file);
     vec![
-        (lite, Box::new(move |sql: &str| drop(sqlite(&file, sql)))),
+        (
+            sqlite_address,
+            Box::new(move |sql: &str| drop(sqlite(&file, sql))),
+        ),
         (
             postgres.url(),
             Box::new(move |sql: &str| drop(postgres.sql(sql))),
@@ -115,10 +118,10 @@ async fn finds_rows_by_keys_of_every_type() {
 
         let composite = lookup("sql_query", &config, &LookupQuery::by(["code", "id"]));
         let keys = [vec![json!("42"), json!(2)], vec![json!("42"), json!(1)]];
-        let facts = composite.find(&keys).await.unwrap();
+        let results = composite.find(&keys).await.unwrap();
         assert!(
-            matches!(facts[..], [LookupResult::Found(_), LookupResult::Nothing]),
-            "{facts:?}"
+            matches!(results[..], [LookupResult::Found(_), LookupResult::Nothing]),
+            "{results:?}"
         );
     }
 }
@@ -141,11 +144,11 @@ async fn custom_query_uses_same_placeholders_in_every_database() {
             vec![json!(1), json!("2025-01-01")],
             vec![json!(2), json!("2026-07-01")],
         ];
-        let facts = lookup.find(&keys).await;
-        let facts = facts.unwrap_or_else(|error| panic!("{url}: {}", error.report()));
+        let results = lookup.find(&keys).await;
+        let results = results.unwrap_or_else(|error| panic!("{url}: {}", error.report()));
         let price = |price: u32| LookupResult::Found(json!({"price": price, "text": "$1"}));
         assert_eq!(
-            facts,
+            results,
             [price(12), price(10), LookupResult::Nothing, price(7)],
             "{url}"
         );

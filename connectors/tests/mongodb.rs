@@ -56,13 +56,13 @@ fn stored_documents(server: &FerretDbTestServer, collection: &str) -> Vec<Docume
     let command = doc! {"find": collection, "sort": {"_id": 1}, "batchSize": 100_000};
     let mut response = run_command(server, command);
     let cursor = response.get_document_mut("cursor").unwrap();
-    let found = cursor.get_array_mut("firstBatch").unwrap();
-    let found = std::mem::take(found).into_iter();
-    let document = |one| match one {
-        Bson::Document(document) => document,
+    let documents = cursor.get_array_mut("firstBatch").unwrap();
+    let documents = std::mem::take(documents).into_iter();
+    let into_document = |value| match value {
+        Bson::Document(into_document) => into_document,
         other => panic!("{other}"),
     };
-    found.map(document).collect()
+    documents.map(into_document).collect()
 }
 
 fn factory(address: &str, collection: &str, overrides: &Value) -> Arc<dyn SinkFactory> {

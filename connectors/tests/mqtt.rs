@@ -145,8 +145,8 @@ impl MqttTestReader {
     async fn messages(&mut self, count: usize) -> Vec<Message> {
         let mut messages = Vec::new();
         while messages.len() < count {
-            let read = self.read().await;
-            messages.extend(read.unwrap_or_else(|error| panic!("{}", error.report())));
+            let result = self.read().await;
+            messages.extend(result.unwrap_or_else(|error| panic!("{}", error.report())));
         }
         messages
     }

@@ -70,12 +70,12 @@ impl NatsTestClient {
         let state = &stream.cached_info().state;
         let mut messages = Vec::new();
         for sequence in state.first_sequence.max(1)..=state.last_sequence {
-            let Ok(found) = stream.get_raw_message(sequence).await else {
+            let Ok(message) = stream.get_raw_message(sequence).await else {
                 continue;
             };
-            let id = found.headers.get("Nats-Msg-Id");
+            let id = message.headers.get("Nats-Msg-Id");
             let id = id.map_or_else(String::new, ToString::to_string);
-            messages.push((found.subject.to_string(), id, found.payload.to_vec()));
+            messages.push((message.subject.to_string(), id, message.payload.to_vec()));
         }
         messages
     }

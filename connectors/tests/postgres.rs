@@ -184,33 +184,42 @@ async fn redelivered_batch_is_not_applied_twice() {
             "columns": [{"source_field": "$payload", "target_column": "data", "data_type": "jsonb"}],
         }),
     );
-    let count = format!("SELECT count(*) FROM {table}");
+    let count_query = format!("SELECT count(*) FROM {table}");
     let mut sink = open(&config).await;
-    let one = batch(1, ["1", "2", "3"].map(|n| message(n, n)));
+    let first = batch(1, ["1", "2", "3"].map(|n| message(n, n)));
     for _ in 0..3 {
-        assert_eq!(sink.write(&one).await.unwrap(), SinkWriteResult::All);
+        assert_eq!(sink.write(&first).await.unwrap(), SinkWriteResult::All);
     }
-    assert_eq!(shared().psql(&count), "3");
+    assert_eq!(shared().psql(&count_query), "3");
     // The redelivery overlaps new messages, as it does when batch boundaries change after a crash.
-    let two = batch(2, ["2", "3", "4", "5"].map(|n| message(n, n)));
-    assert_eq!(sink.write(&two).await.unwrap(), SinkWriteResult::All);
-    assert_eq!(shared().psql(&count), "5");
+    let overlapping = batch(2, ["2", "3", "4", "5"].map(|n| message(n, n)));
+    assert_eq!(
+        sink.write(&overlapping).await.unwrap(),
+        SinkWriteResult::All
+    );
+    assert_eq!(shared().psql(&count_query), "5");
 
     let mut sink = open_as(&config, context(2)).await.unwrap();
     assert_eq!(sink.committed()[0].last, 5);
-    let mut again = two.clone();
-    again.token.epoch = 2;
-    assert_eq!(sink.write(&again).await.unwrap(), SinkWriteResult::All);
-    assert_eq!(shared().psql(&count), "5");
+    let mut redelivered = overlapping.clone();
+    redelivered.token.epoch = 2;
+    assert_eq!(
+        sink.write(&redelivered).await.unwrap(),
+        SinkWriteResult::All
+    );
+    assert_eq!(shared().psql(&count_query), "5");
 }
 
 #[tokio::test]
 async fn two_sinks_on_one_table_have_separate_offsets_and_do_not_deadlock() {
     let schema = create_schema();
     let config = config(shared(), &format!("{schema}.t"), json!({}));
-    let mut other = context(1);
-    other.sink = "s2".into();
-    let (mut one, mut two) = (open(&config).await, open_as(&config, other).await.unwrap());
+    let mut second_context = context(1);
+    second_context.sink = "s2".into();
+    let (mut first_sink, mut second_sink) = (
+        open(&config).await,
+        open_as(&config, second_context).await.unwrap(),
+    );
     let (mut first, mut second) = (Vec::new(), Vec::new());
     for n in 0..200 {
         first.push(message(&format!("a{n}"), "1"));
@@ -223,7 +232,7 @@ async fn two_sinks_on_one_table_have_separate_offsets_and_do_not_deadlock() {
     }
     for (round, start) in (0..5).zip((1..).step_by(250)) {
         let (a, b) = (batch(start, first.clone()), batch(start, second.clone()));
-        let (a, b) = tokio::join!(one.write(&a), two.write(&b));
+        let (a, b) = tokio::join!(first_sink.write(&a), second_sink.write(&b));
         assert_eq!(
             (a.unwrap(), b.unwrap()),
             (SinkWriteResult::All, SinkWriteResult::All),
@@ -252,17 +261,17 @@ async fn maps_payload_fields_to_typed_columns() {
         ]}),
     );
     let mut sink = open(&config).await;
-    let one = message(
+    let insert = message(
         "x",
         r#"{"customer": {"id": 9007199254740993}, "no": 1, "total": 0.10, "at": "2024-02-29T12:00:00+02:00", "lines": [{"sku": "é"}]}"#,
     );
-    let two = message(
+    let update = message(
         "y",
         r#"{"customer": {"id": "9007199254740993"}, "no": "01", "total": null}"#,
     )
     .with_operation(Operation::Update);
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(1, [one.clone()])).await),
+        outcome_codes(&write(&mut sink, &batch(1, [insert.clone()])).await),
         "w"
     );
     let select = format!("SELECT * FROM {table}");
@@ -271,15 +280,18 @@ async fn maps_payload_fields_to_typed_columns() {
         r#"9007199254740993|1|0.10|2024-02-29 10:00:00+00|[{"sku": "é"}]|event"#
     );
     // `01` parses as 1, so it matches both the other message in the batch and the existing row.
-    let both = batch(2, [one.clone().with_operation(Operation::Update), two]);
-    assert_eq!(outcome_codes(&write(&mut sink, &both).await), "ww");
+    let updates = batch(
+        2,
+        [insert.clone().with_operation(Operation::Update), update],
+    );
+    assert_eq!(outcome_codes(&write(&mut sink, &updates).await), "ww");
     assert_eq!(shared().psql(&select), "9007199254740993|1||||update");
     let micros = r#"{"customer": {"id": 1}, "no": 1, "at": 1709200800000000}"#;
     assert_eq!(
         outcome_codes(&write(&mut sink, &batch(4, [message("z", micros)])).await),
         "w"
     );
-    let deletion = batch(5, [one.with_operation(Operation::Delete)]);
+    let deletion = batch(5, [insert.with_operation(Operation::Delete)]);
     assert_eq!(outcome_codes(&write(&mut sink, &deletion).await), "w");
     assert_eq!(shared().psql(&select), "1|1||2024-02-29 10:00:00+00||event");
 }
@@ -314,9 +326,9 @@ async fn upserts_into_table_with_only_key_columns() {
 async fn committed_offset_covers_filtered_messages() {
     let schema = create_schema();
     let mut sink = open(&config(shared(), &format!("{schema}.t"), json!({}))).await;
-    let mut gaps = batch(10, [message("a", "1")]);
-    (gaps.token.first, gaps.token.last) = (3, 90);
-    assert_eq!(sink.write(&gaps).await.unwrap(), SinkWriteResult::All);
+    let mut with_gaps = batch(10, [message("a", "1")]);
+    (with_gaps.token.first, with_gaps.token.last) = (3, 90);
+    assert_eq!(sink.write(&with_gaps).await.unwrap(), SinkWriteResult::All);
     assert_eq!(committed_offsets(&schema), "n1/1|1|90");
 }
 
@@ -325,8 +337,8 @@ async fn probe_creates_nothing() {
     let schema = create_schema();
     let config = config(shared(), &format!("{schema}.t"), json!({}));
     factory(&config).probe().await.unwrap();
-    let found = shared().psql(&format!(
+    let table_count = shared().psql(&format!(
         "SELECT count(*) FROM pg_tables WHERE schemaname = '{schema}'"
     ));
-    assert_eq!(found, "0");
+    assert_eq!(table_count, "0");
 }

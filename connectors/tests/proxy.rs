@@ -36,20 +36,20 @@ async fn every_connector_connects_through_proxy() {
         MariaDbTestServer::shared().database(),
     );
     let server = MockHttpServer::start();
-    let tls_front = TlsProxy::in_front_of(&server).await;
+    let tls_proxy = TlsProxy::in_front_of(&server).await;
     for scheme in ["http", "socks5"] {
         let url = format!("{scheme}://127.0.0.1:{}", proxy.port());
         let valid = json!({"url": url, "username": "u", "password": "p"});
         let invalid = json!({"url": url, "username": "u", "password": "swordfish"});
-        let plain = json!({"url": format!("http://127.0.0.1:{}/", server.port())});
-        let https = json!({"url": format!("https://{}/", tls_front.address), "tls": {"ca_file": tls_front.ca_file}});
-        let mut elasticsearch_config = https.clone();
+        let http_config = json!({"url": format!("http://127.0.0.1:{}/", server.port())});
+        let https_config = json!({"url": format!("https://{}/", tls_proxy.address), "tls": {"ca_file": tls_proxy.ca_file}});
+        let mut elasticsearch_config = https_config.clone();
         elasticsearch_config["index"] = "i".into();
         let postgres_config = json!({"connection_string": postgres.url(), "sslmode": "disable"});
         let mysql_config = json!({"connection_string": mariadb.url(), "sslmode": "disable"});
         for (kind, config) in [
-            ("http", plain),
-            ("http", https),
+            ("http", http_config),
+            ("http", https_config),
             ("elasticsearch", elasticsearch_config),
             ("postgres", postgres_config.clone()),
             ("mysql", mysql_config.clone()),
@@ -90,11 +90,11 @@ async fn every_connector_connects_through_proxy() {
 async fn http_requests_and_responses_go_through_proxy() {
     let proxy = ForwardTestProxy::start().await;
     let server = MockHttpServer::start();
-    let tls_front = TlsProxy::in_front_of(&server).await;
+    let tls_proxy = TlsProxy::in_front_of(&server).await;
     for scheme in ["http", "socks5"] {
         let config = json!({
-            "url": format!("https://{}/in", tls_front.address),
-            "tls": {"ca_file": tls_front.ca_file},
+            "url": format!("https://{}/in", tls_proxy.address),
+            "tls": {"ca_file": tls_proxy.ca_file},
             "auth": {"type": "Basic", "username": "me", "password": "secret"},
             "proxy": {
                 "url": format!("{scheme}://127.0.0.1:{}", proxy.port()),
@@ -121,7 +121,7 @@ fn reports_invalid_connection_settings() {
             .unwrap()
             .configure(&config)
             .err()
-            .expect("it is rejected")
+            .expect("the config should be rejected")
     };
     let url = "https://example.com/";
     let pointers = |config: Value| -> Vec<String> {

@@ -68,13 +68,13 @@ impl TestSourceReader {
 
     /// Reads until at least `count` messages have arrived and returns their payloads.
     pub(crate) async fn payloads(&mut self, count: usize) -> Vec<String> {
-        let mut found = Vec::new();
-        while found.len() < count {
+        let mut payloads = Vec::new();
+        while payloads.len() < count {
             let batch = self.read_batch().await;
             let batch = batch.unwrap_or_else(|error| panic!("{}", error.report()));
-            found.extend(batch.iter().map(payload_text));
+            payloads.extend(batch.iter().map(payload_text));
         }
-        found
+        payloads
     }
 
     /// Reads until the source fails and returns the error.

@@ -56,31 +56,31 @@ fn known_kinds_are_unique_and_only_built_ones_are_offered() {
 
 /// Collects every field of a schema with its JSON pointer, including those of nested objects and
 /// arrays.
-fn collect_fields(schema: &Value, prefix: &str, found: &mut Vec<(String, Value)>) {
+fn collect_fields(schema: &Value, prefix: &str, fields: &mut Vec<(String, Value)>) {
     if let Some(properties) = schema.get("properties").and_then(Value::as_object) {
         for (name, field) in properties {
             let pointer = format!("{prefix}/{name}");
-            found.push((pointer.clone(), field.clone()));
-            collect_fields(field, &pointer, found);
+            fields.push((pointer.clone(), field.clone()));
+            collect_fields(field, &pointer, fields);
         }
     }
-    for list in ["oneOf", "anyOf"] {
-        let variants = schema.get(list).and_then(Value::as_array);
+    for keyword in ["oneOf", "anyOf"] {
+        let variants = schema.get(keyword).and_then(Value::as_array);
         for variant in variants.into_iter().flatten() {
-            collect_fields(variant, prefix, found);
+            collect_fields(variant, prefix, fields);
         }
     }
     for inner in ["items", "additionalProperties"] {
         if let Some(inner) = schema.get(inner) {
-            collect_fields(inner, prefix, found);
+            collect_fields(inner, prefix, fields);
         }
     }
 }
 
 fn all_fields(schema: &Value) -> Vec<(String, Value)> {
-    let mut found = Vec::new();
-    collect_fields(schema, "", &mut found);
-    found
+    let mut fields = Vec::new();
+    collect_fields(schema, "", &mut fields);
+    fields
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn kinds_are_unique_sorted_and_valid_identifiers() {
         SINKS.iter().map(|entry| entry.spec.kind).collect(),
     ];
     for kinds in lists {
-        assert!(kinds.is_sorted_by(|one, next| one < next), "{kinds:?}");
+        assert!(kinds.is_sorted_by(|a, b| a < b), "{kinds:?}");
         for kind in kinds {
             let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
             assert!(!kind.is_empty() && kind.chars().all(is_valid), "{kind}");
@@ -129,12 +129,12 @@ fn every_schema_compiles_is_closed_and_describes_every_field() {
             "{name} accepts unknown keys"
         );
         for (pointer, field) in all_fields(&schema) {
-            let described = field["description"]
+            let is_described = field["description"]
                 .as_str()
                 .is_some_and(|text| text.len() > 10);
             // A discriminator field is documented by its variant.
             assert!(
-                described || field.get("const").is_some(),
+                is_described || field.get("const").is_some(),
                 "{name}{pointer} has no description"
             );
             for hint in field
@@ -262,10 +262,10 @@ fn schemas_match_committed_files() {
         }
         let text = fs::read_to_string(&path).unwrap_or_default();
         let committed: Value = serde_json::from_str(&text).unwrap_or_default();
-        let broken = breaking_changes(&committed, &entry.schema);
+        let breaking = breaking_changes(&committed, &entry.schema);
         assert!(
-            broken.is_empty(),
-            "{}: {broken:?} break existing documents",
+            breaking.is_empty(),
+            "{}: {breaking:?} break existing documents",
             entry.name
         );
         assert_eq!(
@@ -342,8 +342,12 @@ fn i10_invalid_addresses_are_not_quoted() {
     let mut findings = Vec::new();
     for entry in entries() {
         // A secret may contain credentials.
-        let is_plain = |property: &Value| property["writeOnly"] != true;
-        let has_key = |key: &str| entry.schema["properties"].get(key).is_some_and(is_plain);
+        let is_not_secret = |property: &Value| property["writeOnly"] != true;
+        let has_key = |key: &str| {
+            entry.schema["properties"]
+                .get(key)
+                .is_some_and(is_not_secret)
+        };
         let mut keys = vec!["url", "endpoint", "addr", "brokers", "allowed_origins"];
         if entry.name.ends_with("mongodb") {
             keys.push("host");

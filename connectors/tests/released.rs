@@ -79,14 +79,14 @@ async fn file_source_position_is_offset_in_one_file_and_resumes_after_it() {
     config.format = RecordFormat::Csv;
     config.delimiter = ";".to_owned();
     config.mode = ReadMode::Once;
-    let (mut position, mut found) = (None, Vec::new());
+    let (mut position, mut rows) = (None, Vec::new());
     while let Some((payloads, next)) = read_after(&config, position.take()).await {
         let file_position: <FileSource as SourceConnector>::At =
             next.decode::<FilePosition>().unwrap();
         assert!(file_position.offset > 4, "{file_position:?}");
-        found.extend(payloads);
+        rows.extend(payloads);
         position = Some(next);
     }
     let row = |n: u32| format!(r#"{{"n":"{n}","m":"{}"}}"#, n + 1);
-    assert_eq!(found, [1, 3, 5].map(row));
+    assert_eq!(rows, [1, 3, 5].map(row));
 }

@@ -23,16 +23,17 @@ async fn append(buffer: &mut dyn RemoteLog, entries: &[Bytes]) -> Result<(), Con
 }
 
 async fn read(buffer: &mut dyn RemoteLog) -> Vec<(u64, String)> {
-    let mut all = Vec::new();
+    let mut entries = Vec::new();
     loop {
-        let next = buffer.read().await;
-        let next = next.unwrap_or_else(|error| panic!("{}", error.report()));
-        if next.is_empty() {
-            return all;
+        let chunk = buffer.read().await;
+        let chunk = chunk.unwrap_or_else(|error| panic!("{}", error.report()));
+        if chunk.is_empty() {
+            return entries;
         }
         let text = |entry: Bytes| String::from_utf8(entry.to_vec()).unwrap();
-        all.extend(
-            next.into_iter()
+        entries.extend(
+            chunk
+                .into_iter()
                 .map(|(number, entry)| (number, text(entry))),
         );
     }
@@ -42,8 +43,8 @@ fn entries(numbers: std::ops::Range<u32>) -> Vec<Bytes> {
     numbers.map(|n| format!("entry {n}").into()).collect()
 }
 
-fn texts(read: &[(u64, String)]) -> Vec<&str> {
-    read.iter().map(|(_, text)| &**text).collect()
+fn texts(entries: &[(u64, String)]) -> Vec<&str> {
+    entries.iter().map(|(_, text)| &**text).collect()
 }
 
 /// Runs the contract against a remote buffer. `restart` kills and restarts its server.
@@ -58,16 +59,16 @@ pub(crate) async fn check(factory: &dyn SinkFactory, mut restart: impl FnMut()) 
     append(&mut *first, &entries(203..205)).await.unwrap();
 
     let mut second = open(factory, "orders.v1").await;
-    let found = read(&mut *second).await;
+    let stored = read(&mut *second).await;
     let expected = entries(0..205);
     let expected: Vec<_> = expected
         .iter()
         .map(|one| std::str::from_utf8(one).unwrap())
         .collect();
-    assert_eq!(texts(&found), expected);
+    assert_eq!(texts(&stored), expected);
     assert!(
-        found[203].0 >= end && found[202].0 < end,
-        "{end}: {found:?}"
+        stored[203].0 >= end && stored[202].0 < end,
+        "{end}: {stored:?}"
     );
     // A separate reader can read any range concurrently.
     let mut reader = second
@@ -76,18 +77,18 @@ pub(crate) async fn check(factory: &dyn SinkFactory, mut restart: impl FnMut()) 
     let buffer_end = second.end().await.unwrap();
     for (from, max_entries) in [(205, 1), (3, 2), (0, 64), (100, 64)] {
         let (mut next, mut index) = (
-            found.get(from).map_or(buffer_end, |(number, _)| *number),
+            stored.get(from).map_or(buffer_end, |(number, _)| *number),
             from,
         );
         while next < buffer_end {
-            let part = reader.read(next..buffer_end, max_entries).await;
-            let part = part.unwrap_or_else(|error| panic!("{}", error.report()));
-            let Some((last, _)) = part.last() else { break };
+            let chunk = reader.read(next..buffer_end, max_entries).await;
+            let chunk = chunk.unwrap_or_else(|error| panic!("{}", error.report()));
+            let Some((last, _)) = chunk.last() else { break };
             next = last + 1;
-            for (number, entry) in part {
+            for (number, entry) in chunk {
                 assert_eq!(
                     (number, &entry[..]),
-                    (found[index].0, found[index].1.as_bytes())
+                    (stored[index].0, stored[index].1.as_bytes())
                 );
                 index += 1;
             }
@@ -108,6 +109,6 @@ pub(crate) async fn check(factory: &dyn SinkFactory, mut restart: impl FnMut()) 
     let mut other = open(factory, "orders").await;
     assert!(
         read(&mut *other).await.is_empty(),
-        "each workflow has its own"
+        "each workflow has its own buffer"
     );
 }

@@ -122,14 +122,17 @@ async fn replicates_database_to_each_sql_sink_with_minimal_config() {
         maria.sql(customers).replace('\t', "|"),
         source.sql(customers)
     );
-    let plain = "SELECT customer, no, total FROM orders ORDER BY customer, no";
-    assert_eq!(maria.sql(plain).replace('\t', "|"), source.sql(plain));
-    let read = std::process::Command::new("sqlite3")
+    let portable_query = "SELECT customer, no, total FROM orders ORDER BY customer, no";
+    assert_eq!(
+        maria.sql(portable_query).replace('\t', "|"),
+        source.sql(portable_query)
+    );
+    let output = std::process::Command::new("sqlite3")
         .arg(&file)
-        .arg(plain)
+        .arg(portable_query)
         .output();
-    let read = String::from_utf8(read.unwrap().stdout).unwrap();
-    assert_eq!(read.trim_end(), source.sql(plain));
+    let output = String::from_utf8(output.unwrap().stdout).unwrap();
+    assert_eq!(output.trim_end(), source.sql(portable_query));
     drop(cdc);
     for sink in &mut sinks {
         sink.close().await.unwrap();

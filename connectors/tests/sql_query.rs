@@ -60,30 +60,32 @@ async fn open(config: &Value) -> Box<dyn Source> {
 
 /// Reads `count` messages.
 async fn read(source: &mut Box<dyn Source>, count: usize) -> Vec<Message> {
-    let mut all = Vec::new();
-    while all.len() < count {
+    let mut messages = Vec::new();
+    while messages.len() < count {
         let limit = ReadLimit {
-            messages: count - all.len(),
+            messages: count - messages.len(),
             ..LIMIT
         };
         let read = timeout(TIMEOUT, source.read(limit)).await;
-        match read.unwrap_or_else(|_| panic!("got {} of {count} rows", all.len())) {
-            Ok(ReadOutcome::Batch(batch)) => all.extend(batch.messages),
-            Ok(ReadOutcome::End) => panic!("it ended after {} of {count} rows", all.len()),
+        match read.unwrap_or_else(|_| panic!("got {} of {count} rows", messages.len())) {
+            Ok(ReadOutcome::Batch(batch)) => messages.extend(batch.messages),
+            Ok(ReadOutcome::End) => {
+                panic!("the source ended after {} of {count} rows", messages.len())
+            }
             Err(error) => panic!("{}", error.report()),
         }
     }
-    all
+    messages
 }
 
 /// Reads until the source ends.
 async fn read_all(source: &mut Box<dyn Source>) -> Vec<Message> {
-    let mut all = Vec::new();
+    let mut messages = Vec::new();
     loop {
         let read = timeout(TIMEOUT, source.read(LIMIT)).await;
-        match read.expect("it ends in time") {
-            Ok(ReadOutcome::Batch(batch)) => all.extend(batch.messages),
-            Ok(ReadOutcome::End) => return all,
+        match read.expect("the source ends in time") {
+            Ok(ReadOutcome::Batch(batch)) => messages.extend(batch.messages),
+            Ok(ReadOutcome::End) => return messages,
             Err(error) => panic!("{}", error.report()),
         }
     }
@@ -96,7 +98,7 @@ async fn first_error(config: &Value) -> String {
         Err(error) => return error.report(),
     };
     let read = timeout(TIMEOUT, source.read(LIMIT)).await;
-    match read.expect("it responds in time") {
+    match read.expect("the source responds in time") {
         Ok(read) => panic!("expected an error: {read:?}"),
         Err(error) => error.report(),
     }

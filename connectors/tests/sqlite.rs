@@ -177,22 +177,25 @@ async fn values_are_stored_exactly_or_rejected() {
     let config = json!({"table": "old", "mapping": "auto"});
     let findings = factory(&file.path(), config.clone()).check().await.unwrap();
     assert!(findings[0].text.contains("`code`"), "{findings:?}");
-    let mut other = context(1);
-    other.sink = "old".into();
-    let mut sink = factory(&file.path(), config).open(other).await.unwrap();
-    let all = [
+    let mut old_context = context(1);
+    old_context.sink = "old".into();
+    let mut sink = factory(&file.path(), config)
+        .open(old_context)
+        .await
+        .unwrap();
+    let messages = [
         r#"{"id": 1, "code": "a7", "n": "5"}"#,
         r#"{"id": 2, "code": "007"}"#,
         r#"{"id": 3, "n": 18446744073709551615}"#,
     ];
-    let all = all.map(|payload| Message::new("x", payload));
-    let outcomes = write(&mut sink, &batch(1, all.clone())).await;
+    let messages = messages.map(|payload| Message::new("x", payload));
+    let outcomes = write(&mut sink, &batch(1, messages.clone())).await;
     assert_eq!(outcome_codes(&outcomes), "wxr");
     assert!(
         format!("{:?}", outcomes[1]).contains("declared as STRING"),
         "{outcomes:?}"
     );
-    let [.., last] = all;
+    let [.., last] = messages;
     assert_eq!(
         outcome_codes(&write(&mut sink, &batch(3, [last])).await),
         "x"
@@ -331,9 +334,9 @@ async fn truncate_removes_only_documents_of_that_table() {
         "w"
     );
     assert_eq!(file.sql("SELECT count(*) FROM a"), "0");
-    let around = [document("a", "4"), truncate(), document("a", "6")];
+    let around_truncate = [document("a", "4"), truncate(), document("a", "6")];
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(4, around)).await),
+        outcome_codes(&write(&mut sink, &batch(4, around_truncate)).await),
         "www"
     );
     assert_eq!(file.sql("SELECT id FROM a; SELECT id FROM b"), "6 2");
@@ -352,7 +355,7 @@ async fn soft_delete_works_when_new_columns_are_ignored() {
         ]
         .concat(),
     );
-    let all = [
+    let messages = [
         change(
             "t",
             CREATE,
@@ -363,7 +366,7 @@ async fn soft_delete_works_when_new_columns_are_ignored() {
         note_change("t", DELETE, 1, "a"),
     ];
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(1, all)).await),
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
         "www"
     );
     assert_eq!(file.sql("SELECT * FROM t ORDER BY id"), "1|a|1 2|b|0");
@@ -430,8 +433,8 @@ async fn each_file_problem_has_its_own_error_message() {
             .unwrap();
         assert!(error.report().contains(expected), "{}", error.report());
     }
-    let absent = factory(&file.path(), json!({"create_table": false}));
-    let error = absent.probe().await.unwrap_err();
+    let without_create = factory(&file.path(), json!({"create_table": false}));
+    let error = without_create.probe().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(
         error.report().contains("does not exist"),
@@ -459,11 +462,11 @@ impl SinkDriver for SqliteSinkDriver {
         let rows = self.file.sql("SELECT id, hex(data) FROM suite ORDER BY id");
         let effect = |row: &str| {
             let (id, hex) = row.split_once('|').unwrap();
-            let pairs = (0..hex.len()).step_by(2);
-            let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+            let offsets = (0..hex.len()).step_by(2);
+            let byte = |offset: usize| u8::from_str_radix(&hex[offset..offset + 2], 16).unwrap();
             TargetEffect {
                 id: id.to_owned().into(),
-                payload: pairs.map(byte).collect(),
+                payload: offsets.map(byte).collect(),
             }
         };
         rows.split_whitespace().map(effect).collect()
@@ -481,9 +484,9 @@ impl SinkDriver for SqliteSinkDriver {
 
 #[tokio::test]
 async fn sink_sqlite() {
-    let mut suite = SqliteSinkDriver {
+    let mut driver = SqliteSinkDriver {
         file: TempSqliteFile::new(),
         resets: 0,
     };
-    check_sink(&mut suite).await;
+    check_sink(&mut driver).await;
 }

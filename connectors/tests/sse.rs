@@ -43,8 +43,8 @@ impl SseSourceDriver {
             let last = received
                 .header("last-event-id")
                 .map_or(0, |id| id.parse().unwrap());
-            let events = (last..*shared_count.lock().unwrap()).map(|nth| {
-                let number = nth + 1;
+            let events = (last..*shared_count.lock().unwrap()).map(|index| {
+                let number = index + 1;
                 format!("id: {number}\nevent: change\ndata: {{\"number\":\ndata: {number}}}\n\n")
             });
             let events: String = events.collect();
@@ -208,7 +208,7 @@ async fn reconnects_after_idle_timeout() {
     let head = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\nretry: 5\n\n";
     first.write_all(head.as_bytes()).await.unwrap();
     let reconnect = tokio::time::timeout(Duration::from_secs(20), listener.accept()).await;
-    assert!(reconnect.is_ok(), "it did not reconnect");
+    assert!(reconnect.is_ok(), "the source did not reconnect");
 }
 
 #[tokio::test]

@@ -217,18 +217,20 @@ async fn receives_only_messages_sent_while_connected() {
         let received = server.received.lock().unwrap();
         let (target, headers) = &received.requests[0];
         assert_eq!(target, "/v1/prices?key=k");
-        let has = |name: &str, value: &str| headers.contains(&(name.to_owned(), value.to_owned()));
+        let has_header =
+            |name: &str, value: &str| headers.contains(&(name.to_owned(), value.to_owned()));
         assert!(
-            has("authorization", "Bearer t0ken") && has("sec-websocket-protocol", "v2, v1"),
+            has_header("authorization", "Bearer t0ken")
+                && has_header("sec-websocket-protocol", "v2, v1"),
             "{headers:?}"
         );
     }
     let position = reader.position.clone();
     reader.source.close().await.unwrap();
-    let mut again = TestSourceReader::open(&*factory, position.clone()).await;
-    again.payloads(1).await;
+    let mut reopened = TestSourceReader::open(&*factory, position.clone()).await;
+    reopened.payloads(1).await;
     // Positions must keep increasing across reopens, for sinks that store them.
-    let (earlier, later) = (position.unwrap(), again.position.unwrap());
+    let (earlier, later) = (position.unwrap(), reopened.position.unwrap());
     assert!(factory.covers(&later, &earlier).unwrap());
     assert!(!factory.covers(&earlier, &later).unwrap());
 }
@@ -380,14 +382,14 @@ async fn handshake_and_size_errors_include_hints() {
 #[tokio::test]
 async fn tls_accepts_only_certificate_from_configured_ca() {
     let server = MockWebSocketServer::start(no_reply).await;
-    let shield = crate::http::tls::TlsProxy::for_port(server.address.port()).await;
-    let url = format!("wss://{}/in", shield.address);
-    let config = json!({"url": url, "tls": {"ca_file": shield.ca_file}});
+    let proxy = crate::http::tls::TlsProxy::for_port(server.address.port()).await;
+    let url = format!("wss://{}/in", proxy.address);
+    let config = json!({"url": url, "tls": {"ca_file": proxy.ca_file}});
     let mut sink = open(&config).await;
     sink.write(&batch(&["1"])).await.unwrap();
     assert_eq!(server.texts(), ["1"]);
-    let other = crate::http::tls::TlsProxy::for_port(server.address.port()).await;
-    let config = json!({"url": url, "tls": {"ca_file": other.ca_file}});
+    let other_proxy = crate::http::tls::TlsProxy::for_port(server.address.port()).await;
+    let config = json!({"url": url, "tls": {"ca_file": other_proxy.ca_file}});
     let error = source("websocket", &config).probe().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
 }

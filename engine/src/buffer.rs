@@ -56,7 +56,7 @@ pub(crate) struct LostRange {
     /// Exclusive end of the range.
     pub(crate) to: u64,
     pub(crate) segment: u64,
-    /// Offset in the segment file at which the damage starts.
+    /// Offset in the segment file at which the corruption starts.
     pub(crate) offset: u64,
 }
 
@@ -107,11 +107,11 @@ impl WorkflowBuffer {
     /// Returns the ingest time of the newest message, in milliseconds since the Unix epoch, or
     /// `None` if none has arrived in this run.
     pub(crate) fn newest_ms(&self) -> Option<i64> {
-        let at_ms = match self {
+        let newest_ms = match self {
             Self::Ring(ring) => ring.newest_ms(),
             Self::File(file) => file.newest_ms(),
         };
-        (at_ms > 0).then_some(at_ms)
+        (newest_ms > 0).then_some(newest_ms)
     }
 
     /// Returns the ring if this is an in-memory buffer.
@@ -147,7 +147,7 @@ pub(crate) enum BufferReader {
 }
 
 impl BufferReader {
-    /// Waits for at least one message and returns what is available, up to the limit. Damaged
+    /// Waits for at least one message and returns what is available, up to the limit. Corrupt
     /// ranges are reported (I6).
     ///
     /// # Cancel safety

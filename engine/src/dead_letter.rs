@@ -70,7 +70,7 @@ pub enum DeadLetterOrigin {
     Sink(Text),
     /// A step failed. The message is stored as it entered the graph.
     Node(Text),
-    /// The log is damaged at this location. The dead letter is a placeholder for the unreadable
+    /// The log is corrupt at this location. The dead letter is a placeholder for the unreadable
     /// messages (I6).
     Log(Text),
 }
@@ -124,7 +124,7 @@ pub struct DeadLetter {
 }
 
 impl DeadLetter {
-    /// Returns whether this is a placeholder for damaged messages or for one too large for the log.
+    /// Returns whether this is a placeholder for corrupt messages or for one too large for the log.
     /// There is nothing to replay.
     pub fn is_lost(&self) -> bool {
         matches!(self.origin, DeadLetterOrigin::Log(_))
@@ -184,9 +184,9 @@ impl DeadLetterQueue {
     }
 
     fn with_stream(log: DataLog, workflow: Text, stream: StreamId) -> Self {
-        let closings = log.log().find_stream(&keys::closed_dead_letters(&workflow));
+        let closed_stream = log.log().find_stream(&keys::closed_dead_letters(&workflow));
         Self {
-            closed_stream: Arc::new(closings.map_or_else(OnceLock::new, OnceLock::from)),
+            closed_stream: Arc::new(closed_stream.map_or_else(OnceLock::new, OnceLock::from)),
             log,
             workflow,
             stream,
@@ -279,15 +279,15 @@ impl DeadLetterQueue {
             .log
             .log()
             .read(self.stream, Seq(from), limit, ReadVisibility::Durable);
-        let records = records.map_err(|error| damaged(from, &error))?;
-        let mut letters = Vec::with_capacity(records.len());
+        let records = records.map_err(|error| corrupt_error(from, &error))?;
+        let mut dead_letters = Vec::with_capacity(records.len());
         let mut states = marks::MarkReader::new(self.log.log(), &self.workflow);
-        for found in records {
-            let seq = found.seq.0;
-            let entry = decode(&found.payload).map_err(|error| damaged(seq, &error))?;
-            letters.push(entry.into_letter(seq, states.state(seq)));
+        for record in records {
+            let seq = record.seq.0;
+            let entry = decode(&record.payload).map_err(|error| corrupt_error(seq, &error))?;
+            dead_letters.push(entry.into_dead_letter(seq, states.state(seq)));
         }
-        Ok(letters)
+        Ok(dead_letters)
     }
 
     /// Returns one dead letter.
@@ -304,9 +304,9 @@ impl DeadLetterQueue {
     pub(crate) fn get_open(&self, seqs: &[u64]) -> Result<Vec<DeadLetter>, DeadLetterError> {
         seqs.iter()
             .map(|seq| {
-                let letter = self.get(*seq)?;
-                match letter.state {
-                    DeadLetterState::Open => Ok(letter),
+                let dead_letter = self.get(*seq)?;
+                match dead_letter.state {
+                    DeadLetterState::Open => Ok(dead_letter),
                     _ => Err(DeadLetterError::Closed { seq: *seq }),
                 }
             })
@@ -316,32 +316,35 @@ impl DeadLetterQueue {
     /// Permanently discards dead letters and returns their count.
     pub async fn discard(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
         let _guard = self.lock_updates().await;
-        let letters = self.get_open(seqs)?;
-        self.mark(&letters, DeadLetterState::Discarded).await?;
-        self.key_queues.on_closed(&letters);
-        Ok(letters.len() as u64)
+        let dead_letters = self.get_open(seqs)?;
+        self.mark(&dead_letters, DeadLetterState::Discarded).await?;
+        self.key_queues.on_closed(&dead_letters);
+        Ok(dead_letters.len() as u64)
     }
 
     /// Records the new state of dead letters.
     pub(crate) async fn mark(
         &self,
-        letters: &[DeadLetter],
+        dead_letters: &[DeadLetter],
         state: DeadLetterState,
     ) -> Result<(), LogError> {
         self.log
             .append(|| {
                 let mut batch = Batch::new();
-                self.put_marks(letters, state, &mut batch);
+                self.put_marks(dead_letters, state, &mut batch);
                 batch
             })
             .await
     }
 
-    fn put_marks(&self, letters: &[DeadLetter], state: DeadLetterState, batch: &mut Batch) {
+    fn put_marks(&self, dead_letters: &[DeadLetter], state: DeadLetterState, batch: &mut Batch) {
         let (first, next) = self.bounds();
-        let seqs: Vec<u64> = letters.iter().map(|letter| letter.seq).collect();
+        let seqs: Vec<u64> = dead_letters
+            .iter()
+            .map(|dead_letter| dead_letter.seq)
+            .collect();
         self.put_closed(&seqs, batch);
-        let kept = marks::put(
+        let first_open = marks::put(
             self.log.log(),
             &self.workflow,
             &seqs,
@@ -349,8 +352,8 @@ impl DeadLetterQueue {
             first..next,
             batch,
         );
-        if kept > first {
-            batch.trim(self.stream, Seq(kept));
+        if first_open > first {
+            batch.trim(self.stream, Seq(first_open));
         }
         batch.reserved();
     }
@@ -367,14 +370,14 @@ impl DeadLetterQueue {
     pub(crate) async fn write_with(
         &self,
         entries: &[DeadLetterEntry],
-        extend: impl Fn(&mut Batch),
+        add_operations: impl Fn(&mut Batch),
     ) -> Result<(), LogError> {
         let enqueued = self.log.enqueue(|| {
             let mut batch = Batch::new();
             for entry in entries {
                 batch.append_with(self.stream, |out| record::encode(entry, out));
             }
-            extend(&mut batch);
+            add_operations(&mut batch);
             // I8: dead letters may use the reserved disk space.
             batch.reserved();
             batch
@@ -402,7 +405,7 @@ pub(crate) fn chunk_len(entries: &[DeadLetterEntry]) -> usize {
     entries.iter().take_while(fits).count()
 }
 
-fn damaged(seq: u64, error: &dyn std::fmt::Display) -> DeadLetterError {
+fn corrupt_error(seq: u64, error: &dyn std::fmt::Display) -> DeadLetterError {
     DeadLetterError::Damaged {
         seq,
         reason: error.to_string(),

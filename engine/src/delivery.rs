@@ -76,18 +76,18 @@ pub(crate) struct DeliverySetup {
     /// The buffer that messages are read from.
     pub(crate) buffer: WorkflowBuffer,
     pub(crate) dead_letters: Option<DeadLetterQueue>,
-    pub(crate) recovery: Arc<ReplayCoordinator>,
+    pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) metrics: EngineMetrics,
     /// Compares source positions. Set if the source is re-readable and the acknowledgment level is
     /// `delivered`.
-    pub(crate) covers: Option<Arc<dyn SourceFactory>>,
+    pub(crate) position_comparer: Option<Arc<dyn SourceFactory>>,
     /// Whether the sink skips table-level events that it cannot apply.
     pub(crate) ignores_table_events: bool,
     /// Maximum number of messages per second.
     pub(crate) rate_limit: Option<u64>,
     /// Signals when to stop waiting for the sink.
-    pub(crate) halt: SinkShutdown,
+    pub(crate) shutdown: SinkShutdown,
     pub(crate) flow: Arc<FlowControl>,
     pub(crate) crash_watch: Option<CrashWatch>,
 }
@@ -108,7 +108,7 @@ pub(crate) struct SinkDelivery {
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
     dead_letters: Option<DeadLetterQueue>,
-    recovery: Arc<ReplayCoordinator>,
+    replay_coordinator: Arc<ReplayCoordinator>,
     /// Whether the last request to the sink failed.
     is_unreachable: Arc<AtomicBool>,
     status: WorkflowStatusReporter,
@@ -118,12 +118,12 @@ pub(crate) struct SinkDelivery {
     skipped: IntCounter,
     errors: IntCounter,
     duration: Histogram,
-    covers: Option<Arc<dyn SourceFactory>>,
+    position_comparer: Option<Arc<dyn SourceFactory>>,
     ignores_table_events: bool,
     rate_limiter: Option<Arc<SinkRateLimiter>>,
     /// The sink's last position in each partition, if the source is partitioned.
     partition_positions: Arc<Mutex<Option<Position>>>,
-    halt: SinkShutdown,
+    shutdown: SinkShutdown,
     flow: Arc<FlowControl>,
     crash_watch: Option<CrashWatch>,
 }
@@ -139,21 +139,21 @@ impl SinkDelivery {
             progress,
             buffer,
             dead_letters,
-            recovery,
+            replay_coordinator,
             status,
             metrics,
-            covers,
+            position_comparer,
             ignores_table_events,
             rate_limit,
-            halt,
+            shutdown,
             flow,
             crash_watch,
         } = setup;
         let labels = [&*context.workflow, &*plan.id];
-        let stage = [labels[0], &*source, "sink"];
+        let stage_labels = [labels[0], &*source, "sink"];
         let rate_limiter = rate_limit.map(|limit| {
-            let waited = metrics.rate_limit_waits.with_label_values(&labels);
-            Arc::new(SinkRateLimiter::new(limit, waited))
+            let wait_counter = metrics.rate_limit_waits.with_label_values(&labels);
+            Arc::new(SinkRateLimiter::new(limit, wait_counter))
         });
         Self {
             index,
@@ -162,7 +162,7 @@ impl SinkDelivery {
             writes: metrics.sink_writes.with_label_values(&labels),
             write_errors: metrics.sink_write_errors.with_label_values(&labels),
             skipped: metrics.sink_skipped.with_label_values(&labels),
-            errors: metrics.errors.with_label_values(&stage),
+            errors: metrics.errors.with_label_values(&stage_labels),
             duration: metrics.duration.with_label_values(&[labels[0]]),
             workflow: context.workflow.clone(),
             source,
@@ -174,15 +174,15 @@ impl SinkDelivery {
             progress,
             buffer,
             dead_letters,
-            recovery,
+            replay_coordinator,
             is_unreachable: Arc::default(),
             status,
             metrics,
-            covers,
+            position_comparer,
             ignores_table_events,
             rate_limiter,
             partition_positions: Arc::default(),
-            halt,
+            shutdown,
             flow,
             crash_watch,
         }
@@ -196,9 +196,9 @@ impl SinkDelivery {
             .as_mut()
             .filter(|position| !position.is_whole())
         {
-            let mut all = self.partition_positions().clone();
-            source_position::merge(&mut all, position);
-            *position = all.unwrap_or_else(|| position.clone());
+            let mut merged = self.partition_positions().clone();
+            source_position::merge(&mut merged, position);
+            *position = merged.unwrap_or_else(|| position.clone());
         }
     }
 
@@ -216,10 +216,10 @@ impl SinkDelivery {
 
     /// Writes until the feed ends, then flushes and closes the sink.
     pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
-        let terms = self.factory.terms();
+        let capabilities = self.factory.terms();
         let partial = self.factory.spec().partial;
-        let mut batcher = SinkBatcher::new(feed, &self.plan, partial, terms);
-        let mut unconfirmed = UnconfirmedWrites::new(terms.confirms_later, self.backoff());
+        let mut batcher = SinkBatcher::new(feed, &self.plan, partial, capabilities);
+        let mut unconfirmed = UnconfirmedWrites::new(capabilities.confirms_later, self.backoff());
         loop {
             let Some(mut sink) = self.open().await? else {
                 return Ok(());
@@ -248,11 +248,12 @@ impl SinkDelivery {
         batcher: &mut SinkBatcher,
         unconfirmed: &mut UnconfirmedWrites,
     ) -> Result<bool, StopReason> {
-        let mut committed = CommittedFilter::new(sink, &*self.factory, self.covers.clone());
+        let mut committed =
+            CommittedFilter::new(sink, &*self.factory, self.position_comparer.clone());
         for position in sink
             .committed()
             .iter()
-            .filter_map(|row| row.position.as_ref())
+            .filter_map(|offset| offset.position.as_ref())
         {
             if !position.is_whole() {
                 source_position::merge(&mut self.partition_positions(), position);
@@ -261,10 +262,10 @@ impl SinkDelivery {
         let mut skipped = 0;
         loop {
             batcher.resize(self.flow.batch_messages());
-            let Some(next) = batcher.next(unconfirmed.deadline()).await? else {
+            let Some(action) = batcher.next(unconfirmed.deadline()).await? else {
                 return Ok(true);
             };
-            let (records, boundary, transactions) = match next {
+            let (records, boundary, transactions) = match action {
                 DeliveryAction::Write(records, boundary, transactions) => {
                     (records, boundary, transactions)
                 }
@@ -279,8 +280,8 @@ impl SinkDelivery {
                 }
                 DeliveryAction::Flush => continue,
             };
-            let (records, stop) = self.filter_supported(records);
-            if let Some(stop) = stop {
+            let (records, stop_reason) = self.filter_supported(records);
+            if let Some(stop_reason) = stop_reason {
                 // Write everything before the event, then stop, so that an operator can repair the
                 // target from that point.
                 let boundary = pending_batch::boundary_after(&records);
@@ -293,13 +294,13 @@ impl SinkDelivery {
                         )
                         .await?;
                 if is_written && self.finish(sink, unconfirmed).await? {
-                    return Err(stop);
+                    return Err(stop_reason);
                 }
                 return Ok(false);
             }
-            let offered = records.len();
+            let total = records.len();
             let records = committed.skip(records);
-            skipped += offered - records.len();
+            skipped += total - records.len();
             if skipped > 0 && !records.is_empty() {
                 tracing::info!(
                     workflow = %self.workflow, sink = %self.id, messages = skipped,
@@ -350,19 +351,23 @@ impl SinkDelivery {
     async fn deliver(
         &self,
         sink: &mut dyn Sink,
-        part: PendingBatch,
+        batch: PendingBatch,
         unconfirmed: &mut UnconfirmedWrites,
     ) -> Result<bool, StopReason> {
-        let mut parts = self.isolate(part);
+        let mut stack = self.isolate(batch);
         let mut attempts = BatchRetryState::new(self.backoff());
-        let mut is_whole = true;
-        while let Some(part) = parts.pop() {
-            let bytes = part.bytes();
-            let end = self.write_batch(sink, part, &mut attempts, unconfirmed.has_pending());
+        let mut is_first_rejection = true;
+        while let Some(batch) = stack.pop() {
+            let bytes = batch.bytes();
+            let end = self.write_batch(sink, batch, &mut attempts, unconfirmed.has_pending());
             match end.await? {
                 // I3: every message in the batch is confirmed or fsynced as a dead letter.
                 BatchWriteEnd::Done(mark) => {
-                    if let Some(position) = mark.position.as_ref().filter(|at| !at.is_whole()) {
+                    if let Some(position) = mark
+                        .position
+                        .as_ref()
+                        .filter(|candidate| !candidate.is_whole())
+                    {
                         source_position::merge(&mut self.partition_positions(), position);
                     }
                     if let Some(mark) = unconfirmed.record(mark, bytes) {
@@ -373,21 +378,21 @@ impl SinkDelivery {
                     }
                 }
                 BatchWriteEnd::Lost => return Ok(false),
-                BatchWriteEnd::Rejected(part) => {
+                BatchWriteEnd::Rejected(batch) => {
                     // One bad message causes many halves to be rejected, so only the first
                     // rejection affects the batch size.
-                    if std::mem::take(&mut is_whole) {
-                        self.flow.record_rejection(part.len());
+                    if std::mem::take(&mut is_first_rejection) {
+                        self.flow.record_rejection(batch.len());
                     }
                     // The whole batch was rejected: bisect it, in order, until the bad message is
                     // isolated.
-                    let (first, second) = part.bisect();
-                    parts.push(second);
-                    parts.push(first);
+                    let (first, second) = batch.bisect();
+                    stack.push(second);
+                    stack.push(first);
                 }
                 BatchWriteEnd::Probe(first, rest) => {
-                    parts.push(rest);
-                    parts.push(first);
+                    stack.push(rest);
+                    stack.push(first);
                     continue;
                 }
             }

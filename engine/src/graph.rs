@@ -81,18 +81,18 @@ impl GraphTarget<'_> {
 
 /// A compiled graph. Immutable and shared by all evaluators.
 pub(crate) struct CompiledGraph {
-    infos: Vec<StepInfo>,
+    step_infos: Vec<StepInfo>,
     edges: Vec<Text>,
     steps: Vec<CompiledStep>,
     topology: Vec<StepTopology>,
     /// Entry steps. Messages enter at the first one by default.
     sources: Vec<usize>,
     /// Sinks downstream of a step that can fail. The original message must be kept for them.
-    fallible: SinkSet,
+    fallible_sinks: SinkSet,
     /// The schema that messages are validated against on entry.
-    gate: Option<Arc<SchemaGate>>,
+    schema_gate: Option<Arc<SchemaGate>>,
     /// The only path through the graph, if it is linear.
-    pipe: Option<PassthroughRoute>,
+    passthrough: Option<PassthroughRoute>,
 }
 
 impl CompiledGraph {
@@ -106,10 +106,10 @@ impl CompiledGraph {
     /// `/edges/…`.
     pub(crate) fn compile(
         document: &GraphDocument,
-        goal: GraphTarget<'_>,
+        target: GraphTarget<'_>,
     ) -> Result<Self, ConfigProblems> {
         let mut report = ValidationReport::default();
-        let graph = compile(document, goal, &mut report);
+        let graph = compile(document, target, &mut report);
         match graph {
             Some(graph) if report.problems.is_empty() => Ok(graph),
             _ => Err(report.problems),
@@ -119,12 +119,12 @@ impl CompiledGraph {
     /// Adopts the schema of another version. A backlog is validated against the current schema, so
     /// that fixing the schema also unblocks messages that are already buffered.
     pub(crate) fn adopt_schema(&mut self, other: &Self) {
-        self.gate.clone_from(&other.gate);
+        self.schema_gate.clone_from(&other.schema_gate);
     }
 
     /// Returns the steps in definition order.
     pub(crate) fn steps(&self) -> &[StepInfo] {
-        &self.infos
+        &self.step_infos
     }
 
     /// Returns the edge IDs in definition order. An edge without an ID is named after its
@@ -136,7 +136,7 @@ impl CompiledGraph {
     /// Returns the decoder for a message at its entry point.
     pub(crate) fn decoder_of(&self, message: &Message) -> Option<&dyn Decoder> {
         match self.entry_point(message) {
-            Some((at, None)) => self.decoder_at(at),
+            Some((index, None)) => self.decoder_at(index),
             _ => None,
         }
     }
@@ -144,8 +144,9 @@ impl CompiledGraph {
     /// Returns whether a step needs the message's original payload parsed as JSON.
     pub(crate) fn reads_json(&self, message: &Message) -> bool {
         let entry = self.entry_point(message);
-        entry
-            .is_some_and(|(at, _)| self.topology[at].reads_payload && self.decoder_at(at).is_none())
+        entry.is_some_and(|(index, _)| {
+            self.topology[index].reads_payload && self.decoder_at(index).is_none()
+        })
     }
 
     fn decoder_at(&self, source: usize) -> Option<&dyn Decoder> {
@@ -160,21 +161,21 @@ impl CompiledGraph {
         let order = topology::topological_order(&self.topology)
             .unwrap_or_default()
             .into_iter();
-        let operators = order.filter_map(|at| {
-            let StepAction::Stateful(memory) = &self.steps[at].action else {
+        let operators = order.filter_map(|index| {
+            let StepAction::Stateful(stateful) = &self.steps[index].action else {
                 return None;
             };
-            let branches = self.topology[at]
+            let branches = self.topology[index]
                 .edges
                 .iter()
                 .map(|edge| edge.branch.into());
             let operator = StatefulStep {
-                node: self.infos[at].id.clone(),
-                kind: self.infos[at].kind,
-                logic: memory.operator.clone(),
+                step_id: self.step_infos[index].id.clone(),
+                kind: self.step_infos[index].kind,
+                logic: stateful.operator.clone(),
                 output_labels: branches.collect(),
             };
-            Some((memory.sink?, operator))
+            Some((stateful.sink?, operator))
         });
         operators.collect()
     }
@@ -183,7 +184,7 @@ impl CompiledGraph {
     pub(crate) fn encoders(&self, only: SinkSet) -> impl Iterator<Item = &dyn Encoder> {
         self.steps
             .iter()
-            .filter_map(move |node| match &node.action {
+            .filter_map(move |step| match &step.action {
                 StepAction::Sink(Some(sink), encoder) if only.contains(*sink) => encoder.as_deref(),
                 _ => None,
             })
@@ -193,12 +194,12 @@ impl CompiledGraph {
     pub(crate) fn has_lookups(&self) -> bool {
         self.steps
             .iter()
-            .any(|node| matches!(node.action, StepAction::Lookup(_)))
+            .any(|step| matches!(step.action, StepAction::Lookup(_)))
     }
 
     /// Returns the step at an index if it is a lookup.
-    pub(crate) fn lookup(&self, node: usize) -> Option<&LookupStep> {
-        match &self.steps.get(node)?.action {
+    pub(crate) fn lookup(&self, step: usize) -> Option<&LookupStep> {
+        match &self.steps.get(step)?.action {
             StepAction::Lookup(lookup) => Some(lookup),
             _ => None,
         }
@@ -206,8 +207,8 @@ impl CompiledGraph {
 
     /// Connects lookup steps to their sources. No connection is opened yet.
     pub(crate) fn connect(&self, lookup_sources: &[SinkPlan]) {
-        for node in 0..self.steps.len() {
-            if let Some(lookup) = self.lookup(node) {
+        for step in 0..self.steps.len() {
+            if let Some(lookup) = self.lookup(step) {
                 lookup.connect(lookup_sources);
             }
         }
@@ -215,25 +216,25 @@ impl CompiledGraph {
 
     /// Returns whether the graph does more than route messages to sinks.
     pub(crate) fn may_take_long(&self) -> bool {
-        !self.fallible.is_empty()
+        !self.fallible_sinks.is_empty()
     }
 
     /// Returns whether any step, decoder, encoder or schema processes messages.
     pub(crate) fn computes(&self) -> bool {
         let decodes = |source: &usize| self.decoder_at(*source).is_some();
-        self.may_take_long() || self.gate.is_some() || self.sources.iter().any(decodes)
+        self.may_take_long() || self.schema_gate.is_some() || self.sources.iter().any(decodes)
     }
 
     /// Returns whether messages enter at a step.
-    pub(crate) fn is_source(&self, node: usize) -> bool {
-        self.sources.contains(&node)
+    pub(crate) fn is_source(&self, step: usize) -> bool {
+        self.sources.contains(&step)
     }
 
     /// Returns the sinks downstream of a step.
-    pub(crate) fn downstream_sinks(&self, node: usize) -> SinkSet {
+    pub(crate) fn downstream_sinks(&self, step: usize) -> SinkSet {
         self.topology
-            .get(node)
-            .map_or_else(SinkSet::default, |links| links.downstream)
+            .get(step)
+            .map_or_else(SinkSet::default, |step_topology| step_topology.downstream)
     }
 
     /// Returns whether each step is reachable.
@@ -244,10 +245,10 @@ impl CompiledGraph {
 
 fn compile(
     document: &GraphDocument,
-    goal: GraphTarget<'_>,
+    target: GraphTarget<'_>,
     report: &mut ValidationReport,
 ) -> Option<CompiledGraph> {
-    if let GraphTarget::Sinks(sinks) = goal
+    if let GraphTarget::Sinks(sinks) = target
         && sinks.len() > SinkSet::MAX
     {
         let message = format!(
@@ -261,25 +262,25 @@ fn compile(
     if !report.problems.is_empty() {
         return None;
     }
-    let nodes = read_steps(document, goal, report);
-    let sources: Vec<usize> = (0..nodes.len())
-        .filter(|at| document.nodes[*at].kind == "source")
+    let steps = read_steps(document, target, report);
+    let sources: Vec<usize> = (0..steps.len())
+        .filter(|index| document.nodes[*index].kind == "source")
         .collect();
     if sources.is_empty() {
         report.error("/nodes", "the workflow has no step of type `source`");
     }
-    let mut topology = topology::connect(document, &nodes, report);
-    let mut nodes: Vec<CompiledStep> = nodes.into_iter().collect::<Option<_>>()?;
-    assign_operator_indexes(document, &mut nodes, goal, report);
+    let mut topology = topology::connect(document, &steps, report);
+    let mut steps: Vec<CompiledStep> = steps.into_iter().collect::<Option<_>>()?;
+    assign_operator_indexes(document, &mut steps, target, report);
     let source = *sources.first()?;
-    topology::analyze(document, &nodes, goal, &mut topology, &sources, report);
-    let infos = document.nodes.iter().zip(&nodes);
-    let infos = infos.map(|(document, node)| StepInfo {
+    topology::analyze(document, &steps, target, &mut topology, &sources, report);
+    let infos = document.nodes.iter().zip(&steps);
+    let infos = infos.map(|(document, step)| StepInfo {
         id: document.id.as_str().into(),
-        kind: node.kind,
-        sink: match node.action {
+        kind: step.kind,
+        sink: match step.action {
             StepAction::Sink(sink, _) => sink,
-            StepAction::Stateful(ref memory) => memory.sink,
+            StepAction::Stateful(ref stateful) => stateful.sink,
             _ => None,
         },
     });
@@ -289,43 +290,43 @@ fn compile(
         report.error(format!("/nodes/{source}/config/{SCHEMA}"), error);
         None
     });
-    let fallible = nodes.iter().zip(&topology).filter(|(node, _)| {
-        node.action.can_fail() || matches!(node.action, StepAction::Sink(_, Some(_)))
+    let fallible = steps.iter().zip(&topology).filter(|(step, _)| {
+        step.action.can_fail() || matches!(step.action, StepAction::Sink(_, Some(_)))
     });
-    let fallible = fallible.fold(SinkSet::default(), |all, (_, links)| {
-        all.union(links.downstream)
+    let fallible = fallible.fold(SinkSet::default(), |acc, (_, step_topology)| {
+        acc.union(step_topology.downstream)
     });
     Some(CompiledGraph {
-        infos,
+        step_infos: infos,
         edges: document.edges.iter().map(edge_id).collect(),
-        gate: gate.map(Arc::new),
-        pipe: PassthroughRoute::find(&nodes, &topology, &sources),
-        steps: nodes,
+        schema_gate: gate.map(Arc::new),
+        passthrough: PassthroughRoute::find(&steps, &topology, &sources),
+        steps,
         topology,
         sources,
-        fallible,
+        fallible_sinks: fallible,
     })
 }
 
 /// Assigns sink indexes to stateful operators: the index in the plan, or else the next free one.
 fn assign_operator_indexes(
     document: &GraphDocument,
-    nodes: &mut [CompiledStep],
-    goal: GraphTarget<'_>,
+    steps: &mut [CompiledStep],
+    target: GraphTarget<'_>,
     report: &mut ValidationReport,
 ) {
-    let sinks = match goal {
+    let sinks = match target {
         GraphTarget::Sinks(sinks) => sinks,
         GraphTarget::Anywhere => &[],
     };
     let mut next = sinks.len();
-    for (at, node) in nodes.iter_mut().enumerate() {
-        let StepAction::Stateful(memory) = &mut node.action else {
+    for (index, step) in steps.iter_mut().enumerate() {
+        let StepAction::Stateful(stateful) = &mut step.action else {
             continue;
         };
-        let id = &*document.nodes[at].id;
+        let id = &*document.nodes[index].id;
         let existing = sinks.iter().position(|sink| **sink == *id);
-        memory.sink = Some(match goal {
+        stateful.sink = Some(match target {
             GraphTarget::Anywhere => 0,
             GraphTarget::Sinks(_) => existing.unwrap_or(next),
         });
@@ -352,28 +353,31 @@ fn edge_id(edge: &EdgeDocument) -> Text {
 /// Parses every step. An element is `None` if the step is invalid.
 fn read_steps(
     document: &GraphDocument,
-    goal: GraphTarget<'_>,
+    target: GraphTarget<'_>,
     report: &mut ValidationReport,
 ) -> Vec<Option<CompiledStep>> {
-    let nodes = document.nodes.iter().enumerate();
-    nodes
-        .map(|(at, node)| step::read(node, goal, &format!("/nodes/{at}"), report))
+    let steps = document.nodes.iter().enumerate();
+    steps
+        .map(|(index, step)| step::read(step, target, &format!("/nodes/{index}"), report))
         .collect()
 }
 
 /// Returns the warnings for the steps of a graph that compiles.
-pub(crate) fn warnings(document: &GraphDocument, goal: GraphTarget<'_>) -> Vec<ConfigProblem> {
+pub(crate) fn warnings(document: &GraphDocument, target: GraphTarget<'_>) -> Vec<ConfigProblem> {
     let mut report = ValidationReport::default();
-    read_steps(document, goal, &mut report);
+    read_steps(document, target, &mut report);
     report.warnings
 }
 
 /// Validates each step individually. `None` elements have already been rejected.
-pub(crate) fn check_steps(nodes: &[Option<StepDocument>], goal: GraphTarget<'_>) -> ConfigProblems {
+pub(crate) fn check_steps(
+    steps: &[Option<StepDocument>],
+    target: GraphTarget<'_>,
+) -> ConfigProblems {
     let mut report = ValidationReport::default();
-    for (at, document) in nodes.iter().enumerate() {
+    for (index, document) in steps.iter().enumerate() {
         if let Some(document) = document {
-            step::read(document, goal, &format!("/nodes/{at}"), &mut report);
+            step::read(document, target, &format!("/nodes/{index}"), &mut report);
         }
     }
     report.problems
@@ -381,30 +385,30 @@ pub(crate) fn check_steps(nodes: &[Option<StepDocument>], goal: GraphTarget<'_>)
 
 /// Returns the canonical, stored form of a graph, without settings that do not affect data.
 pub(crate) fn normalize(document: &GraphDocument) -> GraphDocument {
-    let nodes = read_steps(
+    let steps = read_steps(
         document,
         GraphTarget::Sinks(&[]),
         &mut ValidationReport::default(),
     );
-    let pairs = || document.nodes.iter().zip(&nodes);
+    let pairs = || document.nodes.iter().zip(&steps);
     let branching: HashSet<&str> = pairs()
-        .filter(|(_, node)| {
-            node.as_ref()
-                .is_some_and(|node| node.branches.are_labeled())
+        .filter(|(_, step)| {
+            step.as_ref()
+                .is_some_and(|step| step.branches.are_labeled())
         })
         .map(|(document, _)| document.id.as_str())
         .collect();
-    let optional = pairs().filter_map(|(document, node)| Some((document, node.as_ref()?)));
-    let optional = optional.flat_map(|(document, node)| {
-        let labels = node.branches.optional().iter();
+    let optional = pairs().filter_map(|(document, step)| Some((document, step.as_ref()?)));
+    let optional = optional.flat_map(|(document, step)| {
+        let labels = step.branches.optional().iter();
         labels.map(|label| (document.id.as_str(), *label))
     });
     let optional: HashSet<(&str, &str)> = optional.collect();
     let edges = document.edges.iter().map(|edge| {
-        let is_labelled = edge.branch() == ERROR
+        let is_labeled = edge.branch() == ERROR
             || branching.contains(edge.source_id.as_str())
             || optional.contains(&(edge.source_id.as_str(), edge.branch()));
-        let label = if is_labelled {
+        let label = if is_labeled {
             edge.branch().to_owned()
         } else {
             String::new()
@@ -415,12 +419,12 @@ pub(crate) fn normalize(document: &GraphDocument) -> GraphDocument {
             ..edge.clone()
         }
     });
-    let nodes = pairs().map(|(document, node)| match node {
-        Some(node) => node.normalize(document),
+    let steps = pairs().map(|(document, step)| match step {
+        Some(step) => step.normalize(document),
         None => document.clone(),
     });
     GraphDocument {
-        nodes: nodes.collect(),
+        nodes: steps.collect(),
         edges: edges.collect(),
     }
 }

@@ -61,19 +61,19 @@ impl ImportOutcome {
 /// these. Opens no connections.
 pub fn import(input: &Value, catalog: &ConnectorCatalog) -> ImportOutcome {
     let mut remarks = ImportRemarks::default();
-    let found = input::workflows(input);
-    if found.is_empty() {
+    let workflows = input::workflows(input);
+    if workflows.is_empty() {
         remarks.left_out(
             "",
             "the input contains no workflow: no object has a `nodes` key",
         );
     }
-    let documents = found
+    let documents = workflows
         .iter()
-        .map(|found| workflow::workflow(found, catalog, &mut remarks));
+        .map(|workflows| workflow::workflow(workflows, catalog, &mut remarks));
     ImportOutcome {
         documents: documents.collect(),
-        remarks: remarks.all,
+        remarks: remarks.entries,
     }
 }
 

@@ -95,17 +95,21 @@ async fn i1_sink_outage_blocks_delivered_push_but_not_durable_push() {
     let delivered = plan("delivered", push_source(), vec![sink_plan("out", &sink)]);
     let durable = engine.start(durable).await.unwrap().ingress().unwrap();
     let delivered = engine.start(delivered).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         delivered.status().state == WorkflowRunState::Running
     })
     .await;
     let delivered = delivered.ingress().unwrap();
     durable.submit(vec![Message::new("a", "1")]).await.unwrap();
-    let mut waiting = Box::pin(delivered.submit(vec![Message::new("b", "2")]));
-    let early = tokio::time::timeout(std::time::Duration::from_millis(100), &mut waiting).await;
-    assert!(early.is_err(), "acknowledged before delivery: {early:?}");
+    let mut pending_push = Box::pin(delivered.submit(vec![Message::new("b", "2")]));
+    let early_result =
+        tokio::time::timeout(std::time::Duration::from_millis(100), &mut pending_push).await;
+    assert!(
+        early_result.is_err(),
+        "acknowledged before delivery: {early_result:?}"
+    );
     sink.set_down(false);
-    waiting.await.unwrap();
+    pending_push.await.unwrap();
     assert!(sink.ids().contains(&"b".to_owned()));
 }
 
@@ -116,16 +120,17 @@ async fn i1_ring_buffer_acknowledges_only_after_sink_confirms() {
     let mut plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
     plan.buffer = RING;
     let workflow = engine(None).start(plan).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;
     let ingress = workflow.ingress().unwrap();
-    let mut waiting = Box::pin(ingress.submit(vec![Message::new("a", "1")]));
-    let early = tokio::time::timeout(std::time::Duration::from_millis(100), &mut waiting).await;
-    assert!(early.is_err());
+    let mut pending_push = Box::pin(ingress.submit(vec![Message::new("a", "1")]));
+    let early_result =
+        tokio::time::timeout(std::time::Duration::from_millis(100), &mut pending_push).await;
+    assert!(early_result.is_err());
     sink.set_paused(false);
-    waiting.await.unwrap();
+    pending_push.await.unwrap();
     assert_eq!(sink.ids(), ["a"]);
 }
 
@@ -139,14 +144,14 @@ async fn i9_full_ring_buffer_rejects_pushes_with_retry_hint() {
         bytes: 1 << 20,
     };
     let workflow = engine(None).start(plan).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;
     let ingress = workflow.ingress().unwrap();
-    let waiting = ingress.clone();
-    let first = tokio::task::spawn(async move {
-        waiting
+    let task_ingress = ingress.clone();
+    let first_push = tokio::task::spawn(async move {
+        task_ingress
             .submit(vec![Message::new("a", ""), Message::new("b", "")])
             .await
     });
@@ -157,7 +162,7 @@ async fn i9_full_ring_buffer_rejects_pushes_with_retry_hint() {
         .unwrap_err();
     assert!(matches!(error, SubmitError::Full { .. }), "{error:?}");
     sink.set_paused(false);
-    first.await.unwrap().unwrap();
+    first_push.await.unwrap().unwrap();
     assert_eq!(sink.ids(), ["a", "b"]);
 }
 
@@ -199,7 +204,7 @@ async fn i8_full_backlog_rejects_pushes_without_affecting_other_workflows() {
         engine.start(unlimited).await.unwrap(),
     );
     for workflow in [&limited, &unlimited] {
-        wait_until("runs", || {
+        wait_until("the workflow is running", || {
             workflow.status().state == WorkflowRunState::Running
         })
         .await;
@@ -233,7 +238,10 @@ async fn i8_full_backlog_rejects_pushes_without_affecting_other_workflows() {
         .into_iter()
         .find(|stream| stream.name.starts_with("buf/limited"));
     let stream = stream.unwrap().id;
-    wait_until("it is trimmed", || log.bounds(stream).unwrap().first.0 == 2).await;
+    wait_until("the buffer is trimmed", || {
+        log.bounds(stream).unwrap().first.0 == 2
+    })
+    .await;
     assert_eq!(reported_reason(), None);
     ingress.submit(message("e")).await.unwrap();
 }

@@ -121,7 +121,7 @@ async fn i4_outage_dead_letters_are_replayed_in_order_after_recovery() {
     let mut plan = prioritized_plan(&source, &sink);
     plan.sinks[0].delivery.on_outage = OnOutage::DeadLetter;
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("it runs", || sink.count() == 1).await;
+    wait_until("the first message is written", || sink.count() == 1).await;
     sink.set_down(true);
     source.add(rows(&["a2", "b1", "a3"]));
     wait_until("all are dead letters", || {
@@ -149,7 +149,7 @@ async fn outage_ends_even_if_all_new_messages_are_blocked_by_dead_letters() {
     plan.sinks[0].delivery.on_outage = OnOutage::DeadLetter;
     plan.sinks[0].delivery.retry.max_retries = 0;
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("it runs", || sink.count() == 1).await;
+    wait_until("the first message is written", || sink.count() == 1).await;
     sink.set_down(true);
     source.add(rows(&["a2", "a3"]));
     wait_until("all are dead letters", || {
@@ -178,14 +178,17 @@ async fn outage_dead_letters_are_replayed_at_startup_if_sink_recovered() {
     plan.sinks.push(sink_plan("letters", &dlq_sink));
     plan.sinks[0].delivery.on_outage = OnOutage::DeadLetter;
     let workflow = engine(Some(&log)).start(plan.clone()).await.unwrap();
-    wait_until("it runs", || sink.count() == 1).await;
+    wait_until("the first message is written", || sink.count() == 1).await;
     sink.set_down(true);
     source.add(rows(&["a2"]));
-    wait_until("a letter", || workflow.status().dead_letters == Some(1)).await;
+    wait_until("the message is dead-lettered", || {
+        workflow.status().dead_letters == Some(1)
+    })
+    .await;
     stop(&workflow).await;
     sink.set_down(false);
     let _workflow = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("it is written", || sink.count() == 2).await;
+    wait_until("the dead letter is replayed", || sink.count() == 2).await;
 }
 
 /// Each key ends with its latest value, regardless of rejections and restarts.
@@ -194,7 +197,7 @@ async fn i4_each_key_ends_with_latest_value_despite_rejections() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let (source, sink) = (MemorySource::default(), partial_sink());
-    let mut last = BTreeMap::new();
+    let mut expected = BTreeMap::new();
     for round in 0..12_u64 {
         let mut state = round + 1;
         sink.set_responder(move |_| {
@@ -212,7 +215,7 @@ async fn i4_each_key_ends_with_latest_value_despite_rejections() {
             .unwrap();
         let rows = (0..200_u64).map(|n| {
             let (key, value) = ((n * 7 + round) % 13, round * 1000 + n);
-            last.insert(key.to_string(), value.to_string());
+            expected.insert(key.to_string(), value.to_string());
             Message::new(value.to_string(), "{}").with_key(key.to_string())
         });
         let end = source.acknowledged() + 200;
@@ -230,20 +233,20 @@ async fn i4_each_key_ends_with_latest_value_despite_rejections() {
         status.dead_letters == Some(0) && status.buffered == 0
     })
     .await;
-    let mut found = BTreeMap::new();
+    let mut actual = BTreeMap::new();
     for message in sink.state.written.lock().unwrap().iter() {
         let key = message.key.clone().unwrap();
         let key = String::from_utf8(key.to_vec()).unwrap();
         let value: u64 = message.id.parse().unwrap();
-        let before = found.insert(key, value);
+        let before = actual.insert(key, value);
         assert!(
             before.is_none_or(|before| before <= value),
             "{before:?} was written before {value}"
         );
     }
-    let found: BTreeMap<_, _> = found
+    let actual: BTreeMap<_, _> = actual
         .into_iter()
         .map(|(key, value)| (key, value.to_string()))
         .collect();
-    assert_eq!(found, last);
+    assert_eq!(actual, expected);
 }

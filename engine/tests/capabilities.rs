@@ -165,7 +165,7 @@ async fn i2_position_only_batch_is_acknowledged_after_earlier_messages_are_deliv
     tokio::time::sleep(Duration::from_millis(50)).await;
     assert_eq!(source.acknowledged(), None);
     sink.set_paused(false);
-    wait_until("it is acknowledged", || {
+    wait_until("the position is acknowledged", || {
         source.acknowledged() == Some(position_at(50))
     })
     .await;
@@ -262,16 +262,16 @@ async fn transaction_is_written_in_one_batch() {
         sink.set_paused(false);
         wait_until("all are written", || sink.count() == 340).await;
         let batches = sink.state.batches.lock().unwrap().clone();
-        let mut ends = Vec::new();
+        let mut batch_ends = Vec::new();
         batches.iter().fold(0, |sum, count| {
-            ends.push(sum + count);
+            batch_ends.push(sum + count);
             sum + count
         });
         assert!(
-            ends.iter().all(|end| [60, 310, 340].contains(end)),
+            batch_ends.iter().all(|end| [60, 310, 340].contains(end)),
             "{batches:?}"
         );
-        wait_until("it is acknowledged", || {
+        wait_until("the last position is acknowledged", || {
             source.acknowledged() == Some(position_at(340))
         })
         .await;
@@ -285,7 +285,7 @@ async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure()
     let log = open_log(dir.path());
     let deferred =
         SinkCapabilities::new().with_deferred_confirmation(UnflushedLimits::new(1 << 20, 200));
-    let sink = MemorySink::new().with_terms(deferred);
+    let sink = MemorySink::new().with_capabilities(deferred);
     let source = ScriptedSource::new([source_batch(numbered_messages(5), position_at(5))]);
     let workflow = engine(Some(&log))
         .start(scripted_plan(&source, &sink))
@@ -328,10 +328,10 @@ async fn i3_partially_accepted_batch_is_redelivered_when_sink_loses_it() {
     let log = open_log(dir.path());
     let deferred =
         SinkCapabilities::new().with_deferred_confirmation(UnflushedLimits::new(1 << 20, 50));
-    let sink = MemorySink::new().with_terms(deferred);
-    let (state, mut fails) = (sink.state.clone(), true);
+    let sink = MemorySink::new().with_capabilities(deferred);
+    let (state, mut should_fail) = (sink.state.clone(), true);
     sink.set_responder(move |message| {
-        if &*message.id == "2" && std::mem::take(&mut fails) {
+        if &*message.id == "2" && std::mem::take(&mut should_fail) {
             // The sink accepts the others, asks to retry this one, and is down by the retry.
             state
                 .failures
@@ -361,7 +361,7 @@ async fn i3_failed_final_flush_redelivers_before_completion() {
     let log = open_log(dir.path());
     let deferred =
         SinkCapabilities::new().with_deferred_confirmation(UnflushedLimits::new(1 << 20, 60_000));
-    let sink = MemorySink::new().with_terms(deferred);
+    let sink = MemorySink::new().with_capabilities(deferred);
     sink.state.flush_fails.store(true, Ordering::SeqCst);
     let source = MemorySource::new(numbered_messages(2)).finite();
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
@@ -385,13 +385,13 @@ async fn i3_oversized_row_is_dead_lettered_and_source_continues() {
         source_batch(numbered_messages(1), position_at(4)),
     ]);
     let plan = scripted_plan(&source, &sink);
-    let running = engine(Some(&log)).start(plan.clone()).await.unwrap();
-    wait_until("reading resumes after it", || {
+    let workflow = engine(Some(&log)).start(plan.clone()).await.unwrap();
+    wait_until("reading resumes after the oversized row", || {
         source.acknowledged() == Some(position_at(4))
     })
     .await;
     assert_eq!(sink.ids(), ["0", "2", "0"]);
-    let dead_letter = running.dead_letters().unwrap().get(0).unwrap();
+    let dead_letter = workflow.dead_letters().unwrap().get(0).unwrap();
     assert!(
         dead_letter
             .reason
@@ -400,21 +400,25 @@ async fn i3_oversized_row_is_dead_lettered_and_source_continues() {
         dead_letter.reason
     );
     assert!(dead_letter.is_lost(), "there is nothing to replay");
-    wait_until("the gauge is shown", || {
-        running.source_report().warning.is_some()
+    wait_until("the warning is shown", || {
+        workflow.source_report().warning.is_some()
     })
     .await;
-    running.drain(Duration::from_secs(5)).await;
+    workflow.drain(Duration::from_secs(5)).await;
 
     let source = ScriptedSource::new([source_batch(messages, position_at(3))]);
-    let mut stops = WorkflowPlan {
+    let mut stopping_plan = WorkflowPlan {
         id: "stops".into(),
         ..plan
     };
-    stops.source = source.plan();
-    set_step_option(&mut stops, "source", ("on_oversized", "stop"));
-    let WorkflowOutcome::Failed { error } =
-        engine(Some(&log)).start(stops).await.unwrap().ended().await
+    stopping_plan.source = source.plan();
+    set_step_option(&mut stopping_plan, "source", ("on_oversized", "stop"));
+    let WorkflowOutcome::Failed { error } = engine(Some(&log))
+        .start(stopping_plan)
+        .await
+        .unwrap()
+        .ended()
+        .await
     else {
         panic!("expected a failure");
     };
@@ -447,11 +451,11 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
         ])
     };
     let (source, sink) = (script(), MemorySink::new());
-    let stops = engine(Some(&log))
+    let stopping = engine(Some(&log))
         .start(scripted_plan(&source, &sink))
         .await
         .unwrap();
-    let WorkflowOutcome::Failed { error } = stops.ended().await else {
+    let WorkflowOutcome::Failed { error } = stopping.ended().await else {
         panic!("expected a failure");
     };
     assert_eq!(sink.ids(), ["0"], "earlier messages are written");
@@ -464,16 +468,16 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
     let mut plan = scripted_plan(&source, &sink);
     plan.id = "ignores".into();
     set_step_option(&mut plan, "sink", ("on_table_event", "ignore"));
-    let ignores = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("it is skipped", || {
+    let ignoring = engine(Some(&log)).start(plan).await.unwrap();
+    wait_until("the truncate is skipped", || {
         source.acknowledged() == Some(position_at(2))
     })
     .await;
     assert_eq!(sink.ids(), ["0"]);
-    ignores.drain(Duration::from_secs(5)).await;
+    ignoring.drain(Duration::from_secs(5)).await;
 
-    let follows = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
-    let (source, sink) = (script(), MemorySink::new().with_terms(follows));
+    let truncating = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
+    let (source, sink) = (script(), MemorySink::new().with_capabilities(truncating));
     let mut plan = scripted_plan(&source, &sink);
     plan.id = "follows".into();
     // Steps that inspect rows pass table events through.
@@ -487,15 +491,15 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
         crate::kit::edge("source", "big", ""),
         crate::kit::edge("big", "to-out", ""),
     ];
-    let follows = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("the sink has it", || sink.count() == 2).await;
+    let truncating = engine(Some(&log)).start(plan).await.unwrap();
+    wait_until("the sink receives the truncate", || sink.count() == 2).await;
     assert_eq!(
         sink.state.written.lock().unwrap()[1]
             .table_event()
             .map(TableEvent::kind),
         Some(TableEventKind::Truncate)
     );
-    follows.drain(Duration::from_secs(5)).await;
+    truncating.drain(Duration::from_secs(5)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -522,7 +526,7 @@ async fn i3_row_schemas_are_buffered_with_their_rows() {
         .start(scripted_plan(&source, &down))
         .await
         .unwrap();
-    wait_until("they are read", || first.status().next == 3).await;
+    wait_until("the rows are read", || first.status().next == 3).await;
     first.abort();
     first.ended().await;
     log.close().unwrap();
@@ -534,7 +538,7 @@ async fn i3_row_schemas_are_buffered_with_their_rows() {
         .start(scripted_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("they are delivered", || sink.count() == 3).await;
+    wait_until("the rows are delivered", || sink.count() == 3).await;
     let written = sink.state.written.lock().unwrap().clone();
     for (written, message) in written.iter().zip(&messages) {
         assert_eq!(written.row(), message.row());

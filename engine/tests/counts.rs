@@ -63,7 +63,7 @@ async fn counts_each_edge_through_branches_and_merges() {
     assert_eq!(&*counts.edges[1].id, "small-mark-true");
     let errors: Vec<_> = counts.nodes.iter().map(|node| node.errors).collect();
     assert_eq!(errors, [0, 1, 0, 1, 0]);
-    let reason = |at: usize| counts.nodes[at].last_error.clone().unwrap().reason;
+    let reason = |index: usize| counts.nodes[index].last_error.clone().unwrap().reason;
     assert_eq!(reason(1), "payload is not JSON (line 1, column 2)");
     assert_eq!(reason(3), "scripted rejection");
 }
@@ -168,10 +168,10 @@ async fn tap_filters_by_text_and_truncates_large_payloads() {
         let messages = messages.map(|tapped| (tapped.number, tapped.message));
         messages.collect::<Vec<_>>()
     };
-    let found = take_previews(&tap);
-    assert_eq!((found.len(), found[0].0), (1, 78));
-    let found = take_previews(&long_tap);
-    let (message, truncated_bytes) = (&found[0].1.message, found[0].1.left_out);
+    let previews = take_previews(&tap);
+    assert_eq!((previews.len(), previews[0].0), (1, 78));
+    let previews = take_previews(&long_tap);
+    let (message, truncated_bytes) = (&previews[0].1.message, previews[0].1.left_out);
     let prefix = message.payload.bytes();
     assert!(prefix.len() <= 64 << 10 && payload.as_bytes().starts_with(&prefix));
     assert_eq!(prefix.len() + truncated_bytes, payload.len());
@@ -195,9 +195,9 @@ async fn tapped_message_has_sequence_number_and_original_form() {
     let [before, after] = taps.map(|tap| tap.take().messages.remove(2));
     assert_eq!((before.seq, after.seq), (last, last));
     assert!(before.entered.is_none());
-    let entered = after.entered.unwrap().message;
-    assert_eq!(entered, before.message.message);
-    assert_ne!(entered, after.message.message);
+    let original = after.entered.unwrap().message;
+    assert_eq!(original, before.message.message);
+    assert_ne!(original, after.message.message);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -42,8 +42,11 @@ async fn write_corrupted_backlog(dir: &Path, victim: u64) {
     for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         let mut bytes = fs::read(&path).unwrap();
-        if let Some(at) = bytes.windows(needle.len()).position(|part| part == needle) {
-            bytes[at + 100] ^= 4;
+        if let Some(offset) = bytes
+            .windows(needle.len())
+            .position(|window| window == needle)
+        {
+            bytes[offset + 100] ^= 4;
             fs::write(&path, bytes).unwrap();
             return;
         }
@@ -74,14 +77,14 @@ async fn i6_corrupt_message_is_dead_lettered_and_others_are_delivered() {
     assert_eq!(b.ids(), expected);
 
     let dlq = workflow.dead_letters().unwrap();
-    let found = dlq.list(0, 10).unwrap();
-    let mut sinks: Vec<_> = found
+    let dead_letters = dlq.list(0, 10).unwrap();
+    let mut sinks: Vec<_> = dead_letters
         .iter()
         .map(|dead_letter| dead_letter.sinks.concat())
         .collect();
     sinks.sort();
     assert_eq!(sinks, ["a", "b"], "one for each sink that did not get it");
-    for dead_letter in &found {
+    for dead_letter in &dead_letters {
         assert!(
             matches!(&dead_letter.origin, DeadLetterOrigin::Log(location) if location.starts_with("segment "))
         );
@@ -110,8 +113,11 @@ async fn i6_corrupt_message_is_dead_lettered_and_others_are_delivered() {
     })
     .await;
     assert_eq!(dlq.count(), 2);
-    let seqs: Vec<_> = found.iter().map(|dead_letter| dead_letter.seq).collect();
+    let seqs: Vec<_> = dead_letters
+        .iter()
+        .map(|dead_letter| dead_letter.seq)
+        .collect();
     dlq.discard(&seqs).await.unwrap();
     assert_eq!(dlq.list(0, 10).unwrap().len(), 0);
-    assert_eq!(found[0].state, DeadLetterState::Open);
+    assert_eq!(dead_letters[0].state, DeadLetterState::Open);
 }

@@ -74,10 +74,13 @@ async fn stop(workflow: &Workflow) {
 async fn mirrors_exactly_the_open_dead_letters() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let setup = DeadLetterSinkFixture::new(3);
-    let workflow = engine(Some(&log)).start(setup.plan()).await.unwrap();
-    wait_until("copies", || setup.dlq_sink.rows().len() == 3).await;
-    let rows = setup.dlq_sink.rows();
+    let fixture = DeadLetterSinkFixture::new(3);
+    let workflow = engine(Some(&log)).start(fixture.plan()).await.unwrap();
+    wait_until("the dead letters are mirrored", || {
+        fixture.dlq_sink.rows().len() == 3
+    })
+    .await;
+    let rows = fixture.dlq_sink.rows();
     let (id, payload) = rows.first_key_value().unwrap();
     let document: Value = serde_json::from_slice(payload).unwrap();
     assert_eq!(document["message"]["payload"], json!({"n": 0}));
@@ -86,63 +89,69 @@ async fn mirrors_exactly_the_open_dead_letters() {
         *id,
         format!("w/{}/{:020}", document["node"].as_str().unwrap(), 0)
     );
-    assert_eq!(setup.source.acknowledged(), 3);
+    assert_eq!(fixture.source.acknowledged(), 3);
 
     let dlq = workflow.dead_letters().unwrap();
     dlq.discard(&[1]).await.unwrap();
     wait_until("the discarded one is gone", || {
-        setup.dlq_sink.rows().len() == 2
+        fixture.dlq_sink.rows().len() == 2
     })
     .await;
-    setup.sink.set_responder(|_| WriteAction::Write);
+    fixture.sink.set_responder(|_| WriteAction::Write);
     workflow.replay(&[0, 2]).await.unwrap();
-    wait_until("all are gone", || setup.dlq_sink.rows().is_empty()).await;
+    wait_until("all are gone", || fixture.dlq_sink.rows().is_empty()).await;
     // The copy is removed once the replayed message is durable in the buffer, which is before the
     // sink writes it.
-    wait_until("both are written", || setup.sink.ids().len() == 2).await;
-    assert_eq!(setup.sink.ids(), ["0", "2"]);
+    wait_until("both are written", || fixture.sink.ids().len() == 2).await;
+    assert_eq!(fixture.sink.ids(), ["0", "2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i3_dead_letters_outlast_sink_outage_and_are_mirrored_on_drain() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let setup = DeadLetterSinkFixture::new(3);
-    setup.dlq_sink.set_down(true);
-    let workflow = engine(Some(&log)).start(setup.plan()).await.unwrap();
-    wait_until("the status reports it", || {
+    let fixture = DeadLetterSinkFixture::new(3);
+    fixture.dlq_sink.set_down(true);
+    let workflow = engine(Some(&log)).start(fixture.plan()).await.unwrap();
+    wait_until("the status reports the outage", || {
         let reason = workflow.status().reason.unwrap_or_default();
         reason.starts_with("dead-letter sink `letters`: the other side is gone")
     })
     .await;
-    wait_until("letters", || workflow.status().dead_letters == Some(3)).await;
-    setup.dlq_sink.set_down(false);
+    wait_until("all messages are dead-lettered", || {
+        workflow.status().dead_letters == Some(3)
+    })
+    .await;
+    fixture.dlq_sink.set_down(false);
     stop(&workflow).await;
-    assert_eq!(setup.states(), ["open"; 3]);
+    assert_eq!(fixture.states(), ["open"; 3]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i3_takes_over_and_replays_more_dead_letters_than_fit_in_one_write() {
-    let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let setup = DeadLetterSinkFixture::new(0);
+    let (first_dir, second_dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let fixture = DeadLetterSinkFixture::new(0);
     let large = "x".repeat(100_000);
     let rows = (0..40).map(|n| Message::new(n.to_string(), large.clone()).with_key(n.to_string()));
-    setup.source.add(rows);
+    fixture.source.add(rows);
     // The test log accepts less than 1 MB per append.
-    let logs = [open_log(first.path()), open_log(second.path())];
+    let logs = [open_log(first_dir.path()), open_log(second_dir.path())];
     for log in &logs {
-        let workflow = engine(Some(log)).start(setup.plan()).await.unwrap();
-        wait_until("letters", || workflow.status().dead_letters >= Some(40)).await;
+        let workflow = engine(Some(log)).start(fixture.plan()).await.unwrap();
+        wait_until("all messages are dead-lettered", || {
+            workflow.status().dead_letters >= Some(40)
+        })
+        .await;
         stop(&workflow).await;
     }
-    setup.sink.set_responder(|_| WriteAction::Write);
-    let workflow = engine(Some(&logs[1])).start(setup.plan()).await.unwrap();
+    fixture.sink.set_responder(|_| WriteAction::Write);
+    let workflow = engine(Some(&logs[1])).start(fixture.plan()).await.unwrap();
     wait_until("all are written", || {
         let status = workflow.status();
         status.dead_letters == Some(0) && status.buffered == 0
     })
     .await;
-    let ids: BTreeSet<String> = setup.sink.ids().into_iter().collect();
+    let ids: BTreeSet<String> = fixture.sink.ids().into_iter().collect();
     assert_eq!(ids.len(), 40);
 }
 
@@ -156,42 +165,48 @@ async fn i3_lost_node_dead_letters_are_recovered_from_append_only_sink() {
     assert_takeover_precedes_new_messages(SinkCapabilities::new().appending()).await;
 }
 
-async fn assert_takeover_precedes_new_messages(terms: SinkCapabilities) {
-    let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let mut setup = DeadLetterSinkFixture::new(300);
-    setup.dlq_sink = setup.dlq_sink.with_terms(terms);
-    let log = open_log(first.path());
-    let workflow = engine(Some(&log)).start(setup.plan()).await.unwrap();
-    wait_until("copies", || setup.states().len() == 300).await;
+async fn assert_takeover_precedes_new_messages(capabilities: SinkCapabilities) {
+    let (first_dir, second_dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let mut fixture = DeadLetterSinkFixture::new(300);
+    fixture.dlq_sink = fixture.dlq_sink.with_capabilities(capabilities);
+    let log = open_log(first_dir.path());
+    let workflow = engine(Some(&log)).start(fixture.plan()).await.unwrap();
+    wait_until("the dead letters are mirrored", || {
+        fixture.states().len() == 300
+    })
+    .await;
     stop(&workflow).await;
 
     // The second node starts with an empty disk and reads its source from the beginning.
-    setup.sink.set_responder(|_| WriteAction::Write);
-    let new = MemorySource::new([Message::new("new", "{}").with_key("new")]);
-    let other = DeadLetterSinkFixture {
-        source: new,
-        sink: setup.sink.clone(),
-        dlq_sink: setup.dlq_sink.clone(),
+    fixture.sink.set_responder(|_| WriteAction::Write);
+    let new_source = MemorySource::new([Message::new("new", "{}").with_key("new")]);
+    let second_node = DeadLetterSinkFixture {
+        source: new_source,
+        sink: fixture.sink.clone(),
+        dlq_sink: fixture.dlq_sink.clone(),
     };
-    let other_log = open_log(second.path());
-    let workflow = engine(Some(&other_log)).start(other.plan()).await.unwrap();
-    wait_until("all are written", || setup.sink.count() == 301).await;
-    let ids = setup.sink.ids();
+    let second_log = open_log(second_dir.path());
+    let workflow = engine(Some(&second_log))
+        .start(second_node.plan())
+        .await
+        .unwrap();
+    wait_until("all are written", || fixture.sink.count() == 301).await;
+    let ids = fixture.sink.ids();
     let expected = (0..300).map(|n| n.to_string()).chain(["new".to_owned()]);
     assert_eq!(ids, expected.collect::<Vec<_>>());
     wait_until("the local copies are gone", || {
-        setup.states() == ["taken"; 300]
+        fixture.states() == ["taken"; 300]
     })
     .await;
     stop(&workflow).await;
 
     // When the first node returns, it releases the dead letters that were taken over and writes
     // nothing twice.
-    let workflow = engine(Some(&log)).start(setup.plan()).await.unwrap();
+    let workflow = engine(Some(&log)).start(fixture.plan()).await.unwrap();
     wait_until("the DLQ is empty", || {
         workflow.status().dead_letters == Some(0)
     })
     .await;
-    wait_until("no copy is left", || setup.states().is_empty()).await;
-    assert_eq!(setup.sink.count(), 301);
+    wait_until("no copy is left", || fixture.states().is_empty()).await;
+    assert_eq!(fixture.sink.count(), 301);
 }

@@ -43,7 +43,7 @@ async fn rejected_message_keeps_its_reason_and_replays_only_to_rejecting_sink() 
             plan.buffer = RING;
         }
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        wait_until("runs", || {
+        wait_until("the workflow is running", || {
             workflow.status().state == WorkflowRunState::Running
         })
         .await;
@@ -62,7 +62,10 @@ async fn rejected_message_keeps_its_reason_and_replays_only_to_rejecting_sink() 
         assert_eq!(sink.ids(), ["a", "c"]);
         rejects.store(false, Ordering::SeqCst);
         assert_eq!(workflow.replay(&[0]).await.unwrap(), 1);
-        wait_until("the sink has it", || sink.count() == 3).await;
+        wait_until("the sink receives the replayed message", || {
+            sink.count() == 3
+        })
+        .await;
         assert_eq!(sink.ids(), ["a", "c", "bad"]);
         assert_eq!(
             other.ids(),
@@ -70,12 +73,12 @@ async fn rejected_message_keeps_its_reason_and_replays_only_to_rejecting_sink() 
             "the other sink must not get it again"
         );
         assert_eq!(dlq.count(), 0);
-        let again = workflow.replay(&[0]).await.unwrap_err();
+        let error = workflow.replay(&[0]).await.unwrap_err();
         let is_closed_or_missing = matches!(
-            again,
+            error,
             DeadLetterError::Closed { .. } | DeadLetterError::Missing { .. }
         );
-        assert!(is_closed_or_missing, "{again}");
+        assert!(is_closed_or_missing, "{error}");
     }
 }
 
@@ -121,7 +124,7 @@ async fn dead_letters_survive_restart_and_can_be_discarded_or_replayed_offline()
         let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
         let plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        wait_until("runs", || {
+        wait_until("the workflow is running", || {
             workflow.status().state == WorkflowRunState::Running
         })
         .await;
@@ -141,7 +144,10 @@ async fn dead_letters_survive_restart_and_can_be_discarded_or_replayed_offline()
         assert_eq!(dlq.discard(&[1]).await.unwrap(), 1);
         assert_eq!(dlq.get(1).unwrap().state, DeadLetterState::Discarded);
         assert_eq!(dlq.replay_offline(&[0]).await.unwrap(), 1);
-        assert!(dlq.discard(&[0]).await.is_err(), "it was already replayed");
+        assert!(
+            dlq.discard(&[0]).await.is_err(),
+            "the dead letter was already replayed"
+        );
         assert!(dlq.get(9).is_err());
         assert_eq!(dlq.bounds().0, 2, "the resolved prefix is trimmed");
         log.close().unwrap();

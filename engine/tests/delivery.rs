@@ -102,7 +102,7 @@ async fn unreachable_sink_lags_alone_and_catches_up_in_order() {
     assert_eq!(status.buffered, 20_000);
     dead.set_down(false);
     wait_until("the dead sink has caught up", || dead.count() == 20_000).await;
-    wait_until("it is no longer lagging", || {
+    wait_until("the sink is no longer lagging", || {
         !workflow.status().sinks[1].lagging
     })
     .await;
@@ -188,12 +188,12 @@ async fn preserves_numbers_binary_and_text_payloads() {
     assert_eq!(changed[0].payload.bytes(), expected);
     // A non-JSON payload cannot be compared, so it is dead-lettered on that path, byte for byte.
     let dead_letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
-    let dead: Vec<_> = dead_letters
+    let dead_payloads: Vec<_> = dead_letters
         .iter()
         .map(|dead_letter| dead_letter.message.payload.bytes())
         .collect();
     assert_eq!(
-        dead,
+        dead_payloads,
         [
             payloads[1].clone(),
             payloads[2].clone(),
@@ -221,11 +221,11 @@ async fn rejected_batch_is_bisected_to_isolate_bad_message() {
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     workflow.ended().await;
     let dead_letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
-    let dead: Vec<&str> = dead_letters
+    let dead_ids: Vec<&str> = dead_letters
         .iter()
         .map(|dead_letter| &*dead_letter.message.id)
         .collect();
-    assert_eq!(dead, ["0"]);
+    assert_eq!(dead_ids, ["0"]);
     let expected: Vec<String> = (1..64).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
 }
@@ -243,10 +243,10 @@ async fn i4_sink_with_partial_results_gets_one_message_per_key_per_batch() {
     let sink = MemorySink::new()
         .with_spec(|spec| spec.partial = true)
         .with_responder(move |message| {
-            let seen = attempts.entry(message.id.clone()).or_insert(0);
-            *seen += 1;
+            let attempt = attempts.entry(message.id.clone()).or_insert(0);
+            *attempt += 1;
             // Some messages fail with a retryable error on their first attempt.
-            if *seen == 1 && message.id.len() % 2 == 1 {
+            if *attempt == 1 && message.id.len() % 2 == 1 {
                 WriteAction::Retry
             } else {
                 WriteAction::Write
@@ -371,13 +371,16 @@ async fn skips_messages_already_committed_by_transactional_sink() {
 
     // The sink committed up to 8 before a crash, but the stored checkpoint is at 5.
     source.add(numbered_messages(10).into_iter().skip(5));
-    let row = |generation, stream: &str| CommittedOffset {
+    let committed_offset = |generation, stream: &str| CommittedOffset {
         stream: stream.to_owned().into(),
         epoch: offset.epoch,
         last: 7,
         position: Some(Position::encode(generation, &IndexPosition(8))),
     };
-    *sink.state.committed.lock().unwrap() = vec![row(generation, "gone"), row(7, "other")];
+    *sink.state.committed.lock().unwrap() = vec![
+        committed_offset(generation, "gone"),
+        committed_offset(7, "other"),
+    ];
     let workflow = engine.start(plan).await.unwrap();
     wait_until("all are acknowledged", || source.acknowledged() == 10).await;
     workflow.drain(Duration::from_secs(10)).await;

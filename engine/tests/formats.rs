@@ -36,7 +36,7 @@ fn push_plan(sinks: &[(&str, &MemorySink)]) -> WorkflowPlan {
 
 async fn start_running(engine: &Engine, plan: WorkflowPlan) -> Workflow {
     let workflow = engine.start(plan).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;
@@ -67,7 +67,7 @@ fn pairs(expected: &[(&str, &str)]) -> Vec<(String, String)> {
 
 async fn wait_for_dead_letter(workflow: &Workflow, seq: u64) -> DeadLetter {
     let dlq = workflow.dead_letters().unwrap();
-    wait_until("it is a dead letter", || dlq.get(seq).is_ok()).await;
+    wait_until("the dead letter is stored", || dlq.get(seq).is_ok()).await;
     dlq.get(seq).unwrap()
 }
 
@@ -88,18 +88,18 @@ async fn malformed_row_is_fixed_and_replayed_without_blocking_others() {
         ("b", r#"{"id":"4","name":"Dan"}"#),
     ];
     assert_eq!(written(&sink), pairs(&others));
-    let broken = wait_for_dead_letter(&workflow, 0).await;
-    assert_eq!(broken.origin, DeadLetterOrigin::Node("source".into()));
+    let dead_letter = wait_for_dead_letter(&workflow, 0).await;
+    assert_eq!(dead_letter.origin, DeadLetterOrigin::Node("source".into()));
     assert_eq!(
-        broken.reason,
+        dead_letter.reason,
         "line 3: the row has 3 fields, but there are 2 columns"
     );
-    assert_eq!(&*broken.message.id, "a/1");
+    assert_eq!(&*dead_letter.message.id, "a/1");
     let payload = br#"{"id":"2","name":"Ben","column_3":"Bo"}"#;
-    assert_eq!(*broken.message.payload.bytes(), payload[..]);
+    assert_eq!(*dead_letter.message.payload.bytes(), payload[..]);
     let fixed = r#"{"id":"2","name":"Ben;Bo"}"#;
     workflow.replay_as(0, fixed.into()).await.unwrap();
-    wait_until("it is delivered", || sink.count() == 4).await;
+    wait_until("the fixed row is delivered", || sink.count() == 4).await;
     assert_eq!(written(&sink)[3], pairs(&[("a/1", fixed)])[0]);
 }
 
@@ -136,14 +136,17 @@ async fn undecodable_body_is_kept_verbatim_and_decoded_after_fix() {
     let workflow = start_running(&engine(Some(&log)), plan).await;
     let body = r#"{"orders": [{"n": 1.10}, {"n": 2},]}"#;
     submit(&workflow, "a", body).await;
-    let entry = wait_for_dead_letter(&workflow, 0).await;
-    assert_eq!((&*entry.kind, &*entry.message.id), ("decode", "a"));
-    assert_eq!(*entry.message.payload.bytes(), *body.as_bytes());
+    let dead_letter = wait_for_dead_letter(&workflow, 0).await;
+    assert_eq!(
+        (&*dead_letter.kind, &*dead_letter.message.id),
+        ("decode", "a")
+    );
+    assert_eq!(*dead_letter.message.payload.bytes(), *body.as_bytes());
     let fixed = r#"{"orders": [{"n": 1.10}, {"n": 2}]}"#;
     workflow.replay_as(0, fixed.into()).await.unwrap();
     wait_until("both are delivered", || sink.count() == 2).await;
-    let both = [("a/0", r#"{"n":1.10}"#), ("a/1", r#"{"n":2}"#)];
-    assert_eq!(written(&sink), pairs(&both));
+    let expected = [("a/0", r#"{"n":1.10}"#), ("a/1", r#"{"n":2}"#)];
+    assert_eq!(written(&sink), pairs(&expected));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,8 +174,8 @@ async fn backlog_uses_format_settings_in_effect_at_ingest() {
     submit(&workflow, "b", "1,x\n").await;
     sink.set_down(false);
     wait_until("all are delivered", || sink.count() == 3).await;
-    let all = [("a/0", "x,1"), ("a/1", "y,2"), ("b", r#"{"line":"1,x"}"#)];
-    assert_eq!(written(&sink), pairs(&all));
+    let expected = [("a/0", "x,1"), ("a/1", "y,2"), ("b", r#"{"line":"1,x"}"#)];
+    assert_eq!(written(&sink), pairs(&expected));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -194,11 +197,14 @@ async fn encoding_failure_dead_letters_only_for_that_sink() {
     })
     .await;
     assert_eq!(written(&table), pairs(&[("b", r#"0.10,"'=1+1, ""x""""#)]));
-    let entry = wait_for_dead_letter(&workflow, 0).await;
-    assert_eq!(entry.origin, DeadLetterOrigin::Node("to-table".into()));
-    assert_eq!(entry.sinks, ["table"]);
+    let dead_letter = wait_for_dead_letter(&workflow, 0).await;
+    assert_eq!(
+        dead_letter.origin,
+        DeadLetterOrigin::Node("to-table".into())
+    );
+    assert_eq!(dead_letter.sinks, ["table"]);
     workflow.replay_as(0, r#"{"n":1}"#.into()).await.unwrap();
-    wait_until("it is delivered", || table.count() == 2).await;
+    wait_until("the fixed row is delivered", || table.count() == 2).await;
     assert_eq!(written(&table)[1], pairs(&[("a", "1,")])[0]);
     assert_eq!(archive.count(), 2, "not resent to archive");
 }
@@ -258,8 +264,11 @@ async fn deletes_get_payload_only_if_format_defines_one() {
     let delete = Message::new("a", hermod_sdk::Payload::absent()).with_operation(Operation::Delete);
     let ingress = workflow.ingress().unwrap();
     ingress.submit(vec![delete]).await.unwrap();
-    wait_until("both have it", || changes.count() + bare.count() == 2).await;
+    wait_until("both sinks receive the delete", || {
+        changes.count() + bare.count() == 2
+    })
+    .await;
     assert!(written(&changes)[0].1.contains(r#""op":"d""#));
-    let kept = bare.state.written.lock().unwrap();
-    assert!(kept[0].payload.is_absent());
+    let plain_messages = bare.state.written.lock().unwrap();
+    assert!(plain_messages[0].payload.is_absent());
 }

@@ -80,6 +80,6 @@ fn web_ui_knows_every_step_type_and_function() {
         .iter()
         .map(|function| &function.signature)
         .collect();
-    let all = json!({"nodes": node_types(), "functions": functions});
-    check_or_update("ui/src/editor/described.json", |_| format!("{all:#}\n"));
+    let catalog = json!({"nodes": node_types(), "functions": functions});
+    check_or_update("ui/src/editor/described.json", |_| format!("{catalog:#}\n"));
 }

@@ -66,9 +66,9 @@ impl SourceFactory for PanickingSource {
     }
 }
 
-fn assert_panicked(ended: &WorkflowOutcome, component: &str) {
-    let WorkflowOutcome::Failed { error } = ended else {
-        panic!("{ended:?}");
+fn assert_panicked(outcome: &WorkflowOutcome, component: &str) {
+    let WorkflowOutcome::Failed { error } = outcome else {
+        panic!("{outcome:?}");
     };
     assert!(error.contains(&format!("{component} panicked")), "{error}");
 }
@@ -193,9 +193,9 @@ impl SinkFactory for RotatedSecretSink {
     }
 
     fn open(&self, cx: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {
-        let old: Box<dyn Sink> = Box::new(self.clone());
+        let stale_sink: Box<dyn Sink> = Box::new(self.clone());
         match self.opened.fetch_add(1, SeqCst) {
-            0 => Box::pin(async { Ok(old) }),
+            0 => Box::pin(async { Ok(stale_sink) }),
             1 => Box::pin(async { auth_error() }),
             _ => self.target.open(cx),
         }

@@ -24,10 +24,13 @@ pub(crate) type OpenFuture<'a, T> =
     std::pin::Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
 /// Waits until a condition is true. The deadline only guards against a hanging test.
-pub(crate) async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+pub(crate) async fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
     while !condition() {
-        assert!(tokio::time::Instant::now() < deadline, "timed out: {what}");
+        assert!(
+            tokio::time::Instant::now() < deadline,
+            "timed out: {description}"
+        );
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
@@ -108,7 +111,7 @@ pub(crate) fn node(
     config: impl Into<Value>,
 ) -> StepDocument {
     let node = json!({"id": id, "type": kind, "ref_id": reference, "config": config.into()});
-    serde_json::from_value(node).expect("node")
+    serde_json::from_value(node).expect("the step is valid")
 }
 
 pub(crate) fn edge(from: &str, to: &str, label: &str) -> EdgeDocument {
@@ -117,7 +120,7 @@ pub(crate) fn edge(from: &str, to: &str, label: &str) -> EdgeDocument {
     if !label.is_empty() {
         edge["config"] = json!({"label": label});
     }
-    serde_json::from_value(edge).expect("edge")
+    serde_json::from_value(edge).expect("the edge is valid")
 }
 
 /// Builds a graph that connects the source directly to every sink.

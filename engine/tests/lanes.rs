@@ -26,7 +26,7 @@ const MAX_LEAD: usize = 16_384 + 4096;
 /// Returns a sink that supports parallel writers and reports an outcome per message.
 fn sink() -> MemorySink {
     MemorySink::new()
-        .with_terms(SinkCapabilities::new().with_parallel_lanes())
+        .with_capabilities(SinkCapabilities::new().with_parallel_lanes())
         .with_spec(|spec| spec.partial = true)
 }
 
@@ -105,11 +105,11 @@ async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
         let mut rng = StdRng::seed_from_u64(seed);
         let messages = keyed_messages(&mut rng, 5000, 50);
         let stuck = messages[rng.random_range(0..1000)].key.clone();
-        let first = messages.iter().position(|message| message.key == stuck);
+        let first_stuck = messages.iter().position(|message| message.key == stuck);
         let (source, sink) = (MemorySource::new(messages.clone()), sink());
-        let is_stuck = stuck.clone();
+        let stuck_key = stuck.clone();
         sink.set_responder(move |message| {
-            if message.key == is_stuck {
+            if message.key == stuck_key {
                 WriteAction::Retry
             } else {
                 WriteAction::Write
@@ -118,15 +118,15 @@ async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
         let plan = sharded_plan(&source, &sink, "key", 4);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
         let is_not_stuck = |message: &&Message| message.key != stuck;
-        let others = messages.iter().filter(is_not_stuck).count();
+        let other_count = messages.iter().filter(is_not_stuck).count();
         // Only messages in the stuck key's lane may be blocked by it.
         wait_until("the other lanes are far ahead", || {
-            sink.count() > others / 2
+            sink.count() > other_count / 2
         })
         .await;
         let next = workflow.status().sinks[0].next as usize;
-        assert!(next <= first.unwrap(), "seed {seed}: {next}");
-        assert!(source.acknowledged() as usize <= first.unwrap());
+        assert!(next <= first_stuck.unwrap(), "seed {seed}: {next}");
+        assert!(source.acknowledged() as usize <= first_stuck.unwrap());
         workflow.abort();
         workflow.ended().await;
         log.close().unwrap();
@@ -165,14 +165,14 @@ async fn i9_stuck_key_blocks_other_lanes_only_at_lead_limit() {
     let source = MemorySource::new(messages).finite();
     let (sink, is_stuck) = (sink(), Arc::new(AtomicBool::new(true)));
     let highest = Arc::new(AtomicUsize::new(0));
-    let (stuck, ahead) = (is_stuck.clone(), highest.clone());
+    let (shared_is_stuck, shared_highest) = (is_stuck.clone(), highest.clone());
     sink.set_responder(move |message| {
         let n: usize = message.id.parse().unwrap();
-        if stuck.load(Ordering::SeqCst) {
+        if shared_is_stuck.load(Ordering::SeqCst) {
             if n == 0 {
                 return WriteAction::Retry;
             }
-            ahead.fetch_max(n, Ordering::SeqCst);
+            shared_highest.fetch_max(n, Ordering::SeqCst);
         }
         WriteAction::Write
     });
@@ -201,17 +201,17 @@ async fn i4_table_event_is_barrier_across_all_lanes() {
     let log = open_log(dir.path());
     let mut rng = StdRng::seed_from_u64(20);
     let mut messages = keyed_messages(&mut rng, 1000, 30);
-    for at in [900, 401, 400, 0] {
+    for index in [900, 401, 400, 0] {
         let event = TableEvent::truncate(false, false);
-        messages.insert(at, Message::of_table(format!("t{at}"), event));
+        messages.insert(index, Message::of_table(format!("t{index}"), event));
     }
-    let order: Vec<String> = messages
+    let expected_ids: Vec<String> = messages
         .iter()
         .map(|message| message.id.to_string())
         .collect();
     let source = MemorySource::new(messages).finite();
-    let terms = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
-    let sink = sink().with_terms(terms.with_parallel_lanes());
+    let capabilities = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
+    let sink = sink().with_capabilities(capabilities.with_parallel_lanes());
     sink.set_responder(move |_| match rng.random_range(0..10) {
         0 => WriteAction::Retry,
         _ => WriteAction::Write,
@@ -223,7 +223,7 @@ async fn i4_table_event_is_barrier_across_all_lanes() {
         let parts = ids.split(|id| id.starts_with('t'));
         parts.map(|part| part.iter().cloned().collect()).collect()
     };
-    assert_eq!(parts(&ids), parts(&order));
+    assert_eq!(parts(&ids), parts(&expected_ids));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -241,7 +241,7 @@ async fn messages_without_shard_key_share_one_lane_in_order() {
 async fn sink_without_lane_support_gets_single_writer() {
     for sink in [
         sink().with_spec(|spec| spec.repeats = DeliveryGuarantee::Transactional),
-        sink().with_terms(SinkCapabilities::new()),
+        sink().with_capabilities(SinkCapabilities::new()),
     ] {
         let dir = tempfile::tempdir().unwrap();
         let log = open_log(dir.path());

@@ -44,18 +44,22 @@ impl Lookup for DoublingLookup {
             let error = ConnectorError::new(ErrorKind::Auth, "no such table: doubles");
             return Err(error.with_remedy("correct `table`"));
         }
-        let fact = |key: &Vec<Value>| match key[0].as_i64() {
+        let resolve = |key: &Vec<Value>| match key[0].as_i64() {
             Some(number) if number < 1_000_000 => LookupResult::Found(json!({"n": 2 * number})),
             Some(_) => LookupResult::Nothing,
             None => LookupResult::Refused("it is no number".to_owned()),
         };
-        Ok(keys.iter().map(fact).collect())
+        Ok(keys.iter().map(resolve).collect())
     }
 }
 
 impl SourceFactory for DoublingLookup {
-    fn open(&self, at: Option<Position>, cx: SourceContext) -> OpenFuture<'_, Box<dyn Source>> {
-        drop((at, cx));
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> OpenFuture<'_, Box<dyn Source>> {
+        drop((position, cx));
         unreachable!("nothing is read from it")
     }
 
@@ -67,8 +71,8 @@ impl SourceFactory for DoublingLookup {
         MemorySource::default().covers(position, other)
     }
 
-    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
-        assert_eq!(question.by, ["n"]);
+    fn lookup(&self, query: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        assert_eq!(query.by, ["n"]);
         Ok(Arc::new(self.clone()))
     }
 }
@@ -76,9 +80,9 @@ impl SourceFactory for DoublingLookup {
 /// Builds a plan that doubles a number twice, so the second lookup depends on the result of the
 /// first.
 fn chained_lookup_plan(doubles: &DoublingLookup, sink: &MemorySink) -> WorkflowPlan {
-    let requested = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles.clone()));
+    let lookup_source = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles.clone()));
     let mut plan = plan("w", push_source(), vec![sink_plan("out", sink)]);
-    plan.sinks.push(requested);
+    plan.sinks.push(lookup_source);
     plan.acknowledge = AcknowledgmentLevel::Durable;
     let once = json!({"source": "doubles", "keys": ["n"], "to": "once"});
     let twice = json!({"source": "doubles", "keys": ["once.n"], "value": "n", "to": "twice"});
@@ -94,7 +98,7 @@ fn chained_lookup_plan(doubles: &DoublingLookup, sink: &MemorySink) -> WorkflowP
 
 async fn start_running(engine: &Engine, plan: WorkflowPlan) -> Workflow {
     let workflow = engine.start(plan).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;
@@ -103,7 +107,7 @@ async fn start_running(engine: &Engine, plan: WorkflowPlan) -> Workflow {
 
 async fn submit(workflow: &Workflow, numbers: impl Iterator<Item = Value>) {
     let message =
-        |(at, n): (usize, Value)| Message::new(at.to_string(), json!({"n": n}).to_string());
+        |(index, n): (usize, Value)| Message::new(index.to_string(), json!({"n": n}).to_string());
     let messages = numbers.enumerate().map(message).collect();
     workflow.ingress().unwrap().submit(messages).await.unwrap();
 }
@@ -182,7 +186,7 @@ async fn rejected_key_fails_only_its_message() {
         *br#"{"n":2000000,"once":null,"twice":null}"#
     );
     let dlq = workflow.dead_letters().unwrap();
-    wait_until("it is a dead letter", || dlq.get(0).is_ok()).await;
+    wait_until("the dead letter is stored", || dlq.get(0).is_ok()).await;
     let reason = dlq.get(0).unwrap().reason;
     assert_eq!(
         reason,

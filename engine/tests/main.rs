@@ -4,7 +4,7 @@
 #![allow(
     clippy::unwrap_used,
     clippy::disallowed_methods,
-    reason = "helpers of tests"
+    reason = "test helpers"
 )]
 
 mod acknowledgment;

@@ -42,18 +42,28 @@ fn env_number(name: &str) -> Option<u64> {
 }
 
 /// Prints the generated scenario.
-fn print_scenario(world: &ModelScenario) {
-    for (at, node) in world.graph.nodes.iter().enumerate() {
-        let edges = world.graph.edges.iter().filter(|edge| edge.from == at);
-        let edges = edges.map(|edge| format!("{}→{}", edge.branch, world.graph.nodes[edge.to].id));
+fn print_scenario(scenario: &ModelScenario) {
+    for (index, node) in scenario.graph.nodes.iter().enumerate() {
+        let edges = scenario
+            .graph
+            .edges
+            .iter()
+            .filter(|edge| edge.from == index);
+        let edges =
+            edges.map(|edge| format!("{}→{}", edge.branch, scenario.graph.nodes[edge.to].id));
         let edges: Vec<_> = edges.collect();
         eprintln!("{}: {:?} {:?} {edges:?}", node.id, node.kind, node.on_error);
     }
-    for behavior in &world.behaviors {
+    for behavior in &scenario.behaviors {
         eprintln!("{behavior:?}");
     }
-    for item in &world.messages {
-        eprintln!("{} {}: {}", item.id, item.key, item.text.replace('\n', " "));
+    for message in &scenario.messages {
+        eprintln!(
+            "{} {}: {}",
+            message.id,
+            message.key,
+            message.text.replace('\n', " ")
+        );
     }
 }
 
@@ -63,17 +73,17 @@ fn try_seed(seed: u64, verbose: bool) -> Result<(), String> {
     let graph = generate::graph(rng);
     let mut messages = generate::messages(rng);
     generate::end_early(&graph, &mut messages, rng);
-    let mut world = ModelScenario::new(graph, messages, rng);
+    let mut scenario = ModelScenario::new(graph, messages, rng);
     if verbose {
-        print_scenario(&world);
+        print_scenario(&scenario);
     }
-    let shared = std::path::Path::new("/dev/shm");
-    let dir = if shared.is_dir() {
-        tempfile::tempdir_in(shared)
+    let shm = std::path::Path::new("/dev/shm");
+    let dir = if shm.is_dir() {
+        tempfile::tempdir_in(shm)
     } else {
         tempfile::tempdir()
     };
-    let dir = dir.expect("directory");
+    let dir = dir.expect("a temporary directory is created");
     let shutdowns = if rng.random_bool(0.5) {
         0
     } else {
@@ -87,20 +97,20 @@ fn try_seed(seed: u64, verbose: bool) -> Result<(), String> {
         if verbose {
             eprintln!("{shutdown:?}");
         }
-        let fails_over = world.can_fail_over() && rng.random_bool(0.6);
+        let fails_over = scenario.can_fail_over() && rng.random_bool(0.6);
         if verbose && fails_over {
-            eprintln!("moves");
+            eprintln!("failover");
         }
-        world.run_and_stop(dir.path(), (shutdown, fails_over), rng)?;
-        if !world.can_fail_over() && rng.random_bool(0.3) {
-            world.replace_graph(generate::mutate_graph(&world.graph, rng));
+        scenario.run_and_stop(dir.path(), (shutdown, fails_over), rng)?;
+        if !scenario.can_fail_over() && rng.random_bool(0.3) {
+            scenario.replace_graph(generate::mutate_graph(&scenario.graph, rng));
             if verbose {
                 eprintln!("changed:");
-                print_scenario(&world);
+                print_scenario(&scenario);
             }
         }
     }
-    world.finish(dir.path(), may_repeat)
+    scenario.finish(dir.path(), may_repeat)
 }
 
 #[test]
@@ -122,14 +132,14 @@ fn i3_engine_output_matches_model_on_every_path() {
                         return;
                     }
                     let result = std::panic::catch_unwind(|| try_seed(seed, single_seed.is_some()));
-                    let result = result.unwrap_or_else(|_| Err("it panics".to_owned()));
+                    let result = result.unwrap_or_else(|_| Err("the run panicked".to_owned()));
                     if let Err(difference) = result {
                         eprintln!("model: seed {seed}: {difference}");
                         failures.lock().unwrap().push((seed, difference));
                     }
                     if seed % 1000 == 999 {
                         let first = seed.saturating_sub(threads as u64);
-                        eprintln!("model: go on with FIRST={first}");
+                        eprintln!("model: to resume, use FIRST={first}");
                     }
                 }
             });
@@ -138,7 +148,7 @@ fn i3_engine_output_matches_model_on_every_path() {
     let mut failures = failures.into_inner().unwrap();
     failures.sort();
     let reports = failures.iter().map(|(seed, difference)| {
-        format!("seed {seed}: {difference}\n  again: make model SEED={seed}\n")
+        format!("seed {seed}: {difference}\n  to reproduce: make model SEED={seed}\n")
     });
     assert!(failures.is_empty(), "\n{}", reports.collect::<String>());
 }

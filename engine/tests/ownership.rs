@@ -76,11 +76,11 @@ impl MemoryCheckpointStore {
         Some(position.decode::<IndexPosition>().unwrap().0)
     }
 
-    pub(crate) fn ownership(&self, epoch: u64, since: u64) -> WorkflowOwnership {
+    pub(crate) fn ownership(&self, epoch: u64, owner_since_epoch: u64) -> WorkflowOwnership {
         WorkflowOwnership {
             store: "s1".into(),
             epoch,
-            since,
+            since: owner_since_epoch,
             position: self.checkpoint.lock().unwrap().0.clone(),
             generation: 7,
             replica: Arc::new(self.clone()),
@@ -178,8 +178,8 @@ async fn i5_fenced_checkpoint_fails_workflow() {
         .start_owned(plan, store.ownership(100, 100))
         .await
         .unwrap();
-    let ended = workflow.ended().await;
-    assert!(matches!(ended, WorkflowOutcome::Failed { error } if error.contains("newer owner")));
+    let outcome = workflow.ended().await;
+    assert!(matches!(outcome, WorkflowOutcome::Failed { error } if error.contains("newer owner")));
     assert_eq!(source.acknowledged(), 0);
 }
 
@@ -270,7 +270,7 @@ async fn former_owner_orphans_its_buffer() {
     assert_eq!(
         unchanged,
         FencedBufferOutcome::Nothing,
-        "it has not been fenced"
+        "the owner has not been fenced"
     );
     let outcome = engine.retire_if_fenced("w", "s1", 150).await.unwrap();
     assert!(matches!(&outcome, FencedBufferOutcome::Stranded(backlog) if backlog.messages() == 3));
@@ -280,12 +280,12 @@ async fn former_owner_orphans_its_buffer() {
     // The orphaned backlog is recorded in the log, so a new process finds it too.
     let log = open_log(dir.path());
     let engine = crate::kit::engine(Some(&log));
-    let found = engine.backlogs();
-    assert_eq!(found.len(), 1);
-    assert!(found[0].is_orphaned());
+    let backlogs = engine.backlogs();
+    assert_eq!(backlogs.len(), 1);
+    assert!(backlogs[0].is_orphaned());
     let sink = MemorySink::new();
     let plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
-    let drain = engine.drain_orphaned(plan, &found[0].scope, 160).await;
+    let drain = engine.drain_orphaned(plan, &backlogs[0].scope, 160).await;
     assert_eq!(drain.unwrap().ended().await, WorkflowOutcome::Completed);
     assert_eq!(sink.count(), 3);
 }

@@ -20,7 +20,7 @@ use crate::{
 /// Starts workflow `w` and creates dead letters 0 to `count` - 1 for its sink `out`.
 async fn start_with_dead_letters(engine: &Engine, plan: WorkflowPlan, count: usize) -> Workflow {
     let workflow = engine.start(plan).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;
@@ -63,8 +63,8 @@ async fn failed_replay_records_its_predecessor_and_total_attempts() {
         for seq in 0..3 {
             let before = dlq.get(seq).unwrap();
             workflow.replay(&[seq]).await.unwrap();
-            wait_until("it fails again", || dlq.get(seq + 1).is_ok()).await;
-            let again = dlq.get(seq + 1).unwrap();
+            wait_until("the replay fails again", || dlq.get(seq + 1).is_ok()).await;
+            let successor = dlq.get(seq + 1).unwrap();
             let attempts = 3 * (u32::try_from(seq).unwrap() + 1);
             let first_ms = Some(first.time_ms);
             let previous = ReplayOf {
@@ -72,10 +72,13 @@ async fn failed_replay_records_its_predecessor_and_total_attempts() {
                 attempts,
                 first_ms,
             };
-            assert_eq!(again.replay_of, Some(previous));
-            assert_eq!(again.first_ms(), first.time_ms);
-            assert_eq!(again.total_attempts(), attempts + 3);
-            assert_eq!((again.attempts, &again.message), (3, &before.message));
+            assert_eq!(successor.replay_of, Some(previous));
+            assert_eq!(successor.first_ms(), first.time_ms);
+            assert_eq!(successor.total_attempts(), attempts + 3);
+            assert_eq!(
+                (successor.attempts, &successor.message),
+                (3, &before.message)
+            );
         }
     }
 }
@@ -90,24 +93,24 @@ async fn replay_can_replace_payload_and_keeps_other_fields() {
     let before = workflow.dead_letters().unwrap().get(0).unwrap().message;
     let payload = r#"{"n": 9007199254740993.10, "n": 1}"#;
     workflow.replay_as(0, payload.into()).await.unwrap();
-    wait_until("it is delivered", || sink.count() == 1).await;
+    wait_until("the replayed message is delivered", || sink.count() == 1).await;
     let written = sink.state.written.lock().unwrap()[0].clone();
     assert_eq!(written.payload.bytes(), payload);
-    let same = Message {
+    let with_original_payload = Message {
         payload: before.payload.clone(),
         ..written
     };
-    assert_eq!(same, before);
+    assert_eq!(with_original_payload, before);
 
     stop(&workflow).await;
     let engine = engine(Some(&log));
-    let stopped = engine.dead_letters("w").unwrap();
-    stopped
+    let offline_dlq = engine.dead_letters("w").unwrap();
+    offline_dlq
         .replay_offline_as(1, "offline".into())
         .await
         .unwrap();
     let _workflow = engine.start(plan).await.unwrap();
-    wait_until("it is delivered", || sink.count() == 2).await;
+    wait_until("the offline replay is delivered", || sink.count() == 2).await;
     let written = sink.state.written.lock().unwrap()[1].clone();
     assert_eq!(written.payload.bytes(), "offline");
 }
@@ -124,20 +127,20 @@ async fn i3_concurrent_replays_of_one_dead_letter_succeed_once() {
     let tasks = (0..8).map(|_| {
         let engine = engine.clone();
         tokio::spawn(async move {
-            let mut done = 0;
+            let mut replayed = 0;
             for seq in 0..20 {
                 let dlq = engine.dead_letters("w").unwrap();
-                done += dlq.replay_offline(&[seq]).await.unwrap_or(0);
+                replayed += dlq.replay_offline(&[seq]).await.unwrap_or(0);
             }
-            done
+            replayed
         })
     });
     let tasks: Vec<_> = tasks.collect();
-    let mut done = 0;
+    let mut replayed = 0;
     for task in tasks {
-        done += task.await.unwrap();
+        replayed += task.await.unwrap();
     }
-    assert_eq!(done, 20);
+    assert_eq!(replayed, 20);
     sink.set_responder(|_| WriteAction::Write);
     let workflow = engine.start(plan).await.unwrap();
     wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
@@ -161,12 +164,12 @@ async fn i3_replay_on_non_owner_node_is_drained_locally() {
     dlq.replay_offline(&[0, 1]).await.unwrap();
     dlq.replay_offline(&[2]).await.unwrap();
     let orphaned = || {
-        let found = engine.backlogs().into_iter();
-        let found: Vec<_> = found
+        let backlogs = engine.backlogs().into_iter();
+        let backlogs: Vec<_> = backlogs
             .filter(hermod_engine::BufferBacklog::is_orphaned)
             .collect();
-        assert_eq!(found.len(), 1, "one buffer holds them all");
-        found[0].clone()
+        assert_eq!(backlogs.len(), 1, "one buffer holds them all");
+        backlogs[0].clone()
     };
     assert_eq!(orphaned().messages(), 3);
     let scope = orphaned().scope;
@@ -193,8 +196,10 @@ async fn i3_replay_on_non_owner_node_is_drained_locally() {
     // Draining with a plan that lacks the sink fails instead of dropping messages.
     dlq.replay_offline(&[4]).await.unwrap();
     let other = sink_plan("other", &sink);
-    let without = super::kit::plan("w", push_source(), vec![other]);
-    let result = engine.drain_orphaned(without, &orphaned().scope, 600).await;
+    let plan_without_sink = super::kit::plan("w", push_source(), vec![other]);
+    let result = engine
+        .drain_orphaned(plan_without_sink, &orphaned().scope, 600)
+        .await;
     assert!(matches!(
         result,
         Err(StartError::RemovedSink { backlog: 1, .. })
@@ -208,8 +213,8 @@ async fn i3_fenced_buffer_at_level_delivered_keeps_only_replays() {
     let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
     let source = MemorySource::new(numbered_messages(1));
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
-    let owned = engine.start_owned(plan.clone(), store.ownership(100, 100));
-    let workflow = owned.await.unwrap();
+    let starting = engine.start_owned(plan.clone(), store.ownership(100, 100));
+    let workflow = starting.await.unwrap();
     wait_until("a dead letter", || {
         workflow.status().dead_letters == Some(1)
     })
@@ -242,9 +247,9 @@ async fn i3_replay_to_removed_sink_is_rejected_and_stays_open() {
     let workflow = start_with_dead_letters(&engine, plan, 1).await;
     workflow.drain(Duration::from_secs(10)).await;
     engine.forget("w");
-    let mut other = super::kit::plan("w", push_source(), vec![sink_plan("other", &sink)]);
-    other.acknowledge = AcknowledgmentLevel::Durable;
-    let workflow = engine.start(other).await.unwrap();
+    let mut other_plan = super::kit::plan("w", push_source(), vec![sink_plan("other", &sink)]);
+    other_plan.acknowledge = AcknowledgmentLevel::Durable;
+    let workflow = engine.start(other_plan).await.unwrap();
     let assert_no_sink = |result| {
         let names_sink =
             matches!(&result, Err(DeadLetterError::NoSink { seq: 0, sink }) if *sink == "out");

@@ -53,7 +53,7 @@ async fn i5_each_start_increases_epoch_in_committed_offsets() {
             .start(plan("w", push_source(), vec![sink_plan("out", &sink)]))
             .await
             .unwrap();
-        wait_until("runs", || {
+        wait_until("the workflow is running", || {
             workflow.status().state == WorkflowRunState::Running
         })
         .await;
@@ -135,7 +135,7 @@ async fn removing_sink_with_backlog_needs_confirmation_and_new_sink_starts_at_en
         .start(second.clone())
         .await
         .err()
-        .expect("refused");
+        .expect("the start is rejected");
     assert!(
         matches!(&error, StartError::RemovedSink { sink, backlog: 7 } if sink == "gone"),
         "{error}"

@@ -25,7 +25,7 @@ fn plan_with_schema(sinks: &[(&str, &MemorySink)], schema: Value) -> WorkflowPla
 }
 
 async fn submit(workflow: &Workflow, messages: &[(&str, &'static str)]) {
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;
@@ -78,12 +78,12 @@ async fn schema_violation_is_dead_lettered_once_and_others_are_delivered() {
     );
     // A replayed message that still violates the schema is dead-lettered again.
     workflow.replay(&[0]).await.unwrap();
-    wait_until("it is back in the DLQ", || dlq.get(2).is_ok()).await;
+    wait_until("the message is back in the DLQ", || dlq.get(2).is_ok()).await;
     workflow
         .replay_as(2, r#"{"total": 2}"#.into())
         .await
         .unwrap();
-    wait_until("it is delivered", || {
+    wait_until("the fixed message is delivered", || {
         first.count() == 3 && second.count() == 3
     })
     .await;
@@ -155,7 +155,7 @@ async fn deletes_skip_schema_validation() {
     let sink = MemorySink::new();
     let plan = plan_with_schema(&[("a", &sink)], schema("int", "dead_letter"));
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;
@@ -166,7 +166,7 @@ async fn deletes_skip_schema_validation() {
         .submit(vec![delete])
         .await
         .unwrap();
-    wait_until("it is delivered", || sink.count() == 1).await;
+    wait_until("the delete is delivered", || sink.count() == 1).await;
 }
 
 #[test]

@@ -25,7 +25,7 @@ async fn drain_delivers_everything_read_and_acknowledges_before_close() {
         wait_until("everything is read", || workflow.status().next == 440).await;
         let draining = workflow.clone();
         let drain = tokio::task::spawn(async move { draining.drain(Duration::from_mins(1)).await });
-        wait_until("it drains", || {
+        wait_until("the workflow is draining", || {
             workflow.status().state == WorkflowRunState::Draining
         })
         .await;
@@ -57,11 +57,11 @@ async fn drain_stops_at_deadline_and_reports_undelivered() {
         .submit(vec![Message::new("late", "")])
         .await
         .unwrap_err();
-    let closed = matches!(
+    let is_closed = matches!(
         error,
         SubmitError::Draining | SubmitError::NotRunning { .. }
     );
-    assert!(closed, "{error:?}");
+    assert!(is_closed, "{error:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,7 +86,7 @@ async fn abort_stops_immediately_even_if_sink_hangs() {
     let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     plan.buffer = RING;
     let workflow = engine(None).start(plan).await.unwrap();
-    wait_until("runs", || {
+    wait_until("the workflow is running", || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;

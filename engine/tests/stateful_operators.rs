@@ -34,17 +34,17 @@ fn stateful_plan(sink: &MemorySink, kind: &str, config: &Value) -> WorkflowPlan 
 
 /// Returns the written payloads by message ID, asserting that redeliveries are identical.
 fn results(sink: &MemorySink) -> BTreeMap<String, Value> {
-    let mut found = BTreeMap::new();
+    let mut by_id = BTreeMap::new();
     for message in sink.state.written.lock().unwrap().iter() {
         let value: Value = serde_json::from_slice(&message.payload.bytes()).unwrap();
-        let before = found.insert(message.id.to_string(), value.clone());
+        let before = by_id.insert(message.id.to_string(), value.clone());
         assert!(
             before.is_none_or(|before| before == value),
             "{}",
             message.id
         );
     }
-    found
+    by_id
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,7 +96,7 @@ async fn window_counts_each_message_once_across_repeated_crashes() {
         results(&sink).len() == expected.len()
     })
     .await;
-    let found: BTreeSet<_> = results(&sink)
+    let actual: BTreeSet<_> = results(&sink)
         .into_values()
         .map(|value| value.to_string())
         .collect();
@@ -110,7 +110,7 @@ async fn window_counts_each_message_once_across_repeated_crashes() {
         json!({"key": key, "window_start": start, "window_end": end, "count": count, "sum": sum})
             .to_string()
     };
-    assert_eq!(found, expected.into_iter().map(result).collect());
+    assert_eq!(actual, expected.into_iter().map(result).collect());
     workflow.drain(Duration::from_secs(10)).await;
 }
 
@@ -135,7 +135,7 @@ async fn redelivered_message_is_not_its_own_duplicate() {
         wait_until("a write was attempted", || round > 0 || is_failing()).await;
         if round == 2 {
             sink.set_down(false);
-            wait_until("it is written", || sink.count() > 0).await;
+            wait_until("the message is written", || sink.count() > 0).await;
             wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
         }
         workflow.abort();
@@ -175,7 +175,7 @@ async fn i3_message_rejected_by_operator_is_dead_lettered_and_replayable() {
         .replay_as(dead_letter.seq, r#"{"n":3}"#.into())
         .await
         .unwrap();
-    wait_until("it is written too", || sink.count() == 3).await;
+    wait_until("the replayed message is written", || sink.count() == 3).await;
     let sums: Vec<_> = results(&sink)
         .into_values()
         .map(|value| value["sum"].to_string())
@@ -241,7 +241,10 @@ async fn open_window_is_emitted_when_source_ends_right_after_restart() {
     });
     let plan = finite_plan(&source, &sink, "aggregate", &config);
     let workflow = engine(Some(&log)).start(plan.clone()).await.unwrap();
-    wait_until("the step receives it", || source.acknowledged() == 1).await;
+    wait_until("the step receives the message", || {
+        source.acknowledged() == 1
+    })
+    .await;
     wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
     workflow.abort();
     workflow.ended().await;

@@ -116,7 +116,7 @@ fn reports_all_graph_errors_with_pointers() {
     workflow["nodes"][3]["config"] = json!({"fields": {"a": "upper(b)"}});
     workflow["edges"][4]["target_id"] = json!("gone");
     let problems = trace(&workflow, Message::new("m", "{}")).unwrap_err();
-    let pointers: Vec<_> = problems.iter().map(|item| &*item.pointer).collect();
+    let pointers: Vec<_> = problems.iter().map(|problem| &*problem.pointer).collect();
     assert_eq!(
         pointers,
         [
@@ -144,7 +144,10 @@ async fn trace_matches_running_workflow() {
         let trace = trace_payload(&orders(), payload);
         for ((_, sink), node) in sinks.iter().zip(["out", "archive"]) {
             let written = sink.state.written.lock().unwrap().clone();
-            let written: Vec<_> = written.iter().map(|item| item.payload.bytes()).collect();
+            let written: Vec<_> = written
+                .iter()
+                .map(|message| message.payload.bytes())
+                .collect();
             let steps = trace.steps.iter().filter(|step| &*step.node == node);
             let traced: Vec<_> = steps.map(|s| s.input.message.payload.bytes()).collect();
             assert_eq!(written, traced, "{payload} at {node}");
@@ -154,12 +157,12 @@ async fn trace_matches_running_workflow() {
 
 #[test]
 fn i9_trace_size_is_bounded() {
-    let pass = json!({"field": "@id", "operator": "exists"});
+    let pass_all = json!({"field": "@id", "operator": "exists"});
     let mut nodes = vec![json!({"id": "0", "type": "source"})];
     let mut edges = Vec::new();
-    for at in 1..900 {
-        nodes.push(json!({"id": at.to_string(), "type": "filter", "config": pass}));
-        edges.push(json!({"source_id": (at - 1).to_string(), "target_id": at.to_string()}));
+    for index in 1..900 {
+        nodes.push(json!({"id": index.to_string(), "type": "filter", "config": pass_all}));
+        edges.push(json!({"source_id": (index - 1).to_string(), "target_id": index.to_string()}));
     }
     let chain = json!({"nodes": nodes, "edges": edges});
     let short = trace(&chain, Message::new("m", "x")).unwrap();
@@ -169,12 +172,12 @@ fn i9_trace_size_is_bounded() {
 
     // Each diamond doubles the number of copies.
     let mut edges = Vec::new();
-    for at in (0..60).step_by(3) {
+    for index in (0..60).step_by(3) {
         for (from, to) in [
-            (at, at + 1),
-            (at, at + 2),
-            (at + 1, at + 3),
-            (at + 2, at + 3),
+            (index, index + 1),
+            (index, index + 2),
+            (index + 1, index + 3),
+            (index + 2, index + 3),
         ] {
             edges.push(json!({"source_id": from.to_string(), "target_id": to.to_string()}));
         }

@@ -52,12 +52,12 @@ impl ConnectorConfig for CompressionSettings {
 
 /// Adds the `compression` key to the schema of a format's settings.
 pub(crate) fn add_to_schema(schema: &mut Value) {
-    let mut own = schema_of::<CompressionSettings>();
+    let mut compression_schema = schema_of::<CompressionSettings>();
     let Some(fields) = schema.get_mut("properties").and_then(Value::as_object_mut) else {
-        schema["properties"] = own["properties"].take();
+        schema["properties"] = compression_schema["properties"].take();
         return;
     };
-    fields.insert(KEY.to_owned(), own["properties"][KEY].take());
+    fields.insert(KEY.to_owned(), compression_schema["properties"][KEY].take());
 }
 
 /// Removes the `compression` key from a format's settings and parses it.
@@ -110,27 +110,27 @@ impl PayloadCompression {
                 decompressed.map_err(io::Error::other)
             }
             Self::Lz4 => {
-                let mut text = Vec::new();
+                let mut output = Vec::new();
                 // Decode each frame separately.
                 while !rest.is_empty() {
-                    let frame = read_limited(FrameDecoder::new(&mut rest), text.len())?;
-                    text.extend(frame);
+                    let frame = read_limited(FrameDecoder::new(&mut rest), output.len())?;
+                    output.extend(frame);
                 }
-                Ok(text)
+                Ok(output)
             }
         }
     }
 }
 
-/// Reads a decompressor to its end, within the size limit. `before` bytes have already been
+/// Reads a decompressor to its end, within the size limit. `consumed` bytes have already been
 /// decompressed.
-fn read_limited(decoder: impl Read, before: usize) -> io::Result<Vec<u8>> {
-    let (limit, mut text) = (DecoderOutput::BYTES_MAX - before, Vec::new());
-    decoder.take(limit as u64 + 1).read_to_end(&mut text)?;
-    if text.len() > limit {
+fn read_limited(decoder: impl Read, consumed: usize) -> io::Result<Vec<u8>> {
+    let (limit, mut output) = (DecoderOutput::BYTES_MAX - consumed, Vec::new());
+    decoder.take(limit as u64 + 1).read_to_end(&mut output)?;
+    if output.len() > limit {
         return Err(too_large());
     }
-    Ok(text)
+    Ok(output)
 }
 
 fn too_large() -> io::Error {

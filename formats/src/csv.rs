@@ -244,7 +244,7 @@ pub struct CsvEncoding {
     #[schemars(length(min = 1), inner(length(min = 1)))]
     pub columns: Vec<String>,
     /// The field delimiter, a single character.
-    #[serde(default = "comma")]
+    #[serde(default = "default_delimiter")]
     #[schemars(length(min = 1, max = 1))]
     pub delimiter: String,
     /// Whether to write a header line with the column names before each row.
@@ -252,15 +252,15 @@ pub struct CsvEncoding {
     pub header: bool,
     /// Whether to prefix an apostrophe to text that a spreadsheet would evaluate as a formula, such
     /// as `=1+1`.
-    #[serde(default = "yes")]
+    #[serde(default = "default_true")]
     pub guard_formulas: bool,
 }
 
-fn comma() -> String {
+fn default_delimiter() -> String {
     ",".to_owned()
 }
 
-fn yes() -> bool {
+fn default_true() -> bool {
     true
 }
 

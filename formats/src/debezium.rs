@@ -153,7 +153,7 @@ fn row_image(row: Value) -> Result<Option<Value>, TransformError> {
     Ok(match row {
         Value::Null => None,
         // MongoDB documents are encoded as JSON strings.
-        Value::String(text) => Some(document(&mut Payload::from(text))?),
+        Value::String(text) => Some(parse_document(&mut Payload::from(text))?),
         Value::Object(mut fields) => {
             fields.retain(|_, value| *value != UNAVAILABLE_VALUE);
             Some(fields.into())
@@ -167,7 +167,7 @@ fn row_image(row: Value) -> Result<Option<Value>, TransformError> {
 fn tombstone(message: &Message) -> Message {
     let mut deletion = message.clone();
     let key = message.key.clone().map(Payload::from);
-    let key = key.and_then(|mut key| document(&mut key).ok());
+    let key = key.and_then(|mut key| parse_document(&mut key).ok());
     let Some(Value::Object(mut key)) = key.filter(|_| message.table_event().is_none()) else {
         return deletion;
     };
@@ -201,22 +201,22 @@ impl Encoder for DebeziumEncoding {
         };
         let mut row = match op {
             _ if message.payload.is_absent() => Value::Null,
-            _ => document(&mut message.payload)?,
+            _ => parse_document(&mut message.payload)?,
         };
         let mut before = match &message.before {
-            Some(before) => document(&mut Payload::from(before.clone()))?,
+            Some(before) => parse_document(&mut Payload::from(before.clone()))?,
             None => Value::Null,
         };
         if op == "d" {
-            let last = std::mem::take(&mut row);
+            let deleted_row = std::mem::take(&mut row);
             if before.is_null() {
-                before = last;
+                before = deleted_row;
             }
         }
         if let (Some(typed_row), Value::Object(fields)) = (message.row(), &mut row) {
             let columns = typed_row.shape().columns();
-            for at in typed_row.unchanged() {
-                if let Some(column) = columns.get(usize::from(*at)) {
+            for index in typed_row.unchanged() {
+                if let Some(column) = columns.get(usize::from(*index)) {
                     fields.insert(column.name.to_string(), UNAVAILABLE_VALUE.into());
                 }
             }
@@ -237,7 +237,7 @@ impl Encoder for DebeziumEncoding {
     }
 }
 
-fn document(payload: &mut Payload) -> Result<Value, TransformError> {
+fn parse_document(payload: &mut Payload) -> Result<Value, TransformError> {
     let value = payload.value().cloned();
     value.map_err(|error| TransformError::new(error.to_string()))
 }
@@ -246,7 +246,7 @@ fn document(payload: &mut Payload) -> Result<Value, TransformError> {
 fn source_block(message: &Message) -> Value {
     let original = message.metadata.get(SOURCE).map(ToString::to_string);
     if let Some(Ok(original @ Value::Object(_))) =
-        original.map(|original| document(&mut Payload::from(original)).map_err(drop))
+        original.map(|original| parse_document(&mut Payload::from(original)).map_err(drop))
     {
         return original;
     }

@@ -193,7 +193,7 @@ pub fn encoder(settings: &Map<String, Value>) -> Result<Arc<dyn Encoder>, Config
 fn build_codec<T: ?Sized>(
     settings: &Map<String, Value>,
     action: &str,
-    side: fn(&Format) -> Option<CodecFactory<T>>,
+    factory: fn(&Format) -> Option<CodecFactory<T>>,
     wrap: fn(Arc<T>, PayloadCompression) -> Arc<T>,
 ) -> Result<Arc<T>, ConfigProblems> {
     let mut settings = settings.clone();
@@ -201,24 +201,24 @@ fn build_codec<T: ?Sized>(
     let found = FORMATS
         .iter()
         .find(|format| name.as_ref().and_then(Value::as_str) == Some(format.name));
-    if let Some(side) = found.and_then(side) {
+    if let Some(factory) = found.and_then(factory) {
         let compression = compression::take_setting(&mut settings);
         // Both keys have already been removed; they are in the schema so that misspellings get a
         // suggestion.
-        let mut schema = side.schema();
+        let mut schema = factory.schema();
         schema["properties"]["format"] = serde_json::json!({"type": "string"});
-        let codec = (side.build)(&schema, &Value::Object(settings));
+        let codec = (factory.build)(&schema, &Value::Object(settings));
         return match (codec, compression) {
             (Ok(codec), Ok(None)) => Ok(codec),
             (Ok(codec), Ok(Some(compression))) => Ok(wrap(codec, compression)),
             (Ok(_), Err(problems)) | (Err(problems), Ok(_)) => Err(problems),
-            (Err(mut problems), Err(others)) => {
-                problems.add_below("", others);
+            (Err(mut problems), Err(compression_problems)) => {
+                problems.add_below("", compression_problems);
                 Err(problems)
             }
         };
     }
-    let supported = FORMATS.iter().filter(|format| side(format).is_some());
+    let supported = FORMATS.iter().filter(|format| factory(format).is_some());
     let supported: Vec<&str> = supported.map(|format| format.name).collect();
     let supported = supported.join("`, `");
     let mut problems = ConfigProblems::default();
@@ -341,8 +341,12 @@ pub(crate) fn with_plain_payload(
     };
     set_content_type(&mut plain, media_type);
     for (name, value) in headers {
-        let is_type = name.eq_ignore_ascii_case(CONTENT_TYPE_HEADER);
-        let value = if is_type { media_type.into() } else { value };
+        let is_content_type = name.eq_ignore_ascii_case(CONTENT_TYPE_HEADER);
+        let value = if is_content_type {
+            media_type.into()
+        } else {
+            value
+        };
         plain = plain.with_header(name, value);
     }
     plain

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, OutputFormat as Line, TransformError};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, OutputFormat, TransformError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::{Value, json};
@@ -67,7 +67,8 @@ impl Decoder for JsonLinesDecoding {
         };
         let bytes = message.payload.bytes();
         let values = BufferedRecordReader::open(&bytes, options, None);
-        let values = values.map_err(|doubt| TransformError::new(doubt.brief()))?;
+        let values =
+            values.map_err(|detection_error| TransformError::new(detection_error.brief()))?;
         for value in values {
             let error = serde_json::from_slice::<IgnoredAny>(&value.made.payload).err();
             let mut decoded = Message {
@@ -123,7 +124,7 @@ impl Encoder for JsonLinesEncoding {
         {
             return Err(TransformError::new("payload is not JSON"));
         }
-        let line = Line::Payload.line(&message);
+        let line = OutputFormat::Payload.line(&message);
         message.payload = line
             .map_err(|error| TransformError::new(error.to_string()))?
             .into();

@@ -78,9 +78,9 @@ impl Decoder for MessagePackDecoding {
         };
         while !reader.rest.is_empty() {
             let value = reader.value(0).map_err(|reason| {
-                let at = payload.len() - reader.rest.len();
+                let offset = payload.len() - reader.rest.len();
                 TransformError::new(format!(
-                    "payload is not valid MessagePack at byte {at}: {reason}"
+                    "payload is not valid MessagePack at byte {offset}: {reason}"
                 ))
             })?;
             out.push(with_document(message, value))?;
@@ -130,18 +130,18 @@ impl<'a> MessagePackReader<'a> {
             Marker::Bin16 => self.length_prefixed(Self::length_u16, Self::bytes)?.into(),
             Marker::Bin32 => self.length_prefixed(Self::length_u32, Self::bytes)?.into(),
             Marker::FixArray(length) => self.array(usize::from(length), depth)?,
-            Marker::Array16 => {
-                self.length_prefixed(Self::length_u16, |it, length| it.array(length, depth))?
-            }
-            Marker::Array32 => {
-                self.length_prefixed(Self::length_u32, |it, length| it.array(length, depth))?
-            }
+            Marker::Array16 => self.length_prefixed(Self::length_u16, |reader, length| {
+                reader.array(length, depth)
+            })?,
+            Marker::Array32 => self.length_prefixed(Self::length_u32, |reader, length| {
+                reader.array(length, depth)
+            })?,
             Marker::FixMap(length) => self.map(usize::from(length), depth)?,
             Marker::Map16 => {
-                self.length_prefixed(Self::length_u16, |it, length| it.map(length, depth))?
+                self.length_prefixed(Self::length_u16, |reader, length| reader.map(length, depth))?
             }
             Marker::Map32 => {
-                self.length_prefixed(Self::length_u32, |it, length| it.map(length, depth))?
+                self.length_prefixed(Self::length_u32, |reader, length| reader.map(length, depth))?
             }
             Marker::FixExt1 => self.extension(1)?,
             Marker::FixExt2 => self.extension(2)?,
@@ -156,21 +156,21 @@ impl<'a> MessagePackReader<'a> {
     }
 
     fn take(&mut self, length: usize) -> Result<&'a [u8], &'static str> {
-        let (taken, rest) = self
+        let (head, rest) = self
             .rest
             .split_at_checked(length)
             .ok_or("unexpected end of input")?;
         self.rest = rest;
-        Ok(taken)
+        Ok(head)
     }
 
     fn number<const N: usize, T>(&mut self, read: fn([u8; N]) -> T) -> Result<T, &'static str> {
-        let (taken, rest) = self
+        let (head, rest) = self
             .rest
             .split_first_chunk()
             .ok_or("unexpected end of input")?;
         self.rest = rest;
-        Ok(read(*taken))
+        Ok(read(*head))
     }
 
     fn length_u8(&mut self) -> Result<usize, &'static str> {
@@ -237,8 +237,8 @@ fn decode_timestamp(data: &[u8]) -> Option<Value> {
     let (seconds, nanos) = match data.len() {
         4 => (i64::from(u32::from_be_bytes(data.try_into().ok()?)), 0),
         8 => {
-            let both = u64::from_be_bytes(data.try_into().ok()?);
-            ((both & 0x3_ffff_ffff) as i64, (both >> 34) as i32)
+            let packed = u64::from_be_bytes(data.try_into().ok()?);
+            ((packed & 0x3_ffff_ffff) as i64, (packed >> 34) as i32)
         }
         12 => {
             let (nanos, seconds) = data.split_first_chunk()?;
@@ -255,7 +255,7 @@ impl Encoder for MessagePackEncoding {
         let value = message.payload.value();
         let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         let mut out = Vec::new();
-        write(value, &mut out).map_err(|pointer| {
+        write_value(value, &mut out).map_err(|pointer| {
             let reason = "MessagePack cannot represent this number exactly; convert it to a string to keep its precision";
             TransformError::new(format!("{pointer}: {reason}"))
         })?;
@@ -266,7 +266,7 @@ impl Encoder for MessagePackEncoding {
 }
 
 /// Writes a value. The error is the JSON pointer of a number that cannot be represented.
-fn write(value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+fn write_value(value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
     // A payload is no larger than a log segment, so lengths fit into `u32`.
     let length = |length: usize| length as u32;
     match value {
@@ -277,15 +277,15 @@ fn write(value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
         Value::Array(items) => {
             encode::write_array_len(out, length(items.len())).map_err(|_| String::new())?;
             let mut items = items.iter().enumerate();
-            items.try_for_each(|(at, item)| {
-                write(item, out).map_err(|pointer| format!("/{at}{pointer}"))
+            items.try_for_each(|(index, item)| {
+                write_value(item, out).map_err(|pointer| format!("/{index}{pointer}"))
             })
         }
         Value::Object(fields) => {
             encode::write_map_len(out, length(fields.len())).map_err(|_| String::new())?;
             fields.iter().try_for_each(|(name, field)| {
                 encode::write_str(out, name).map_err(|_| String::new())?;
-                write(field, out).map_err(|pointer| format!("/{name}{pointer}"))
+                write_value(field, out).map_err(|pointer| format!("/{name}{pointer}"))
             })
         }
     }

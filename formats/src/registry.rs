@@ -106,7 +106,7 @@ fn deserialize_url<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<
         .map_err(|error| serde::de::Error::custom(format!("`url` is not a valid URL: {error}")))
 }
 
-fn check_access(url: &Url, password: Option<&Secret>, problems: &mut ConfigProblems) {
+fn check_endpoint(url: &Url, password: Option<&Secret>, problems: &mut ConfigProblems) {
     if !matches!(url.scheme(), "http" | "https") {
         problems.add("/url", "must be an HTTP or HTTPS URL");
     }
@@ -125,7 +125,7 @@ fn check_access(url: &Url, password: Option<&Secret>, problems: &mut ConfigProbl
 
 impl ConnectorConfig for RegistryDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
-        check_access(&self.url, self.password.as_ref(), problems);
+        check_endpoint(&self.url, self.password.as_ref(), problems);
     }
 
     fn example() -> Value {
@@ -135,7 +135,7 @@ impl ConnectorConfig for RegistryDecoding {
 
 impl ConnectorConfig for RegistryEncoding {
     fn check(&self, problems: &mut ConfigProblems) {
-        check_access(&self.url, self.password.as_ref(), problems);
+        check_endpoint(&self.url, self.password.as_ref(), problems);
         schema_codec::check(&self.definition(), problems);
     }
 
@@ -159,20 +159,20 @@ impl RegistryEncoding {
 
 impl DecoderConfig for RegistryDecoding {
     fn decoder(self) -> Arc<dyn Decoder> {
-        let access = RegistryEndpoint::new(self.url, self.username, self.password);
-        Arc::new(RegistryDecoder(SchemaRegistryClient::shared(access)))
+        let endpoint = RegistryEndpoint::new(self.url, self.username, self.password);
+        Arc::new(RegistryDecoder(SchemaRegistryClient::shared(endpoint)))
     }
 }
 
 impl EncoderConfig for RegistryEncoding {
     fn encoder(self) -> Arc<dyn Encoder> {
         let definition = self.definition();
-        let access = RegistryEndpoint::new(self.url, self.username, self.password);
+        let endpoint = RegistryEndpoint::new(self.url, self.username, self.password);
         Arc::new(RegistryEncoder {
             schema: Schema::compile(&definition).map_err(|error| error.message),
             definition,
             subject: self.subject,
-            service: SchemaRegistryClient::shared(access),
+            client: SchemaRegistryClient::shared(endpoint),
             id: OnceLock::new(),
         })
     }
@@ -230,7 +230,7 @@ struct RegistryEncoder {
     schema: Result<Schema, String>,
     definition: SchemaDefinition,
     subject: String,
-    service: Arc<SchemaRegistryClient>,
+    client: Arc<SchemaRegistryClient>,
     id: OnceLock<u32>,
 }
 
@@ -256,7 +256,7 @@ impl Encoder for RegistryEncoder {
         }
         Some(Box::pin(async move {
             let id = self
-                .service
+                .client
                 .register(&self.subject, &self.definition)
                 .await?;
             self.id.get_or_init(|| id);

@@ -159,8 +159,9 @@ fn frames(text: &str) -> Vec<&str> {
     while !rest.is_empty() && frames.len() <= DecoderOutput::MESSAGES_MAX {
         let (frame, after) = split_octet_counted(rest).unwrap_or_else(|| {
             let has_priority = rest.starts_with('<');
-            let ends = rest.match_indices(['\n', '\r']).map(|(at, _)| at);
-            let mut ends = ends.filter(|at| !has_priority || rest[at + 1..].starts_with('<'));
+            let ends = rest.match_indices(['\n', '\r']).map(|(offset, _)| offset);
+            let mut ends =
+                ends.filter(|offset| !has_priority || rest[offset + 1..].starts_with('<'));
             rest.split_at(ends.next().unwrap_or(rest.len()))
         });
         frames.push(frame.trim_end());
@@ -186,7 +187,7 @@ impl SyslogDecoder {
         let year =
             |(month, day, ..): (u32, u32, u32, u32, u32)| nearest_year(reference_time, month, day);
         let no_offset = FixedOffset::east_opt(NO_OFFSET);
-        let read =
+        let parsed =
             parse_message_with_year_exact_tz(frame, year, no_offset, Variant::Either).ok()?;
         let mut fields = Map::new();
         let mut set = |name: &str, value: Option<String>| {
@@ -196,20 +197,23 @@ impl SyslogDecoder {
         };
         set(
             "facility",
-            read.facility.map(|item| item.as_str().to_owned()),
+            parsed.facility.map(|item| item.as_str().to_owned()),
         );
         set(
             "severity",
-            read.severity.map(|item| item.as_str().to_owned()),
+            parsed.severity.map(|item| item.as_str().to_owned()),
         );
-        let moment = read.timestamp.map(|time| self.resolve_timestamp(time));
-        set("timestamp", moment.as_ref().map(|(text, _)| text.clone()));
-        set("hostname", read.hostname.map(str::to_owned));
-        set("appname", read.appname.map(str::to_owned));
-        set("procid", read.procid.map(|item| item.to_string()));
-        set("msgid", read.msgid.map(str::to_owned));
-        if !read.structured_data.is_empty() {
-            let elements = read.structured_data.iter().map(|element| {
+        let timestamp = parsed.timestamp.map(|time| self.resolve_timestamp(time));
+        set(
+            "timestamp",
+            timestamp.as_ref().map(|(text, _)| text.clone()),
+        );
+        set("hostname", parsed.hostname.map(str::to_owned));
+        set("appname", parsed.appname.map(str::to_owned));
+        set("procid", parsed.procid.map(|item| item.to_string()));
+        set("msgid", parsed.msgid.map(str::to_owned));
+        if !parsed.structured_data.is_empty() {
+            let elements = parsed.structured_data.iter().map(|element| {
                 let values = element.params();
                 let values = values.map(|(name, value)| ((*name).to_owned(), Value::from(value)));
                 (element.id.to_owned(), Value::Object(values.collect()))
@@ -217,9 +221,9 @@ impl SyslogDecoder {
             let elements: Map<String, Value> = elements.collect();
             fields.insert("structured_data".to_owned(), elements.into());
         }
-        let text = read.msg.trim_start_matches('\u{feff}');
+        let text = parsed.msg.trim_start_matches('\u{feff}');
         fields.insert("message".to_owned(), text.into());
-        Some((fields.into(), moment.and_then(|(_, instant)| instant)))
+        Some((fields.into(), timestamp.and_then(|(_, instant)| instant)))
     }
 
     /// Returns a timestamp both formatted and as an instant.

@@ -71,7 +71,8 @@ impl Decoder for TextDecoding {
             ..RecordOptions::unset(RecordFormat::Raw)
         };
         let lines = BufferedRecordReader::open(&bytes, options, None);
-        let lines = lines.map_err(|doubt| TransformError::new(doubt.brief()))?;
+        let lines =
+            lines.map_err(|detection_error| TransformError::new(detection_error.brief()))?;
         for line in lines {
             let text = line.made.payload;
             if !self.blank_lines && text.trim_ascii().is_empty() {

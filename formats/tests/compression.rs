@@ -58,9 +58,9 @@ fn any_format_can_be_compressed() {
         if compression != "snappy" {
             // Several concatenated frames.
             let lines = json!({"format": "json_lines", "compression": compression});
-            let both = [compressed.clone(), encode_bytes(&settings, "2").unwrap()].concat();
+            let concatenated = [compressed.clone(), encode_bytes(&settings, "2").unwrap()].concat();
             assert_eq!(
-                decode_body(&lines, both).unwrap(),
+                decode_body(&lines, concatenated).unwrap(),
                 [document, "2"],
                 "{compression}"
             );

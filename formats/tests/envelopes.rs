@@ -19,8 +19,8 @@ fn decode(format: &str, message: &Message) -> Result<Vec<(Message, Option<String
 fn decode_one(format: &str, message: &Message) -> Message {
     let mut parts = decode(format, message).unwrap();
     assert_eq!(parts.len(), 1);
-    let (message, broken) = parts.remove(0);
-    assert_eq!(broken, None);
+    let (message, error) = parts.remove(0);
+    assert_eq!(error, None);
     message
 }
 
@@ -100,7 +100,11 @@ fn debezium_deletes_and_truncates_round_trip() {
         Some(&TableEvent::truncate(false, false))
     );
     let reencoded = encode(&settings, truncate);
-    assert_eq!(reencoded.table_event(), None, "it is in the payload");
+    assert_eq!(
+        reencoded.table_event(),
+        None,
+        "the truncate is encoded in the payload"
+    );
     assert!(text(&reencoded).contains(r#""op":"t""#));
 }
 
@@ -143,10 +147,10 @@ fn invalid_event_in_batch_fails_alone() {
     let valid = r#"{"specversion":"1.0","id":"1","source":"/s","type":"t","data_base64":"AP8="}"#;
     let conflicting =
         r#"{"specversion":"1.0","id":"1","source":"/s","type":"t","data":1,"data_base64":"AP8="}"#;
-    let list = Message::new("m", format!(r#"[{valid},{{"id":"2"}},{conflicting}]"#));
-    let parts = decode("cloudevents", &list).unwrap();
+    let batch = Message::new("m", format!(r#"[{valid},{{"id":"2"}},{conflicting}]"#));
+    let parts = decode("cloudevents", &batch).unwrap();
     assert_eq!(&*parts[0].0.payload.bytes(), [0, 255]);
-    let reasons: Vec<_> = parts.iter().map(|(_, broken)| broken.as_deref()).collect();
+    let reasons: Vec<_> = parts.iter().map(|(_, error)| error.as_deref()).collect();
     let expected = [
         None,
         Some("invalid CloudEvent: `specversion` is missing"),

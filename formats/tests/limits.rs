@@ -178,7 +178,7 @@ fn xlsx(cells: impl Iterator<Item = String>, text: &str) -> Vec<u8> {
         )
     };
     let cells: Vec<_> = cells
-        .map(|at| format!(r#"<row><c r="{at}" t="s"><v>0</v></c></row>"#))
+        .map(|reference| format!(r#"<row><c r="{reference}" t="s"><v>0</v></c></row>"#))
         .collect();
     let book = format!(
         r#"<workbook xmlns:r="{TYPES}"><sheets><sheet name="s" sheetId="1" r:id="r1"/></sheets></workbook>"#

@@ -72,22 +72,22 @@ fn csv_is_read_despite_encoding_bom_title_or_compression() {
         with_bom.into(),
         compressed,
     ] {
-        let found = decode_body(&json!({"format": "csv"}), body.clone());
-        assert_eq!(found.unwrap(), rows, "{}", body.escape_ascii());
+        let decoded = decode_body(&json!({"format": "csv"}), body.clone());
+        assert_eq!(decoded.unwrap(), rows, "{}", body.escape_ascii());
     }
 }
 
 #[test]
 fn malformed_rows_are_flagged_without_affecting_others() {
     let csv = json!({"format": "csv"});
-    let found = decode_body(&csv, "a,b\n1,2\n3\n5,6,7\n\n9,10\n").unwrap();
+    let decoded = decode_body(&csv, "a,b\n1,2\n3\n5,6,7\n\n9,10\n").unwrap();
     let expected = [
         r#"{"a":"1","b":"2"}"#,
         r#"line 3: the row has 1 fields, but there are 2 columns: {"a":"3"}"#,
         r#"line 4: the row has 3 fields, but there are 2 columns: {"a":"5","b":"6","column_3":"7"}"#,
         r#"{"a":"9","b":"10"}"#,
     ];
-    assert_eq!(found, expected);
+    assert_eq!(decoded, expected);
     let keep = json!({"format": "csv", "uneven_rows": "keep"});
     assert_eq!(decode_body(&keep, "a,b\n3\n").unwrap(), [r#"{"a":"3"}"#]);
     let unclosed = decode_body(&csv, "a,b\n1,\"2\n").unwrap();
@@ -117,17 +117,17 @@ fn errors_do_not_leak_message_content() {
 #[test]
 fn decodes_json_from_lines_arrays_and_nested_lists() {
     let lines = json!({"format": "json_lines"});
-    let both = [r#"{"n":1.10}"#, r#"{"n":2}"#];
+    let expected = [r#"{"n":1.10}"#, r#"{"n":2}"#];
     for body in [
         "{\"n\":1.10}\n\n{\"n\":2}",
         "[{\"n\":1.10},\n{\"n\":2}]",
         "{\"n\":1.10} {\"n\":2}",
     ] {
-        assert_eq!(decode_body(&lines, body).unwrap(), both, "{body}");
+        assert_eq!(decode_body(&lines, body).unwrap(), expected, "{body}");
     }
-    let broken = decode_body(&lines, "{\"n\":1}\nn=2\n{\"n\":3}\n").unwrap();
+    let with_bad_line = decode_body(&lines, "{\"n\":1}\nn=2\n{\"n\":3}\n").unwrap();
     assert_eq!(
-        broken,
+        with_bad_line,
         [
             "{\"n\":1}",
             "line 2: invalid JSON: expected ident: n=2",
@@ -136,7 +136,7 @@ fn decodes_json_from_lines_arrays_and_nested_lists() {
     );
     let list = json!({"format": "json", "list": "data.rows"});
     let body = r#"{"data": {"rows": [{"n": 1.10}, {"n": 2}]}}"#;
-    assert_eq!(decode_body(&list, body).unwrap(), both);
+    assert_eq!(decode_body(&list, body).unwrap(), expected);
     assert_eq!(
         decode_body(&list, r#"{"data": {"rows": []}}"#).unwrap(),
         [""; 0]
@@ -145,9 +145,9 @@ fn decodes_json_from_lines_arrays_and_nested_lists() {
         decode_body(&list, "{}").unwrap_err(),
         "there is no array at `data.rows`"
     );
-    let whole = json!({"format": "json"});
+    let single_document = json!({"format": "json"});
     assert_eq!(
-        decode_body(&whole, "\u{feff}{ \"n\": 1E400 }").unwrap(),
+        decode_body(&single_document, "\u{feff}{ \"n\": 1E400 }").unwrap(),
         ["{ \"n\": 1E400 }"]
     );
 }
@@ -190,12 +190,15 @@ fn invalid_utf8_is_not_passed_on_as_json() {
         .iter()
         .map(|byte| if *byte == b'?' { 0xff } else { *byte })
         .collect();
-    let whole = decode_body(&json!({"format": "json"}), body.clone()).unwrap_err();
-    assert!(whole.contains("not valid UTF-8"), "{whole}");
-    let line = decode_body(&json!({"format": "json_lines"}), body).unwrap();
+    let document_error = decode_body(&json!({"format": "json"}), body.clone()).unwrap_err();
     assert!(
-        line[0].starts_with("line 1: a string is not valid UTF-8"),
-        "{line:?}"
+        document_error.contains("not valid UTF-8"),
+        "{document_error}"
+    );
+    let line_parts = decode_body(&json!({"format": "json_lines"}), body).unwrap();
+    assert!(
+        line_parts[0].starts_with("line 1: a string is not valid UTF-8"),
+        "{line_parts:?}"
     );
 }
 

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 /// Decodes as the engine does, returning the payload or the error.
 async fn decode(decoder: &dyn Decoder, data: &[u8]) -> Result<Value, String> {
     let message = Message::new("m", data.to_vec());
-    if let Some(preparing) = decoder.prepare(&message) {
-        preparing.await.map_err(|error| error.report())?;
+    if let Some(preparation) = decoder.prepare(&message) {
+        preparation.await.map_err(|error| error.report())?;
     }
     let mut out = DecoderOutput::default();
     decoder
@@ -35,8 +35,8 @@ fn registry_encoder(
 }
 
 async fn encode(encoder: &dyn Encoder, document: &Value) -> Result<Vec<u8>, TransformError> {
-    if let Some(preparing) = encoder.prepare() {
-        preparing.await.unwrap();
+    if let Some(preparation) = encoder.prepare() {
+        preparation.await.unwrap();
     }
     let message = encoder.encode(Message::new("m", document.to_string()))?;
     Ok(message.payload.bytes().to_vec())
@@ -113,8 +113,8 @@ async fn cached_schemas_decode_during_registry_outage_and_others_wait() {
     decode(&*reader, &data).await.unwrap();
 
     registry.kill();
-    let again = decode(&*reader, &data).await;
-    assert_eq!(again.unwrap(), json!({"name": "ab"}));
+    let cached = decode(&*reader, &data).await;
+    assert_eq!(cached.unwrap(), json!({"name": "ab"}));
     let unknown = Message::new("m", vec![0, 0, 0, 0, 99, 1]);
     let error = reader.prepare(&unknown).unwrap().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report());

@@ -48,7 +48,7 @@ impl IntervalMetrics {
         self.dead_letters += later.dead_letters;
         self.free_bytes = match (self.free_bytes, later.free_bytes) {
             (0, free) | (free, 0) => free,
-            (one, other) => one.min(other),
+            (a, b) => a.min(b),
         };
         self.total_bytes = self.total_bytes.max(later.total_bytes);
     }

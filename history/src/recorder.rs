@@ -98,7 +98,7 @@ pub struct HistoryBatch {
 #[derive(Debug, Default)]
 struct PreviousCounters {
     epoch: u64,
-    taken: u64,
+    ingested: u64,
     dead_letters: u64,
     errors: u64,
     latency: (u64, u64),
@@ -124,8 +124,8 @@ pub struct HistoryRecorder {
 }
 
 /// Returns a counter's increase. A lower value than before means that the counter was reset.
-fn counter_delta(before: u64, now: u64) -> u64 {
-    now.checked_sub(before).unwrap_or(now)
+fn counter_delta(previous: u64, current: u64) -> u64 {
+    current.checked_sub(previous).unwrap_or(current)
 }
 
 impl HistoryRecorder {
@@ -151,15 +151,15 @@ impl HistoryRecorder {
     }
 
     /// Records that a workflow started on this node.
-    pub fn arrived(&mut self, arrival: WorkflowStartRecord) {
-        let kind = match &arrival.from {
+    pub fn arrived(&mut self, start: WorkflowStartRecord) {
+        let kind = match &start.from {
             None => HistoryEventKind::WorkflowStarted,
             Some((_, true)) => HistoryEventKind::WorkflowMoved,
             Some((_, false)) => HistoryEventKind::WorkflowTakenOver,
         };
-        let mut event = HistoryEvent::at(arrival.at_ms, kind).of(&arrival.workflow);
-        event.version = Some(arrival.version);
-        event.from = arrival.from.map(|(node, _)| node).unwrap_or_default();
+        let mut event = HistoryEvent::at(start.at_ms, kind).of(&start.workflow);
+        event.version = Some(start.version);
+        event.from = start.from.map(|(node, _)| node).unwrap_or_default();
         self.record_event(event);
     }
 
@@ -209,18 +209,18 @@ impl HistoryRecorder {
         let previous = self.previous.entry(snapshot.id.clone()).or_default();
         if previous.epoch != snapshot.epoch {
             previous.epoch = snapshot.epoch;
-            (previous.taken, previous.dead_letters) = (0, 0);
+            (previous.ingested, previous.dead_letters) = (0, 0);
             previous
                 .sinks
                 .values_mut()
-                .for_each(|(taken, _)| *taken = 0);
+                .for_each(|(delivered, _)| *delivered = 0);
         }
         let (sum, samples) = (
             counter_delta(previous.latency.0, snapshot.latency.0),
             counter_delta(previous.latency.1, snapshot.latency.1),
         );
         let mut metrics = IntervalMetrics {
-            taken: counter_delta(previous.taken, snapshot.taken),
+            taken: counter_delta(previous.ingested, snapshot.taken),
             errors: counter_delta(previous.errors, snapshot.errors),
             dead_letters: counter_delta(previous.dead_letters, snapshot.dead_letters),
             latency_us: sum.checked_div(samples).unwrap_or_default(),
@@ -228,22 +228,22 @@ impl HistoryRecorder {
         };
         let mut sinks = Vec::new();
         for sink in &snapshot.sinks {
-            let before = previous.sinks.entry(sink.id.clone()).or_default();
+            let previous_sink = previous.sinks.entry(sink.id.clone()).or_default();
             let age = sink.oldest_ms.map(|oldest| now_ms.saturating_sub(oldest));
-            let own = IntervalMetrics {
-                delivered: counter_delta(before.0, sink.delivered),
-                errors: counter_delta(before.1, sink.errors),
+            let sink_metrics = IntervalMetrics {
+                delivered: counter_delta(previous_sink.0, sink.delivered),
+                errors: counter_delta(previous_sink.1, sink.errors),
                 waiting: sink.waiting,
                 lag_ms: age.filter(|_| sink.waiting > 0).unwrap_or_default(),
                 ..IntervalMetrics::default()
             };
-            *before = (sink.delivered, sink.errors);
-            metrics.delivered += own.delivered;
-            metrics.waiting = metrics.waiting.max(own.waiting);
-            metrics.lag_ms = metrics.lag_ms.max(own.lag_ms);
-            sinks.push((sink.id.clone(), own));
+            *previous_sink = (sink.delivered, sink.errors);
+            metrics.delivered += sink_metrics.delivered;
+            metrics.waiting = metrics.waiting.max(sink_metrics.waiting);
+            metrics.lag_ms = metrics.lag_ms.max(sink_metrics.lag_ms);
+            sinks.push((sink.id.clone(), sink_metrics));
         }
-        previous.taken = snapshot.taken;
+        previous.ingested = snapshot.taken;
         previous.errors = snapshot.errors;
         previous.dead_letters = snapshot.dead_letters;
         previous.latency = snapshot.latency;
@@ -258,9 +258,9 @@ impl HistoryRecorder {
         if is_first || metrics != IntervalMetrics::default() {
             self.add(subject(&snapshot.source, ""), at_ms, &metrics);
         }
-        for (sink, own) in sinks {
-            if own != IntervalMetrics::default() {
-                self.add(subject("", &sink), at_ms, &own);
+        for (sink, sink_metrics) in sinks {
+            if sink_metrics != IntervalMetrics::default() {
+                self.add(subject("", &sink), at_ms, &sink_metrics);
             }
         }
         metrics
@@ -275,11 +275,11 @@ impl HistoryRecorder {
 
     /// Records which events have started and ended.
     fn update_ongoing(&mut self, now_ms: u64, active: Vec<HistoryEvent>) {
-        let mut before = std::mem::take(&mut self.ongoing);
+        let mut previous_events = std::mem::take(&mut self.ongoing);
         for mut event in active {
             self.node.clone_into(&mut event.node);
             let key = (event.kind, event.workflow.clone(), event.part.clone());
-            let emitted_ms = match before.remove(&key) {
+            let emitted_ms = match previous_events.remove(&key) {
                 Some(previous) => {
                     event.at_ms = previous.event.at_ms.min(event.at_ms);
                     event.waiting = event.waiting.max(previous.event.waiting);
@@ -295,7 +295,7 @@ impl HistoryRecorder {
             let emitted_ms = emitted_ms.filter(|_| !is_due).unwrap_or(now_ms);
             self.ongoing.insert(key, OngoingEvent { event, emitted_ms });
         }
-        for OngoingEvent { mut event, .. } in before.into_values() {
+        for OngoingEvent { mut event, .. } in previous_events.into_values() {
             event.until_ms = Some(now_ms.max(event.at_ms));
             self.pending.events.push(event);
         }
@@ -313,8 +313,8 @@ impl HistoryRecorder {
             self.add(subject, at_ms, &metrics);
         }
         self.pending.events.extend(later.events);
-        let ended = self.pending.events.len().saturating_sub(EVENTS_MAX);
-        self.pending.events.drain(..ended);
+        let excess = self.pending.events.len().saturating_sub(EVENTS_MAX);
+        self.pending.events.drain(..excess);
     }
 }
 
@@ -372,9 +372,9 @@ mod tests {
     }
 
     fn ingested(batch: &HistoryBatch) -> u64 {
-        let own = batch.figures.iter();
-        let own = own.filter(|((subject, _), _)| subject.source == "hook");
-        own.map(|(_, metrics)| metrics.taken).sum()
+        let rows = batch.figures.iter();
+        let rows = rows.filter(|((subject, _), _)| subject.source == "hook");
+        rows.map(|(_, metrics)| metrics.taken).sum()
     }
 
     #[test]

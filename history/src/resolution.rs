@@ -48,11 +48,11 @@ impl MetricResolution {
 
     /// Returns the retention period in seconds when `subjects` subjects share the size limit (I9).
     pub(crate) fn retention_for(self, subjects: u64) -> u64 {
-        let rows: u64 = Self::ALL
+        let rows_per_subject: u64 = Self::ALL
             .iter()
             .map(|resolution| resolution.retention_seconds() / resolution.seconds())
             .sum();
-        let required_bytes = rows * ROW_BYTES * subjects.max(1);
+        let required_bytes = rows_per_subject * ROW_BYTES * subjects.max(1);
         if required_bytes <= BYTES_MAX {
             return self.retention_seconds();
         }

@@ -83,14 +83,14 @@ fn merge_values(series: &mut [Option<u64>], other: &[Option<u64>], aggregation: 
                 MetricAggregation::Max => a.max(b),
                 MetricAggregation::Min => a.min(b),
             }),
-            (one, None) | (None, one) => one,
+            (only, None) | (None, only) => only,
         };
     }
 }
 
 impl MetricSeries {
-    fn empty(steps: usize) -> Self {
-        let none = || vec![None; steps];
+    fn empty(step_count: usize) -> Self {
+        let none = || vec![None; step_count];
         Self {
             taken: none(),
             delivered: none(),
@@ -137,14 +137,15 @@ impl MetricSeries {
     /// Merges `other` into this series. Latencies are merged first because they are weighted by the
     /// delivered counts.
     fn merge(&mut self, other: &Self, waiting: MetricAggregation) {
-        for (at, theirs) in other.latency_us.iter().enumerate() {
-            let weight = |series: &Self| series.delivered.get(at).copied().flatten().unwrap_or(0);
-            let (mine, Some(theirs)) = (self.latency_us[at], *theirs) else {
+        for (index, theirs) in other.latency_us.iter().enumerate() {
+            let weight =
+                |series: &Self| series.delivered.get(index).copied().flatten().unwrap_or(0);
+            let (mine, Some(theirs)) = (self.latency_us[index], *theirs) else {
                 continue;
             };
             let weighted = mine.unwrap_or(0) * weight(self) + theirs * weight(other);
-            let all = weight(self) + weight(other);
-            self.latency_us[at] = Some(weighted.checked_div(all).unwrap_or_default());
+            let total_weight = weight(self) + weight(other);
+            self.latency_us[index] = Some(weighted.checked_div(total_weight).unwrap_or_default());
         }
         merge_values(&mut self.taken, &other.taken, MetricAggregation::Sum);
         merge_values(
@@ -195,10 +196,10 @@ impl MetricsTimeSeries {
 
     /// Sets the metrics of one interval, for the whole scope or for one sink.
     pub(crate) fn put(&mut self, at_ms: u64, sink: Option<&str>, metrics: &IntervalMetrics) {
-        let Some(after) = at_ms.checked_sub(self.from_ms) else {
+        let Some(offset_ms) = at_ms.checked_sub(self.from_ms) else {
             return;
         };
-        let (step, steps) = ((after / self.step_ms) as usize, self.steps());
+        let (step, steps) = ((offset_ms / self.step_ms) as usize, self.steps());
         let series = match sink {
             None => &mut self.whole,
             Some(sink) => {
@@ -212,9 +213,9 @@ impl MetricsTimeSeries {
     /// Fills in zeros for sinks that have no data in intervals in which their workflow ran.
     pub(crate) fn fill_sinks(&mut self) {
         for series in self.sinks.values_mut() {
-            for (at, ran) in self.whole.taken.iter().enumerate() {
-                if ran.is_some() && series.taken[at].is_none() {
-                    series.put(at, &IntervalMetrics::default());
+            for (index, ran) in self.whole.taken.iter().enumerate() {
+                if ran.is_some() && series.taken[index].is_none() {
+                    series.put(index, &IntervalMetrics::default());
                 }
             }
         }
@@ -264,18 +265,18 @@ mod tests {
 
     #[test]
     fn merges_nodes_and_keeps_gaps_null() {
-        let mut both = sample_series(3, 7, 50);
-        assert_eq!((both.from_ms, both.step_ms), (60_000, 60_000));
-        both.add(&sample_series(4, 1, 20), &HistoryScope::All);
-        assert_eq!(both.whole.taken, [None, Some(7), None]);
-        assert_eq!(both.whole.waiting, [None, Some(8), None]);
-        assert_eq!(both.whole.free_bytes, [None, Some(20), None]);
-        assert_eq!(both.sinks["file"].taken, [None, Some(7), None]);
-        let before = both.clone();
-        both.add(
+        let mut merged = sample_series(3, 7, 50);
+        assert_eq!((merged.from_ms, merged.step_ms), (60_000, 60_000));
+        merged.add(&sample_series(4, 1, 20), &HistoryScope::All);
+        assert_eq!(merged.whole.taken, [None, Some(7), None]);
+        assert_eq!(merged.whole.waiting, [None, Some(8), None]);
+        assert_eq!(merged.whole.free_bytes, [None, Some(20), None]);
+        assert_eq!(merged.sinks["file"].taken, [None, Some(7), None]);
+        let before = merged.clone();
+        merged.add(
             &MetricsTimeSeries::empty(60_000, 7_200_000, MetricResolution::Hour),
             &HistoryScope::All,
         );
-        assert_eq!(both, before);
+        assert_eq!(merged, before);
     }
 }

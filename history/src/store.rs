@@ -89,29 +89,30 @@ impl HistoryStore {
         let mut transaction = self.pool.begin_with("BEGIN IMMEDIATE").await?;
         let mut metrics = Vec::with_capacity(batch.figures.len());
         for ((subject, at_ms), values) in &batch.figures {
-            let at = at_ms / 1_000;
-            let id = self.subject_id(&mut transaction, subject, at).await?;
-            metrics.push((at, id, *values));
+            let at_secs = at_ms / 1_000;
+            let id = self.subject_id(&mut transaction, subject, at_secs).await?;
+            metrics.push((at_secs, id, *values));
         }
-        metrics.sort_unstable_by_key(|(at, id, _)| (*at, *id));
+        metrics.sort_unstable_by_key(|(at_secs, id, _)| (*at_secs, *id));
         rows::upsert_metrics(&mut transaction, &metrics).await?;
         rows::upsert_events(&mut transaction, &batch.events).await?;
-        let alive = "UPDATE node SET alive_ms = ?1, stopped = 0";
-        let alive = sqlx::query(alive).bind(now_ms.cast_signed());
-        alive.execute(&mut *transaction).await?;
+        let heartbeat = "UPDATE node SET alive_ms = ?1, stopped = 0";
+        let heartbeat = sqlx::query(heartbeat).bind(now_ms.cast_signed());
+        heartbeat.execute(&mut *transaction).await?;
         transaction.commit().await
     }
 
-    /// Returns the row ID of a subject and records that it has metrics at `at`, in Unix seconds.
+    /// Returns the row ID of a subject and records that it has metrics at the given time, in Unix
+    /// seconds.
     async fn subject_id(
         &self,
         transaction: &mut Transaction<'_, Sqlite>,
         subject: &MetricSubject,
-        at: u64,
+        at_secs: u64,
     ) -> sqlx::Result<i64> {
         const SQL: &str = "INSERT INTO subjects (workflow, source, sink, last_hour) VALUES (?1, ?2, ?3, ?4) \
                            ON CONFLICT DO UPDATE SET last_hour = MAX(last_hour, ?4) RETURNING id";
-        let hour = at - at % MetricResolution::Hour.seconds();
+        let hour = at_secs - at_secs % MetricResolution::Hour.seconds();
         let mut cache = self.subjects.lock().await;
         if let Some((id, _)) = cache
             .get(subject)
@@ -133,17 +134,20 @@ impl HistoryStore {
     /// Records a heartbeat. Without it, the next process would count the node as down since its
     /// last write.
     pub async fn lives(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
-        let alive = sqlx::query("UPDATE node SET alive_ms = ?1, stopped = 0");
-        let alive = alive.bind(now_ms.cast_signed()).execute(&self.pool).await;
-        self.with_path(alive).map(drop)
+        let heartbeat = sqlx::query("UPDATE node SET alive_ms = ?1, stopped = 0");
+        let heartbeat = heartbeat
+            .bind(now_ms.cast_signed())
+            .execute(&self.pool)
+            .await;
+        self.with_path(heartbeat).map(drop)
     }
 
     /// Records a clean shutdown and closes the store.
     pub async fn close(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
-        let stopped = sqlx::query("UPDATE node SET alive_ms = ?1, stopped = 1");
-        let stopped = stopped.bind(now_ms.cast_signed()).execute(&self.pool).await;
+        let update = sqlx::query("UPDATE node SET alive_ms = ?1, stopped = 1");
+        let update = update.bind(now_ms.cast_signed()).execute(&self.pool).await;
         self.pool.close().await;
-        self.with_path(stopped).map(drop)
+        self.with_path(update).map(drop)
     }
 
     /// Downsamples finer metrics into the coarser resolutions.
@@ -196,8 +200,8 @@ impl HistoryStore {
         resolution: MetricResolution,
     ) -> Result<MetricsTimeSeries, HistoryStoreError> {
         let mut series = MetricsTimeSeries::empty(from_ms, until_ms, resolution);
-        let found = rows::query_metrics(&self.pool, scope, &series, resolution).await;
-        for (sink, at_ms, metrics) in self.with_path(found)? {
+        let rows = rows::query_metrics(&self.pool, scope, &series, resolution).await;
+        for (sink, at_ms, metrics) in self.with_path(rows)? {
             let is_sink = matches!(scope, HistoryScope::Workflow(_)) && !sink.is_empty();
             series.put(at_ms, is_sink.then_some(sink.as_str()), &metrics);
         }
@@ -217,16 +221,16 @@ impl HistoryStore {
                            AND (?3 IS NULL OR workflow = ?3 OR workflow = '') \
                            ORDER BY at_ms DESC LIMIT ?4";
         let bound = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
-        let found = sqlx::query_scalar::<_, String>(SQL)
+        let documents = sqlx::query_scalar::<_, String>(SQL)
             .bind(bound(from_ms))
             .bind(bound(until_ms))
             .bind(workflow)
             .bind(bound(limit as u64))
             .fetch_all(&self.pool)
             .await;
-        let found = self.with_path(found)?.into_iter();
+        let documents = self.with_path(documents)?.into_iter();
         // Skip events of unknown kinds, which a newer version may have written.
-        Ok(found
+        Ok(documents
             .filter_map(|document| serde_json::from_str(&document).ok())
             .collect())
     }

@@ -28,7 +28,7 @@ pub fn merge_events(mut events: Vec<HistoryEvent>) -> Vec<HistoryEvent> {
         let is_absorbed = merged
             .iter_mut()
             .rev()
-            .any(|earlier| absorbs(earlier, &event));
+            .any(|earlier| try_absorb(earlier, &event));
         if !is_absorbed {
             merged.push(event);
         }
@@ -41,16 +41,16 @@ pub fn merge_events(mut events: Vec<HistoryEvent>) -> Vec<HistoryEvent> {
 pub fn group_across_workflows(events: Vec<HistoryEvent>) -> Vec<HistoryEvent> {
     let mut merged: Vec<(HistoryEvent, BTreeSet<String>)> = Vec::with_capacity(events.len());
     for event in events.into_iter().rev() {
-        let mut latest = merged.iter_mut().rev().take(GROUP_LOOKBACK);
-        let same = latest.find(|(earlier, _)| is_same_group(earlier, &event));
-        let Some((earlier, workflows)) = same else {
+        let mut recent = merged.iter_mut().rev().take(GROUP_LOOKBACK);
+        let group = recent.find(|(earlier, _)| is_same_group(earlier, &event));
+        let Some((earlier, workflows)) = group else {
             let workflows = BTreeSet::from([event.workflow.clone()]);
             merged.push((event, workflows));
             continue;
         };
         workflows.insert(event.workflow);
         earlier.until_ms = match (earlier.until_ms, event.until_ms) {
-            (Some(one), Some(other)) => Some(one.max(other)),
+            (Some(a), Some(b)) => Some(a.max(b)),
             _ => None,
         };
         earlier.failures = sum(earlier.failures, event.failures);
@@ -89,7 +89,7 @@ fn is_same_group(earlier: &HistoryEvent, event: &HistoryEvent) -> bool {
 }
 
 /// Merges `event` into `earlier` if that already covers it, and returns whether it did.
-fn absorbs(earlier: &mut HistoryEvent, event: &HistoryEvent) -> bool {
+fn try_absorb(earlier: &mut HistoryEvent, event: &HistoryEvent) -> bool {
     match event.kind {
         HistoryEventKind::WorkflowStarted => {
             let is_near =
@@ -124,7 +124,7 @@ fn absorbs(earlier: &mut HistoryEvent, event: &HistoryEvent) -> bool {
             }
             // The later report determines whether the event is still ongoing.
             earlier.until_ms = match (earlier.until_ms, event.until_ms) {
-                (Some(one), Some(other)) => Some(one.max(other)),
+                (Some(a), Some(b)) => Some(a.max(b)),
                 _ => event.until_ms,
             };
             earlier.failures = sum(earlier.failures, event.failures);
@@ -135,10 +135,10 @@ fn absorbs(earlier: &mut HistoryEvent, event: &HistoryEvent) -> bool {
     }
 }
 
-fn sum(one: Option<u64>, other: Option<u64>) -> Option<u64> {
-    match (one, other) {
-        (Some(one), Some(other)) => Some(one + other),
-        (one, other) => one.or(other),
+fn sum(a: Option<u64>, b: Option<u64>) -> Option<u64> {
+    match (a, b) {
+        (Some(a), Some(b)) => Some(a + b),
+        (a, b) => a.or(b),
     }
 }
 
@@ -159,12 +159,12 @@ mod tests {
 
     #[test]
     fn merges_outage_seen_by_two_nodes() {
-        let seen = vec![
+        let events = vec![
             outage(100_000, Some(200_000), 5),
             outage(215_000, Some(300_000), 9),
             outage(900_000, None, 1),
         ];
-        let merged = merge_events(seen);
+        let merged = merge_events(events);
         assert_eq!(merged.len(), 2);
         assert_eq!((merged[0].at_ms, merged[0].until_ms), (900_000, None));
         assert_eq!(

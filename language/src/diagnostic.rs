@@ -28,7 +28,7 @@ impl ProgramDiagnostic {
     ) -> Self {
         let start = text.floor_char_boundary(start);
         let before = &text[..start];
-        let line_start = before.rfind('\n').map_or(0, |at| at + 1);
+        let line_start = before.rfind('\n').map_or(0, |offset| offset + 1);
         Self {
             message: message.into(),
             start,
@@ -83,7 +83,8 @@ impl ProgramDiagnostics {
     }
 
     pub(crate) fn from_diagnostics(text: &str, diagnostics: &DiagnosticList) -> Self {
-        let is_error = |one: &&Diagnostic| matches!(one.severity, Severity::Error | Severity::Bug);
+        let is_error =
+            |candidate: &&Diagnostic| matches!(candidate.severity, Severity::Error | Severity::Bug);
         let mut errors: Vec<ProgramDiagnostic> = Vec::new();
         for diagnostic in diagnostics.iter().filter(is_error) {
             let error = ProgramDiagnostic::from_diagnostic(text, diagnostic);

@@ -87,11 +87,11 @@ impl ProgramTarget {
         let fields = match (&names.fields, root) {
             (None, _) => json::to_value(root),
             (Some(names), Json::Object(fields)) => {
-                let found = names.iter().filter_map(|name| {
+                let referenced = names.iter().filter_map(|name| {
                     let value = fields.get(name.as_str())?;
                     Some((name.clone(), json::to_value(value)))
                 });
-                Value::Object(found.collect())
+                Value::Object(referenced.collect())
             }
             (Some(_), _) => Value::Object(ObjectMap::new()),
         };
@@ -139,7 +139,7 @@ impl ProgramTarget {
     /// Returns the root value that a path refers to and marks the path's top-level field as
     /// changed.
     fn root_for_write(&mut self, path: &OwnedTargetPath) -> &mut Value {
-        let (part, changed) = match path.prefix {
+        let (root, changed) = match path.prefix {
             PathPrefix::Event => (&mut self.fields, &mut self.changed),
             PathPrefix::Metadata => (&mut self.context, &mut self.changed_context),
         };
@@ -150,7 +150,7 @@ impl ProgramTarget {
         if !changed.contains(&name) {
             changed.push(name);
         }
-        part
+        root
     }
 }
 

@@ -40,7 +40,7 @@ pub(crate) struct InstrumentationError {
 /// Rewrites a program to meter its work. Without `checks`, the original types are preserved, so
 /// that compiler errors refer to the program as the user wrote it.
 pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, InstrumentationError> {
-    let mut guard = ProgramInstrumenter {
+    let mut instrumenter = ProgramInstrumenter {
         checks,
         count: 0,
         depth: 0,
@@ -50,7 +50,7 @@ pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, Instrumen
     for root in program.0 {
         let (span, root) = root.take();
         let root = match root {
-            RootExpr::Expr(expr) => RootExpr::Expr(guard.rewrite(expr, ValueUsage::Stored)?),
+            RootExpr::Expr(expr) => RootExpr::Expr(instrumenter.rewrite(expr, ValueUsage::Stored)?),
             error @ RootExpr::Error(_) => error,
         };
         roots.push(Node::new(span, root));
@@ -173,7 +173,7 @@ impl ProgramInstrumenter {
             })?),
             Expr::IfStatement(node) => Expr::IfStatement(map(node, |node| {
                 Ok(IfStatement {
-                    predicate: map(node.predicate, |one| self.predicate(one))?,
+                    predicate: map(node.predicate, |condition| self.predicate(condition))?,
                     if_node: map(node.if_node, |block| self.block(block, usage))?,
                     else_node: node
                         .else_node
@@ -271,12 +271,14 @@ impl ProgramInstrumenter {
 
     fn predicate(&mut self, predicate: Predicate) -> Result<Predicate, InstrumentationError> {
         Ok(match predicate {
-            Predicate::One(one) => Predicate::One(Box::new(self.rewrite(*one, ValueUsage::Read)?)),
-            Predicate::Many(many) => {
-                let many = many
+            Predicate::One(condition) => {
+                Predicate::One(Box::new(self.rewrite(*condition, ValueUsage::Read)?))
+            }
+            Predicate::Many(conditions) => {
+                let conditions = conditions
                     .into_iter()
-                    .map(|one| self.rewrite(one, ValueUsage::Read));
-                Predicate::Many(many.collect::<Result<_, _>>()?)
+                    .map(|condition| self.rewrite(condition, ValueUsage::Read));
+                Predicate::Many(conditions.collect::<Result<_, _>>()?)
             }
         })
     }
@@ -333,12 +335,12 @@ impl ProgramInstrumenter {
             .filter(|check| self.checks && check.function == &**call.ident.inner());
         let checks: Vec<&ArgumentCheck> = checks.collect();
         let mut arguments = Vec::with_capacity(call.arguments.len());
-        for (at, argument) in call.arguments.into_iter().enumerate() {
+        for (index, argument) in call.arguments.into_iter().enumerate() {
             let argument = map(argument, |FunctionArgument { ident, expr }| {
-                let named = ident.as_ref().map(|ident| ident.inner().as_ref());
-                let check = checks.iter().find(|check| match named {
+                let keyword = ident.as_ref().map(|ident| ident.inner().as_ref());
+                let check = checks.iter().find(|check| match keyword {
                     Some(name) => name == check.argument,
-                    None => at == check.position,
+                    None => index == check.position,
                 });
                 let mut expr = self.rewrite(expr, ValueUsage::Read)?;
                 if let Some(check) = check {

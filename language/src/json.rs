@@ -63,15 +63,15 @@ pub(crate) fn object<'a>(fields: impl Iterator<Item = (&'a String, &'a Json)>) -
 
 fn number_to_value(text: &str) -> Value {
     if text != "-0"
-        && let Ok(whole) = text.parse::<i64>()
+        && let Ok(integer) = text.parse::<i64>()
     {
-        return Value::Integer(whole);
+        return Value::Integer(integer);
     }
     // Every JSON number has a nearest 64-bit float, even if that is infinity.
     let nearest = text.parse::<f64>().unwrap_or_default();
     let number = NotNan::new(nearest).unwrap_or_default();
-    let is_plain = shortest_number(nearest).is_some_and(|plain| plain.as_str() == text);
-    meter::record_notation(nearest.to_bits(), text, is_plain);
+    let is_shortest = shortest_number(nearest).is_some_and(|shortest| shortest.as_str() == text);
+    meter::record_notation(nearest.to_bits(), text, is_shortest);
     Value::Float(number)
 }
 
@@ -85,15 +85,16 @@ pub(crate) fn merge(old: &Json, updated: &Value) -> Result<Json, JsonEncodeError
     match (old, updated) {
         (Json::Object(fields), Value::Object(updated)) => {
             let mut merged = Map::new();
-            let kept = fields.iter();
-            let kept = kept.filter_map(|(name, old)| Some((name, Some(old), updated.get(name)?)));
-            let new = updated
+            let retained = fields.iter();
+            let retained =
+                retained.filter_map(|(name, old)| Some((name, Some(old), updated.get(name)?)));
+            let added = updated
                 .iter()
                 .filter(|(name, _)| !fields.contains_key(name.as_str()));
-            let new = new.map(|(name, value)| (name.as_str(), None, value));
-            for (name, old, value) in kept
+            let added = added.map(|(name, value)| (name.as_str(), None, value));
+            for (name, old, value) in retained
                 .map(|(name, old, value)| (name.as_str(), old, value))
-                .chain(new)
+                .chain(added)
             {
                 let value = merge_optional(old, value).map_err(|error| error.in_field(name))?;
                 merged.insert(name.to_owned(), value);
@@ -102,8 +103,8 @@ pub(crate) fn merge(old: &Json, updated: &Value) -> Result<Json, JsonEncodeError
         }
         (Json::Array(items), Value::Array(updated)) => {
             let updated = updated.iter().enumerate();
-            let updated = updated.map(|(at, value)| {
-                merge_optional(items.get(at), value).map_err(|error| error.in_field(at))
+            let updated = updated.map(|(index, value)| {
+                merge_optional(items.get(index), value).map_err(|error| error.in_field(index))
             });
             Ok(Json::Array(updated.collect::<Result<_, _>>()?))
         }
@@ -159,7 +160,8 @@ pub(crate) fn to_json(value: &Value) -> Result<Json, JsonEncodeError> {
         Value::Timestamp(time) => Json::String(format_timestamp(time)),
         Value::Array(items) => {
             let items = items.iter().enumerate();
-            let items = items.map(|(at, item)| to_json(item).map_err(|error| error.in_field(at)));
+            let items =
+                items.map(|(index, item)| to_json(item).map_err(|error| error.in_field(index)));
             Json::Array(items.collect::<Result<_, _>>()?)
         }
         Value::Object(fields) => {
@@ -180,7 +182,7 @@ fn format_timestamp(time: &chrono::DateTime<chrono::Utc>) -> String {
 /// Returns a number in its original notation if it was read from the input, and in its shortest
 /// form otherwise.
 fn restore_number(number: f64) -> Result<Number, JsonEncodeError> {
-    let (written, reason) = match meter::notation(number.to_bits()) {
+    let (restored, reason) = match meter::notation(number.to_bits()) {
         NumberNotation::Shortest => (
             shortest_number(number),
             "is a number too large to represent in JSON",
@@ -194,7 +196,7 @@ fn restore_number(number: f64) -> Result<Number, JsonEncodeError> {
             "is ambiguous: several input numbers round to the same 64-bit float",
         ),
     };
-    written.ok_or_else(|| JsonEncodeError::new(reason))
+    restored.ok_or_else(|| JsonEncodeError::new(reason))
 }
 
 /// Parses JSON text the same way as a message payload.

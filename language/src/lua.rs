@@ -76,9 +76,9 @@ struct LuaInterpreter {
     lua: Lua,
     script: Function,
     /// The read-only globals that every run inherits.
-    base: Table,
+    base_globals: Table,
     /// Metatable that marks a table as an array, since an empty array looks like an object.
-    list: Table,
+    array_metatable: Table,
 }
 
 /// The result of running a script on one image of a message.
@@ -107,7 +107,7 @@ impl LuaScript {
         if text.trim().is_empty() {
             return Err(whole_script_error("the script is empty".to_owned()));
         }
-        let state = LuaInterpreter::new(text).map_err(|error| {
+        let interpreter = LuaInterpreter::new(text).map_err(|error| {
             let (line, message) = describe_error(&error);
             let start = line.map_or(0, |line| {
                 text.split_inclusive('\n')
@@ -119,7 +119,7 @@ impl LuaScript {
         })?;
         Ok(Self {
             text: text.to_owned(),
-            idle: Mutex::new(vec![state]),
+            idle: Mutex::new(vec![interpreter]),
         })
     }
 
@@ -150,7 +150,7 @@ impl LuaScript {
             .payloads
             .into_iter()
             .enumerate()
-            .map(|(at, payload)| {
+            .map(|(index, payload)| {
                 let (payload, before) = if is_delete {
                     (Payload::absent(), Some(payload.bytes()))
                 } else {
@@ -158,7 +158,7 @@ impl LuaScript {
                 };
                 Message {
                     id: if output.is_emitted {
-                        format!("{id}/{at}").into()
+                        format!("{id}/{index}").into()
                     } else {
                         id.clone()
                     },
@@ -177,18 +177,18 @@ impl LuaScript {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .pop();
-        let state = match idle {
-            Some(state) => state,
+        let interpreter = match idle {
+            Some(interpreter) => interpreter,
             None => LuaInterpreter::new(&self.text).map_err(|error| evaluation_error(&error))?,
         };
-        let output = state
+        let output = interpreter
             .run(message)
             .map_err(|error| evaluation_error(&error))?;
-        if state.lua.used_memory() < REUSE_MEMORY_MAX {
+        if interpreter.lua.used_memory() < REUSE_MEMORY_MAX {
             self.idle
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
-                .push(state);
+                .push(interpreter);
         }
         Ok(output)
     }
@@ -200,9 +200,9 @@ impl LuaInterpreter {
         let lua = Lua::new_with(libraries, LuaOptions::default())?;
         lua.set_memory_limit(MEMORY_MAX)?;
         let globals = lua.globals();
-        let base = lua.create_table()?;
+        let base_globals = lua.create_table()?;
         for name in FUNCTIONS {
-            base.raw_set(*name, globals.raw_get::<Value>(*name)?)?;
+            base_globals.raw_set(*name, globals.raw_get::<Value>(*name)?)?;
         }
         for (name, excluded) in LIBRARIES {
             let library: Table = globals.raw_get(*name)?;
@@ -210,18 +210,18 @@ impl LuaInterpreter {
                 library.raw_set(*function, Value::Nil)?;
             }
             library.set_readonly(true);
-            base.raw_set(*name, library)?;
+            base_globals.raw_set(*name, library)?;
         }
-        let list = lua.create_table()?;
-        list.set_readonly(true);
-        base.raw_set("null", Value::NULL)?;
-        let marked = list.clone();
-        let mark = lua.create_function(move |_, table: Table| {
-            table.set_metatable(Some(marked.clone()))?;
+        let array_metatable = lua.create_table()?;
+        array_metatable.set_readonly(true);
+        base_globals.raw_set("null", Value::NULL)?;
+        let metatable = array_metatable.clone();
+        let mark_as_array = lua.create_function(move |_, table: Table| {
+            table.set_metatable(Some(metatable.clone()))?;
             Ok(table)
         })?;
-        base.raw_set("list", mark)?;
-        base.set_readonly(true);
+        base_globals.raw_set("list", mark_as_array)?;
+        base_globals.set_readonly(true);
         let script = lua.load(text).set_name("=script").into_function()?;
         lua.set_interrupt(|_| {
             // A script that catches the error is interrupted again immediately.
@@ -233,21 +233,21 @@ impl LuaInterpreter {
         Ok(Self {
             lua,
             script,
-            base,
-            list,
+            base_globals,
+            array_metatable,
         })
     }
 
     fn run(&self, message: &mut Message) -> mlua::Result<ScriptOutput> {
         let lua = &self.lua;
         let environment = lua.create_table()?;
-        let inherits = lua.create_table()?;
-        inherits.raw_set("__index", &self.base)?;
-        environment.set_metatable(Some(inherits))?;
+        let metatable = lua.create_table()?;
+        metatable.raw_set("__index", &self.base_globals)?;
+        environment.set_metatable(Some(metatable))?;
         let bytes = message.payload.bytes();
         let original = message.payload.value().ok().cloned().map(Arc::new);
         let msg = match &original {
-            Some(json) => value::to_lua(lua, json, &self.list)?,
+            Some(json) => value::to_lua(lua, json, &self.array_metatable)?,
             None => Value::String(lua.create_string(&bytes)?),
         };
         environment.raw_set("msg", &msg)?;
@@ -255,29 +255,29 @@ impl LuaInterpreter {
         environment.raw_set("metadata", message_table.raw_get::<Value>("metadata")?)?;
         environment.raw_set("message", &message_table)?;
         let converter = LuaOutputConverter {
-            list: self.list.clone(),
+            array_metatable: self.array_metatable.clone(),
         };
         let emitted = Arc::new(Mutex::new((Vec::new(), 0_usize)));
         let (emit_original, emit_converter) = (original.clone(), converter.clone());
-        let out = emitted.clone();
+        let output = emitted.clone();
         let emit = lua.create_function(move |_, value: Value| {
             let payload = emit_converter.payload(emit_original.as_deref(), &value)?;
-            let mut out = out.lock().unwrap_or_else(PoisonError::into_inner);
-            out.1 += payload.size();
-            if out.0.len() == MESSAGES_MAX || out.1 > BYTES_MAX {
+            let mut output = output.lock().unwrap_or_else(PoisonError::into_inner);
+            output.1 += payload.size();
+            if output.0.len() == MESSAGES_MAX || output.1 > BYTES_MAX {
                 return Err(mlua::Error::runtime(format!(
                     "the script emits more than {MESSAGES_MAX} messages or {} MiB for one message",
                     BYTES_MAX >> 20
                 )));
             }
-            out.0.push(payload);
+            output.0.push(payload);
             Ok(())
         })?;
         environment.raw_set("emit", emit)?;
         let is_dropped = Arc::new(std::sync::atomic::AtomicBool::new(false));
-        let drops = is_dropped.clone();
+        let drop_flag = is_dropped.clone();
         let drop_fn = lua.create_function(move |_, ()| {
-            drops.store(true, std::sync::atomic::Ordering::Relaxed);
+            drop_flag.store(true, std::sync::atomic::Ordering::Relaxed);
             Ok(())
         })?;
         environment.raw_set("drop", drop_fn)?;
@@ -342,8 +342,8 @@ fn describe_error(error: &mlua::Error) -> (Option<usize>, String) {
 }
 
 fn evaluation_error(error: &mlua::Error) -> ProgramRunError {
-    if let Some(excess) = meter::exceeded_limit() {
-        return ProgramRunError(format!("the script {}", excess.description()));
+    if let Some(limit) = meter::exceeded_limit() {
+        return ProgramRunError(format!("the script {}", limit.description()));
     }
     let (line, message) = describe_error(error);
     ProgramRunError(match line {

@@ -96,18 +96,18 @@ pub(crate) fn begin(now_ms: i64, salt: &str, id: &str) {
         meter.deadline.set(None);
         meter.exceeded.set(None);
         meter.now_ms.set(now_ms);
-        let mut stored = meter.seed.borrow_mut();
-        stored.0.clear();
-        stored.0.push_str(salt);
-        stored.0.push('\n');
-        stored.0.push_str(id);
-        stored.1 = 0;
-        let mut spellings = meter.notations.borrow_mut();
-        if spellings.capacity() > NOTATIONS_RETAINED {
+        let mut seed = meter.seed.borrow_mut();
+        seed.0.clear();
+        seed.0.push_str(salt);
+        seed.0.push('\n');
+        seed.0.push_str(id);
+        seed.1 = 0;
+        let mut notations = meter.notations.borrow_mut();
+        if notations.capacity() > NOTATIONS_RETAINED {
             // Clearing a large map is slow, and most messages are small.
-            *spellings = HashMap::new();
+            *notations = HashMap::new();
         }
-        spellings.clear();
+        notations.clear();
     });
 }
 
@@ -132,9 +132,9 @@ impl RunMeter {
     fn check_deadline(&self) -> Result<(), ExceededRunLimit> {
         self.steps.set(0);
         let now = cpu_time();
-        let end = self.deadline.get().unwrap_or(now + TIME_MAX);
-        self.deadline.set(Some(end));
-        if now < end {
+        let deadline = self.deadline.get().unwrap_or(now + TIME_MAX);
+        self.deadline.set(Some(deadline));
+        if now < deadline {
             return Ok(());
         }
         self.exceeded.set(Some(ExceededRunLimit::Time));
@@ -168,19 +168,19 @@ pub(crate) fn charge(value: &Value) -> Result<(), ExpressionError> {
     METER.with(|meter| {
         let before = meter.bytes.get();
         let mut bytes = before;
-        let mut counted = count(value, 0, &mut bytes);
+        let mut result = count(value, 0, &mut bytes);
         meter.bytes.set(bytes);
         if bytes - before > LARGE_VALUE_BYTES {
-            counted = counted.and_then(|()| meter.check_deadline());
+            result = result.and_then(|()| meter.check_deadline());
         }
-        counted.map_err(|limit| stop(meter, limit))
+        result.map_err(|limit| stop(meter, limit))
     })
 }
 
 /// Meters bytes that a function is about to allocate.
-pub(crate) fn charge_bytes(more: usize) -> Result<(), ExpressionError> {
+pub(crate) fn charge_bytes(additional: usize) -> Result<(), ExpressionError> {
     METER.with(|meter| {
-        let bytes = meter.bytes.get().saturating_add(more);
+        let bytes = meter.bytes.get().saturating_add(additional);
         meter.bytes.set(bytes);
         if bytes > BYTES_MAX {
             return Err(stop(meter, ExceededRunLimit::Bytes));
@@ -201,14 +201,14 @@ fn stop(meter: &RunMeter, limit: ExceededRunLimit) -> ExpressionError {
 }
 
 fn count(value: &Value, depth: usize, bytes: &mut usize) -> Result<(), ExceededRunLimit> {
-    let own = match value {
+    let shallow_bytes = match value {
         Value::Bytes(text) => text.len(),
         Value::String(text) => text.len(),
         Value::Object(fields) => ELEMENT_BYTES * fields.len(),
         Value::Array(items) => ELEMENT_BYTES * items.len(),
         _ => 0,
     };
-    *bytes = bytes.saturating_add(own);
+    *bytes = bytes.saturating_add(shallow_bytes);
     if *bytes > BYTES_MAX {
         return Err(ExceededRunLimit::Bytes);
     }
@@ -244,23 +244,23 @@ pub(crate) fn next_seed() -> String {
 }
 
 /// Records the original notation of a number.
-pub(crate) fn record_notation(bits: u64, text: &str, is_plain: bool) {
+pub(crate) fn record_notation(bits: u64, text: &str, is_shortest: bool) {
     METER.with(|meter| {
-        let mut spellings = meter.notations.borrow_mut();
-        let Some(stored) = spellings.get_mut(&bits) else {
-            let spelling = if is_plain {
+        let mut notations = meter.notations.borrow_mut();
+        let Some(stored) = notations.get_mut(&bits) else {
+            let notation = if is_shortest {
                 NumberNotation::Shortest
             } else {
                 NumberNotation::Exact(text.to_owned())
             };
-            spellings.insert(bits, spelling);
+            notations.insert(bits, notation);
             return;
         };
         let is_same = match &*stored {
             NumberNotation::Shortest => {
-                is_plain || is_same(&f64::from_bits(bits).to_string(), text)
+                is_shortest || is_same_number(&f64::from_bits(bits).to_string(), text)
             }
-            NumberNotation::Exact(stored) => stored == text || is_same(stored, text),
+            NumberNotation::Exact(stored) => stored == text || is_same_number(stored, text),
             NumberNotation::Ambiguous => true,
         };
         if !is_same {
@@ -269,9 +269,9 @@ pub(crate) fn record_notation(bits: u64, text: &str, is_plain: bool) {
     });
 }
 
-fn is_same(one: &str, other: &str) -> bool {
-    match (Decimal::parse(one), Decimal::parse(other)) {
-        (Some(one), Some(other)) => one.compare(&other) == Ordering::Equal,
+fn is_same_number(a: &str, b: &str) -> bool {
+    match (Decimal::parse(a), Decimal::parse(b)) {
+        (Some(a), Some(b)) => a.compare(&b) == Ordering::Equal,
         _ => false,
     }
 }
@@ -279,7 +279,7 @@ fn is_same(one: &str, other: &str) -> bool {
 /// Returns the recorded notation of the number with these bits.
 pub(crate) fn notation(bits: u64) -> NumberNotation {
     METER.with(|meter| {
-        let spellings = meter.notations.borrow();
-        spellings.get(&bits).cloned().unwrap_or_default()
+        let notations = meter.notations.borrow();
+        notations.get(&bits).cloned().unwrap_or_default()
     })
 }

@@ -97,14 +97,14 @@ impl Program {
             );
             return Err(whole_program_error(message));
         }
-        let mut open = 0_usize;
+        let mut open_brackets = 0_usize;
         let is_too_deep = text.bytes().any(|byte| {
             match byte {
-                b'(' | b'[' | b'{' => open += 1,
-                b')' | b']' | b'}' => open = open.saturating_sub(1),
+                b'(' | b'[' | b'{' => open_brackets += 1,
+                b')' | b']' | b'}' => open_brackets = open_brackets.saturating_sub(1),
                 _ => {}
             }
-            open > OPEN_BRACKETS_MAX
+            open_brackets > OPEN_BRACKETS_MAX
         });
         if is_too_deep {
             return Err(whole_program_error(format!(
@@ -190,7 +190,7 @@ impl Program {
         let is_delete = !context::has_payload(&message.payload);
         match self.change_image(message) {
             Err(_) if is_delete => Ok(ProgramOutcome::GoesOn),
-            done => done,
+            result => result,
         }
     }
 
@@ -198,10 +198,10 @@ impl Program {
     /// only the key of the old row; this ensures that nothing the program would have redacted is
     /// exposed.
     fn strip_referenced_fields(&self, image: Bytes) -> Option<Payload> {
-        let named = self.referenced.fields.as_ref()?;
+        let referenced = self.referenced.fields.as_ref()?;
         let mut image = Payload::from(image);
         let fields = image.value_mut().ok()?.as_object_mut()?;
-        fields.retain(|name, _| !named.iter().any(|named| **named == **name));
+        fields.retain(|name, _| !referenced.iter().any(|referenced| **referenced == **name));
         Some(image)
     }
 
@@ -292,13 +292,13 @@ impl Program {
     fn document(&self, message: &mut Message) -> Result<ProgramTarget, ProgramRunError> {
         meter::begin(message.ingest_time_ms, &self.salt, &message.id);
         let context_fields = context::read(message, &self.referenced.context);
-        let none = Json::Object(serde_json::Map::new());
+        let empty = Json::Object(serde_json::Map::new());
         let root = if !self.referenced.reads_payload() || !context::has_payload(&message.payload) {
-            &none
+            &empty
         } else {
             match message.payload.value() {
                 Ok(root) if root.is_object() => root,
-                _ if self.referenced.reads_raw_payload() => &none,
+                _ if self.referenced.reads_raw_payload() => &empty,
                 Ok(Json::Array(_)) => return Err(not_an_object("an array")),
                 Ok(_) => return Err(not_an_object("a scalar")),
                 Err(error) => return Err(ProgramRunError(error.to_string())),
@@ -338,8 +338,8 @@ impl Program {
             other => (other.to_string(), None),
         };
         let mut function = None;
-        while let Some((called, rest)) = split_call_error(&message) {
-            function = Some(called.to_owned())
+        while let Some((callee, rest)) = split_call_error(&message) {
+            function = Some(callee.to_owned())
                 .filter(|name| !name.starts_with('_'))
                 .or(function);
             message = String::from(rest);
@@ -365,9 +365,9 @@ fn split_call_error(message: &str) -> Option<(&str, &str)> {
     Some((name, rest))
 }
 
-fn not_an_object(found: &str) -> ProgramRunError {
+fn not_an_object(actual: &str) -> ProgramRunError {
     ProgramRunError(format!(
-        "payload is {found}, not a JSON object; use `%payload` to read it as a string"
+        "payload is {actual}, not a JSON object; use `%payload` to read it as a string"
     ))
 }
 
@@ -381,7 +381,7 @@ fn parse_and_instrument(
             ProgramDiagnostics::from_diagnostics(text, &vec![error].into())
         })
     };
-    let read = || {
+    let parse_both = || {
         let guard = |checks| {
             guard::guard(parse()?, checks).map_err(|rejection| {
                 let range = (rejection.span.start(), rejection.span.end());
@@ -391,14 +391,16 @@ fn parse_and_instrument(
         // Parse twice instead of cloning: cloning an arbitrarily deep tree can exhaust memory.
         Ok((guard(false)?, guard(true)?))
     };
-    let failed = || {
+    let parse_error = || {
         let message = "cannot parse the program";
         ProgramDiagnostics::single(ProgramDiagnostic::new(text, (0, text.len()), message))
     };
     thread::scope(|scope| {
         let thread = thread::Builder::new().stack_size(STACK_BYTES);
-        let reading = thread.spawn_scoped(scope, read).map_err(|_| failed())?;
-        reading.join().unwrap_or_else(|_| Err(failed()))
+        let parser_thread = thread
+            .spawn_scoped(scope, parse_both)
+            .map_err(|_| parse_error())?;
+        parser_thread.join().unwrap_or_else(|_| Err(parse_error()))
     })
 }
 

@@ -317,7 +317,7 @@ fn envelope_and_metadata_are_readable_and_partly_writable() {
     let pairs: Vec<_> = message
         .metadata
         .iter()
-        .map(|(n, v)| format!("{n}={v}"))
+        .map(|(name, value)| format!("{name}={value}"))
         .collect();
     assert_eq!(pairs, ["_hermod_x=ours", "a=2", "c=3"]);
     assert_eq!(message.payload.bytes(), r#"{"op":"event"}"#);
@@ -340,10 +340,10 @@ fn rerunning_message_gives_same_uuids_and_time() {
     let text = ".a = uuid_v4()\n.b = uuid_v4()\n.c = uuid_v7()\n.d = now()";
     let mut message = Message::new("m", "{}");
     message.ingest_time_ms = 1_700_000_000_000;
-    let mut again = message.clone();
+    let mut rerun = message.clone();
     program(text).change(&mut message).unwrap();
-    program(text).change(&mut again).unwrap();
-    assert_eq!(message, again);
+    program(text).change(&mut rerun).unwrap();
+    assert_eq!(message, rerun);
     let output = message.payload.value().unwrap();
     assert_ne!(output["a"], output["b"]);
     assert_eq!(output["d"], "2023-11-14T22:13:20Z");
@@ -428,13 +428,14 @@ fn compression_functions_round_trip() {
 
 #[test]
 fn every_function_has_its_signature() {
-    let all = crate::functions();
-    assert!(all.len() > 150, "{}", all.len());
+    let functions = crate::functions();
+    assert!(functions.len() > 150, "{}", functions.len());
     assert!(
-        all.iter()
+        functions
+            .iter()
             .all(|function| !function.category.is_empty() && !function.name.starts_with('_'))
     );
-    let replace = all
+    let replace = functions
         .iter()
         .find(|function| function.name == "replace")
         .unwrap();

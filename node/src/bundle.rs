@@ -152,9 +152,9 @@ impl ValidatedBundle {
         let sources = sources.map(|entry| ("sources", entry.spec.kind, entry.schema()));
         let sinks = catalog.sinks.iter();
         let sinks = sinks.map(|entry| ("sinks", entry.spec.kind, entry.schema()));
-        for (side, kind, schema) in sources.chain(sinks) {
-            let listed = self.bundle.get_mut(side).and_then(Value::as_array_mut);
-            let documents = listed
+        for (section, kind, schema) in sources.chain(sinks) {
+            let connectors = self.bundle.get_mut(section).and_then(Value::as_array_mut);
+            let documents = connectors
                 .into_iter()
                 .flatten()
                 .filter_map(Value::as_object_mut);
@@ -201,30 +201,30 @@ impl BundleValidationReport {
                     FileFindingSeverity::Error,
                 ),
             };
-            let found = problems.iter();
+            let test_problems = problems.iter();
             self.findings
-                .extend(found.map(|problem| valid.finding(file, severity, problem)));
+                .extend(test_problems.map(|problem| valid.finding(file, severity, problem)));
         }
     }
 }
 
 /// Reads and validates files, collecting all findings.
 pub(crate) fn check_files(files: &[PathBuf]) -> BundleValidationReport {
-    let mut checks = BundleValidationReport::default();
+    let mut report = BundleValidationReport::default();
     for file in files {
-        check_file(file, &mut checks);
+        check_file(file, &mut report);
     }
-    check_duplicate_ids(&mut checks);
-    checks
+    check_duplicate_ids(&mut report);
+    report
 }
 
 /// Reads and validates documents. Logs warnings and returns all errors in one failure.
 pub(crate) fn load_validated(
     files: &[PathBuf],
 ) -> Result<Vec<(PathBuf, ValidatedBundle)>, CommandError> {
-    let checks = check_files(files);
-    if !checks.passed() {
-        let errors = checks
+    let report = check_files(files);
+    if !report.passed() {
+        let errors = report
             .findings
             .iter()
             .filter(|f| f.severity == FileFindingSeverity::Error);
@@ -234,19 +234,19 @@ pub(crate) fn load_validated(
                 .with_details(errors),
         );
     }
-    for finding in &checks.findings {
+    for finding in &report.findings {
         tracing::warn!(
             file = %finding.file.display(), line = finding.line, pointer = finding.pointer,
             "{}", finding.message
         );
     }
-    Ok(checks.valid)
+    Ok(report.valid)
 }
 
-fn check_file(file: &Path, checks: &mut BundleValidationReport) {
+fn check_file(file: &Path, report: &mut BundleValidationReport) {
     let document = match read(file) {
         Ok(document) => document,
-        Err(finding) => return checks.findings.push(finding),
+        Err(finding) => return report.findings.push(finding),
     };
     match check(&document.value, &catalog()) {
         Ok(checked) => {
@@ -257,25 +257,25 @@ fn check_file(file: &Path, checks: &mut BundleValidationReport) {
                 let errors = unknown
                     .iter()
                     .map(|key| document.finding(FileFindingSeverity::Error, key));
-                return checks.findings.extend(errors);
+                return report.findings.extend(errors);
             }
             let warnings = checked.warnings.iter();
-            checks
-                .findings
-                .extend(warnings.map(|w| document.finding(FileFindingSeverity::Warning, w)));
+            report.findings.extend(
+                warnings.map(|warning| document.finding(FileFindingSeverity::Warning, warning)),
+            );
             let ParsedDocument { value, lines, .. } = document;
             let valid = ValidatedBundle {
                 bundle: value,
                 checked,
                 lines,
             };
-            checks.valid.push((file.to_owned(), valid));
+            report.valid.push((file.to_owned(), valid));
         }
         Err(problems) => {
             let errors = problems.iter();
-            checks
-                .findings
-                .extend(errors.map(|p| document.finding(FileFindingSeverity::Error, p)));
+            report.findings.extend(
+                errors.map(|problem| document.finding(FileFindingSeverity::Error, problem)),
+            );
         }
     }
 }
@@ -289,10 +289,10 @@ pub(crate) fn catalog() -> ConnectorCatalog {
 }
 
 /// Reports duplicate workflow IDs, which would make two workflows share one buffer.
-fn check_duplicate_ids(checks: &mut BundleValidationReport) {
+fn check_duplicate_ids(report: &mut BundleValidationReport) {
     let mut seen: BTreeMap<&str, &Path> = BTreeMap::new();
     let mut duplicates = Vec::new();
-    for (file, valid) in &checks.valid {
+    for (file, valid) in &report.valid {
         let id = &*valid.checked.plan.id;
         match seen.get(id) {
             Some(first) => duplicates.push(FileFinding {
@@ -310,7 +310,7 @@ fn check_duplicate_ids(checks: &mut BundleValidationReport) {
             }
         }
     }
-    checks.findings.extend(duplicates);
+    report.findings.extend(duplicates);
 }
 
 impl ParsedDocument {
@@ -367,21 +367,21 @@ pub(crate) fn read(file: &Path) -> Result<ParsedDocument, FileFinding> {
     };
     let text =
         read_text(file).map_err(|error| unreadable(format!("cannot read the file: {error}")))?;
-    let standard_input = file == Path::new(STANDARD_INPUT);
+    let is_stdin = file == Path::new(STANDARD_INPUT);
     let parsed = match file.extension().and_then(|extension| extension.to_str()) {
         Some("json") => json::parse(&text),
         Some("yaml" | "yml") => yaml::parse(&text),
-        _ if standard_input => yaml::parse(&text),
+        _ if is_stdin => yaml::parse(&text),
         _ => {
             return Err(unreadable(
                 "the file name must end in `.json`, `.yaml` or `.yml`".to_owned(),
             ));
         }
     };
-    let (value, lines) = parsed.map_err(|malformed| FileFinding {
-        line: malformed.line,
-        pointer: malformed.pointer,
-        ..unreadable(malformed.message)
+    let (value, lines) = parsed.map_err(|syntax_error| FileFinding {
+        line: syntax_error.line,
+        pointer: syntax_error.pointer,
+        ..unreadable(syntax_error.message)
     })?;
     Ok(ParsedDocument {
         file: file.to_owned(),
@@ -393,10 +393,10 @@ pub(crate) fn read(file: &Path) -> Result<ParsedDocument, FileFinding> {
 fn read_text(file: &Path) -> io::Result<String> {
     if file == Path::new(STANDARD_INPUT) {
         let mut bytes = Vec::new();
-        let read = io::stdin()
+        let length = io::stdin()
             .take(FILE_BYTES_MAX + 1)
             .read_to_end(&mut bytes)?;
-        if read as u64 > FILE_BYTES_MAX {
+        if length as u64 > FILE_BYTES_MAX {
             let message = format!("the input exceeds the limit of {FILE_BYTES_MAX} bytes");
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
         }

@@ -132,8 +132,8 @@ pub(crate) fn main() -> ExitCode {
         Err(error) => {
             // There is nowhere to report a failure to print.
             drop(error.print());
-            if let Some(replacement) = legacy_flag_hint(&error) {
-                output::error_line(replacement);
+            if let Some(hint) = legacy_flag_hint(&error) {
+                output::error_line(hint);
             }
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
@@ -284,12 +284,12 @@ fn configure(
 fn init(settings: &RawSettings) -> Result<(NodeConfig, LogRing), ConfigErrors> {
     let config = NodeConfig::new(settings)?;
     let logs = logging::start(&config);
-    for stray in settings
+    for unknown in settings
         .unknown_variables
         .iter()
-        .filter(|stray| stray.has_hint())
+        .filter(|unknown| unknown.has_hint())
     {
-        tracing::warn!("{stray}");
+        tracing::warn!("{unknown}");
     }
     Ok((config, logs))
 }
@@ -310,7 +310,7 @@ fn configure_node(
         Ok((configured, settings))
     });
     let ((config, logs), settings) = configured
-        .map_err(|faults| logging::log_fatal(faults.log_format, invalid_config(faults)))?;
+        .map_err(|errors| logging::log_fatal(errors.log_format, invalid_config(errors)))?;
     let (flags, file) = (key::flag_values(matches), file.map(Path::to_owned));
     let reload_settings = move || load_settings(&flags, file.as_deref());
     let reloads = hangups.start(config.clone(), settings, reload_settings);
@@ -322,11 +322,13 @@ fn log_ignored_variables(settings: &RawSettings) {
     if !settings.service_variables.is_empty() {
         tracing::info!("{}", variable::ignored_notice(&settings.service_variables));
     }
-    let strays = settings
+    let unknown_variables = settings
         .unknown_variables
         .iter()
-        .filter(|stray| !stray.has_hint());
-    let names: Vec<_> = strays.map(|stray| stray.name.as_str()).collect();
+        .filter(|unknown| !unknown.has_hint());
+    let names: Vec<_> = unknown_variables
+        .map(|unknown| unknown.name.as_str())
+        .collect();
     if !names.is_empty() {
         let names = names.join("`, `");
         tracing::info!(
@@ -347,9 +349,9 @@ fn log_failure(
     })
 }
 
-fn invalid_config(faults: ConfigErrors) -> CommandError {
+fn invalid_config(errors: ConfigErrors) -> CommandError {
     CommandError::new(ErrorCode::Configuration, ErrorCode::Configuration.title())
-        .with_details(faults.details)
+        .with_details(errors.details)
 }
 
 /// Arguments that select the output format.
@@ -426,20 +428,20 @@ mod tests {
 
     /// Returns the literal commands that `text` mentions in backticks.
     fn commands_in(text: &str) -> Vec<String> {
-        let between = text.split('`').skip(1).step_by(2);
-        let data_dir_given =
-            between.filter(|part| part.starts_with("hermod ") && !part.contains(['{', '…']));
-        data_dir_given.map(str::to_owned).collect()
+        let quoted = text.split('`').skip(1).step_by(2);
+        let commands =
+            quoted.filter(|part| part.starts_with("hermod ") && !part.contains(['{', '…']));
+        commands.map(str::to_owned).collect()
     }
 
     /// Collects all files under a directory.
-    fn collect_files(directory: &Path, found: &mut Vec<PathBuf>) {
+    fn collect_files(directory: &Path, files: &mut Vec<PathBuf>) {
         for entry in std::fs::read_dir(directory).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                collect_files(&path, found);
+                collect_files(&path, files);
             } else {
-                found.push(path);
+                files.push(path);
             }
         }
     }

@@ -197,7 +197,7 @@ impl ApiClient {
         collection: &str,
         search: Option<&str>,
     ) -> Result<Vec<Value>, CommandError> {
-        let mut found = Vec::new();
+        let mut items = Vec::new();
         for page in 1_usize.. {
             let mut response = self
                 .request(Method::GET, &[collection])
@@ -209,12 +209,12 @@ impl ApiClient {
                 break;
             };
             let is_last = data.len() < PAGE_SIZE;
-            found.extend(data);
+            items.extend(data);
             if is_last {
                 break;
             }
         }
-        Ok(found)
+        Ok(items)
     }
 
     /// Deletes the current version of an object.
@@ -340,13 +340,13 @@ impl<'a> ApiRequestBuilder<'a> {
         }
         let body = serde_json::from_slice(&bytes);
         if !status.is_success() {
-            let answer = problem::ServerErrorResponse {
+            let error_response = problem::ServerErrorResponse {
                 server: &self.client.server,
                 status,
                 headers: &headers,
                 body: body.unwrap_or(Value::Null),
             };
-            return Err(answer.into_failure(self.origin.as_ref()));
+            return Err(error_response.into_failure(self.origin.as_ref()));
         }
         let body = match body {
             Ok(body) => body,

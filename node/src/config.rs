@@ -327,62 +327,62 @@ impl NodeConfig {
     /// Returns every invalid value, with its origin.
     pub(crate) fn new(settings: &RawSettings) -> Result<Self, ConfigErrors> {
         let mut errors = ConfigErrors::default();
-        let mut read = SettingsParser {
+        let mut parser = SettingsParser {
             settings,
             errors: &mut errors,
         };
         let config = Self {
-            mode: read.value("mode", parse::text),
-            workflows: read.value("workflows", parse::directory),
-            node_name: read.value("node_name", parse::node_name),
-            cluster_listen: read.value("cluster_listen", parse::optional_endpoint),
-            cluster_address: read.value("cluster_address", parse::optional_endpoint),
-            cluster_secret_file: read.value("cluster_secret_file", parse::optional_path),
-            peers: read.value("peers", parse::peers),
-            join: read.value("join", parse::optional_endpoint),
-            db_type: read.value("db_type", parse::text),
-            db_conn: read.value("db_conn", parse::text),
+            mode: parser.value("mode", parse::text),
+            workflows: parser.value("workflows", parse::directory),
+            node_name: parser.value("node_name", parse::node_name),
+            cluster_listen: parser.value("cluster_listen", parse::optional_endpoint),
+            cluster_address: parser.value("cluster_address", parse::optional_endpoint),
+            cluster_secret_file: parser.value("cluster_secret_file", parse::optional_path),
+            peers: parser.value("peers", parse::peers),
+            join: parser.value("join", parse::optional_endpoint),
+            db_type: parser.value("db_type", parse::text),
+            db_conn: parser.value("db_conn", parse::text),
             db_overrides: database::overrides(settings),
-            sqlite_busy_timeout: read.value("sqlite_busy_timeout_ms", parse::milliseconds),
-            store_key: read.value("store_key", parse::optional_secret),
-            platform_url: read.value("platform_url", parse::list),
-            worker_guid: read.value("worker_guid", parse::optional_text),
-            worker_id: read.value("worker_id", parse::optional_number),
-            total_workers: read.value("total_workers", parse::optional_number),
-            worker_host: read.value("worker_host", parse::optional_text),
-            worker_description: read.value("worker_description", parse::optional_text),
-            worker_port: read.value("worker_port", parse::number),
-            lease_ttl: read.value("lease_ttl", parse::lease_ttl),
-            ready_leases_required: read.value("ready_leases_required", parse::boolean),
-            cors_allow_origins: read.value("cors_allow_origins", parse::list),
-            hsts_enable: read.value("hsts_enable", parse::boolean),
-            hsts_include_subdomains: read.value("hsts_include_subdomains", parse::boolean),
-            worker_reg_token: read.value("worker_reg_token", parse::optional_secret),
-            is_production: read.value("env", parse::production),
-            listen: read.value("listen", parse::address),
-            port: read.value("port", parse::number),
-            listen_socket: read.value("listen_socket", parse::optional_path),
-            ingress_listen: read.value("ingress_listen", parse::optional_address),
-            metrics_listen: read.value("metrics_listen", parse::optional_address),
-            tls_cert: read.value("tls_cert", parse::optional_path),
-            tls_key: read.value("tls_key", parse::optional_path),
-            tls_client_ca: read.value("tls_client_ca", parse::optional_path),
-            trusted_proxies: read.value("trusted_proxies", parse::proxies),
-            grpc_port: read.value("grpc_port", parse::grpc_port),
-            connections_max: read.value("connections_max", parse::count),
-            idle_timeout: read.value("idle_timeout", parse::duration),
-            data_dir: read.value("data_dir", parse::path),
-            data_quota: read.value("data_quota", parse::quota),
-            sync: read.value("sync", parse::sync),
-            log_compression: read.value("log_compression", parse::compression),
-            drain_timeout: read.value("drain_timeout", parse::duration),
-            drop_removed_sinks: read.value("drop_removed_sinks", parse::list),
-            idempotency_namespace: read.value("idempotency_namespace", parse::text),
-            idempotency_ttl: read.value("idempotency_ttl", parse::idempotency_ttl),
-            idempotency_required: read.value("idempotency_required", parse::boolean),
-            otlp: read.otlp(),
-            log: read.value("log", parse::filter),
-            log_format: read.value("log_format", parse::log_format),
+            sqlite_busy_timeout: parser.value("sqlite_busy_timeout_ms", parse::milliseconds),
+            store_key: parser.value("store_key", parse::optional_secret),
+            platform_url: parser.value("platform_url", parse::list),
+            worker_guid: parser.value("worker_guid", parse::optional_text),
+            worker_id: parser.value("worker_id", parse::optional_number),
+            total_workers: parser.value("total_workers", parse::optional_number),
+            worker_host: parser.value("worker_host", parse::optional_text),
+            worker_description: parser.value("worker_description", parse::optional_text),
+            worker_port: parser.value("worker_port", parse::number),
+            lease_ttl: parser.value("lease_ttl", parse::lease_ttl),
+            ready_leases_required: parser.value("ready_leases_required", parse::boolean),
+            cors_allow_origins: parser.value("cors_allow_origins", parse::list),
+            hsts_enable: parser.value("hsts_enable", parse::boolean),
+            hsts_include_subdomains: parser.value("hsts_include_subdomains", parse::boolean),
+            worker_reg_token: parser.value("worker_reg_token", parse::optional_secret),
+            is_production: parser.value("env", parse::production),
+            listen: parser.value("listen", parse::address),
+            port: parser.value("port", parse::number),
+            listen_socket: parser.value("listen_socket", parse::optional_path),
+            ingress_listen: parser.value("ingress_listen", parse::optional_address),
+            metrics_listen: parser.value("metrics_listen", parse::optional_address),
+            tls_cert: parser.value("tls_cert", parse::optional_path),
+            tls_key: parser.value("tls_key", parse::optional_path),
+            tls_client_ca: parser.value("tls_client_ca", parse::optional_path),
+            trusted_proxies: parser.value("trusted_proxies", parse::proxies),
+            grpc_port: parser.value("grpc_port", parse::grpc_port),
+            connections_max: parser.value("connections_max", parse::count),
+            idle_timeout: parser.value("idle_timeout", parse::duration),
+            data_dir: parser.value("data_dir", parse::path),
+            data_quota: parser.value("data_quota", parse::quota),
+            sync: parser.value("sync", parse::sync),
+            log_compression: parser.value("log_compression", parse::compression),
+            drain_timeout: parser.value("drain_timeout", parse::duration),
+            drop_removed_sinks: parser.value("drop_removed_sinks", parse::list),
+            idempotency_namespace: parser.value("idempotency_namespace", parse::text),
+            idempotency_ttl: parser.value("idempotency_ttl", parse::idempotency_ttl),
+            idempotency_required: parser.value("idempotency_required", parse::boolean),
+            otlp: parser.otlp(),
+            log: parser.value("log", parse::filter),
+            log_format: parser.value("log_format", parse::log_format),
         };
         for variable in settings.misspelled_location_variables() {
             let message = format!(
@@ -426,8 +426,8 @@ impl NodeConfig {
 
     /// Returns the ID of this node's worker.
     pub(crate) fn worker_guid(&self) -> String {
-        let given = self.worker_guid.clone();
-        given.unwrap_or_else(|| self.node_name())
+        let configured = self.worker_guid.clone();
+        configured.unwrap_or_else(|| self.node_name())
     }
 
     /// Returns the configured node name, or the hostname. Remote workers may share a host with the
@@ -485,8 +485,8 @@ impl SettingsParser<'_> {
         match parse(setting.text.trim()) {
             Ok(value) => value,
             Err(message) => {
-                let shown = setting.redacted();
-                let message = format!("`{name}` = `{shown}` ({}): {message}", setting.origin);
+                let redacted = setting.redacted();
+                let message = format!("`{name}` = `{redacted}` ({}): {message}", setting.origin);
                 self.errors.push_at(name, message);
                 parse(setting.key.default).expect("defaults are valid; a test parses all of them")
             }

@@ -81,21 +81,21 @@ impl From<DataDirError> for CommandError {
 impl DataDir {
     /// Locks a data directory, creating it if necessary.
     pub(crate) fn create(path: &Path) -> Result<Self, DataDirError> {
-        let at = |action| move |source| unusable(path, action, source);
+        let failed_while = |action| move |source| unusable(path, action, source);
         if !path.exists() {
             let mut builder = DirBuilder::new();
             builder
                 .recursive(true)
                 .mode(0o700)
                 .create(path)
-                .map_err(at("creating it"))?;
+                .map_err(failed_while("creating it"))?;
         }
         Self::open(path)
     }
 
     /// Locks an existing data directory.
     pub(crate) fn open(path: &Path) -> Result<Self, DataDirError> {
-        let at = |action| move |source| unusable(path, action, source);
+        let failed_while = |action| move |source| unusable(path, action, source);
         let mut lock = OpenOptions::new()
             .read(true)
             .write(true)
@@ -103,7 +103,7 @@ impl DataDir {
             .truncate(false)
             .mode(0o600)
             .open(path.join(LOCK))
-            .map_err(at("opening LOCK"))?;
+            .map_err(failed_while("opening LOCK"))?;
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => {}
             Err(rustix::io::Errno::WOULDBLOCK) => {
@@ -113,13 +113,15 @@ impl DataDir {
                     holder,
                 });
             }
-            Err(errno) => return Err(at("locking LOCK")(errno.into())),
+            Err(errno) => return Err(failed_while("locking LOCK")(errno.into())),
         }
         ensure_format(path)?;
         match write_pid(&lock) {
             // I8: the process ID only improves an error message, so a full disk must not prevent
             // startup.
-            Err(error) if !is_out_of_space(&error) => return Err(at("writing LOCK")(error)),
+            Err(error) if !is_out_of_space(&error) => {
+                return Err(failed_while("writing LOCK")(error));
+            }
             _ => {}
         }
         Ok(Self {
@@ -239,35 +241,35 @@ fn ensure_format(path: &Path) -> Result<(), DataDirError> {
     if read_format(path)? {
         return Ok(());
     }
-    let at = |action| move |source| unusable(path, action, source);
+    let failed_while = |action| move |source| unusable(path, action, source);
     // The version is written before the log is created, so a log without one is of unknown origin.
     if log_dir(path).exists() {
         let source = io::Error::new(
             io::ErrorKind::NotFound,
             "the file is missing although a log exists",
         );
-        return Err(at("reading FORMAT")(source));
+        return Err(failed_while("reading FORMAT")(source));
     }
-    write_line(path, FORMAT_FILE, &FORMAT.to_string()).map_err(at("writing FORMAT"))
+    write_line(path, FORMAT_FILE, &FORMAT.to_string()).map_err(failed_while("writing FORMAT"))
 }
 
 /// Validates the format version, and returns whether there is one.
 fn read_format(path: &Path) -> Result<bool, DataDirError> {
-    let at = |action| move |source| unusable(path, action, source);
+    let failed_while = |action| move |source| unusable(path, action, source);
     match fs::read_to_string(path.join(FORMAT_FILE)) {
         Ok(text) => match text.trim().parse::<u32>() {
-            Ok(found) if found > FORMAT => Err(DataDirError::Newer {
+            Ok(version) if version > FORMAT => Err(DataDirError::Newer {
                 path: path.to_owned(),
-                found,
+                found: version,
             }),
             Ok(_) => Ok(true),
             Err(error) => {
                 let source = io::Error::new(io::ErrorKind::InvalidData, error);
-                Err(at("reading FORMAT")(source))
+                Err(failed_while("reading FORMAT")(source))
             }
         },
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(at("reading FORMAT")(error)),
+        Err(error) => Err(failed_while("reading FORMAT")(error)),
     }
 }
 
@@ -278,9 +280,9 @@ fn read_format(path: &Path) -> Result<bool, DataDirError> {
 /// The file and its directory entry are synced on return.
 pub(crate) fn write_line(directory: &Path, name: &str, line: &str) -> io::Result<()> {
     let temporary = directory.join(format!("{name}.new"));
-    let mut out = File::create(&temporary)?;
-    out.set_permissions(Permissions::from_mode(0o600))?;
-    if let Err(error) = writeln!(out, "{line}").and_then(|()| out.sync_all()) {
+    let mut file = File::create(&temporary)?;
+    file.set_permissions(Permissions::from_mode(0o600))?;
+    if let Err(error) = writeln!(file, "{line}").and_then(|()| file.sync_all()) {
         // Report the original error, not a cleanup failure.
         drop(fs::remove_file(&temporary));
         return Err(error);

@@ -17,7 +17,7 @@ pub(crate) fn options(config: &NodeConfig, directory: &DataDir) -> LogOptions {
     options.quota_bytes = config.data_quota;
     options.sync = match config.sync {
         config::SyncMode::Always => SyncPolicy::Always,
-        config::SyncMode::Interval(every) => SyncPolicy::Interval(every),
+        config::SyncMode::Interval(interval) => SyncPolicy::Interval(interval),
         config::SyncMode::Os => SyncPolicy::Os,
     };
     options.compression = match config.log_compression {

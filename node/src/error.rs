@@ -62,7 +62,7 @@ pub(crate) struct CommandError {
     pub(crate) message: String,
     /// Further details, one line each.
     pub(crate) details: Vec<ErrorDetail>,
-    /// A remedy that overrides the code's default hint.
+    /// A hint that overrides the code's default one.
     pub(crate) hint: Option<Cow<'static, str>>,
     /// Whether the error has already been logged.
     pub(crate) logged: bool,
@@ -92,7 +92,7 @@ impl CommandError {
         self
     }
 
-    /// Returns the suggested remedy.
+    /// Returns the hint that suggests a fix.
     pub(crate) fn hint(&self) -> &str {
         self.hint.as_deref().unwrap_or_else(|| self.code.hint())
     }

@@ -107,7 +107,7 @@ pub(crate) fn serve(
 /// The components of a running node.
 struct PlatformNode {
     core: Arc<PlatformContext>,
-    view: Arc<ServerBackend>,
+    backend: Arc<ServerBackend>,
     tasks: TaskGroup,
     worker_tasks: TaskGroup,
     stop_worker: CancellationToken,
@@ -132,8 +132,8 @@ async fn run(
     let sharding = sharding_strategy(config)?;
     let config = &Box::pin(metadata::apply_pending_move(config, &directory)).await?;
     let metadata = NodeMetadata::open(config, &directory, &name).await?;
-    let raft = metadata.raft.as_ref().map(|raft| raft.id());
-    let owner = identity::register_start(directory.path(), raft)?;
+    let raft_id = metadata.raft.as_ref().map(|raft_id| raft_id.id());
+    let owner = identity::register_start(directory.path(), raft_id)?;
     let metrics = EngineMetrics::new();
     log_metrics::register(
         metrics.registry(),
@@ -173,8 +173,8 @@ async fn run(
         log,
         paths: Arc::default(),
     });
-    let node_state = PlatformNode {
-        view: Arc::new(server_backend(&core, config)),
+    let platform_node = PlatformNode {
+        backend: Arc::new(server_backend(&core, config)),
         core,
         tasks,
         worker_tasks: TaskGroup::new(),
@@ -182,11 +182,11 @@ async fn run(
         reloads,
         directory,
     };
-    let outcome = node_state
+    let outcome = platform_node
         .serve(config, &worker_metrics, declared, frontend, &mut signals)
         .await;
     let deadline = ShutdownDeadline::start(config.drain_timeout);
-    let exit = node_state.shut_down(&deadline, &mut signals).await;
+    let exit = platform_node.shut_down(&deadline, &mut signals).await;
     match (outcome, exit) {
         (Err(failure), ProcessExit::Success) => Err(failure),
         (_, exit) => Ok(exit),
@@ -226,7 +226,7 @@ impl PlatformNode {
         let worker = core.mode.has_worker().then(|| {
             WorkflowWorker::new(
                 core.clone(),
-                self.view.clone(),
+                self.backend.clone(),
                 core.paths.clone(),
                 worker_metrics,
             )
@@ -379,11 +379,14 @@ impl PlatformNode {
     fn register_peer_handlers(&self, handler: &Arc<NodeRequestHandler>) {
         let router = &self.core.metadata.router;
         router.route(&[RpcTopic::Question], handler.clone());
-        let view = Arc::downgrade(&self.view);
+        let view = Arc::downgrade(&self.backend);
         let leases = self.core.leases.clone();
         router.route(
             &[RpcTopic::Push],
-            Arc::new(push::ForwardedPushHandler { view, leases }),
+            Arc::new(push::ForwardedPushHandler {
+                backend: view,
+                leases,
+            }),
         );
         let streams = subscriptions::StreamPollHandler(self.core.engine.clone());
         router.route(&[RpcTopic::Listen], Arc::new(streams));
@@ -421,7 +424,7 @@ impl PlatformNode {
             config,
             core,
             handler,
-            self.view.clone(),
+            self.backend.clone(),
             frontend,
             stop.clone(),
         )?;
@@ -429,19 +432,19 @@ impl PlatformNode {
             worker_gateway::RemoteWorkerGateway::new(core.clone(), config, self.directory.path());
         let gateway = core.mode.has_api().then(|| Arc::new(gateway));
         let (server, endpoints) =
-            http_server::server(config, core, self.view.clone(), api, gateway).await?;
+            http_server::server(config, core, self.backend.clone(), api, gateway).await?;
         let control = ControlListener::bind(&self.directory)?;
         self.tasks.spawn("http server", server.run(stop.clone()));
         if let Some(tls) = endpoints.tls.clone() {
-            let reload = reload::certificates(tls, self.reloads.clone(), stop.clone());
+            let reload = reload::reload_certificates(tls, self.reloads.clone(), stop.clone());
             self.tasks.spawn("TLS reload", reload);
         }
-        let view = Arc::new(PlatformControlHandler::new(
+        let control_handler = Arc::new(PlatformControlHandler::new(
             core.clone(),
             self.directory.path(),
         ));
         self.tasks
-            .spawn("control socket", control.run(view, stop.clone()));
+            .spawn("control socket", control.run(control_handler, stop.clone()));
         Ok(endpoints)
     }
 
@@ -452,7 +455,7 @@ impl PlatformNode {
         deadline: &ShutdownDeadline,
         signals: &mut SignalListener,
     ) -> ProcessExit {
-        self.view.stop();
+        self.backend.stop();
         self.stop_worker.cancel();
         let forced = tokio::select! {
             () = self.worker_tasks.ended() => None,

@@ -75,30 +75,33 @@ async fn run(
         directory.path(),
         config.data_quota,
     );
-    let worker = logging::register_metrics(metrics.registry())
+    let worker_metrics = logging::register_metrics(metrics.registry())
         .and_then(|()| WorkerMetrics::register(metrics.registry(), WORKER))
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
     let engine = node::engine(config, &log, metrics, WORKER);
-    let view = Arc::new(ServerBackend::new(engine.clone(), log.clone(), None));
-    let (server, endpoints) = bind(config, &view, &plan).await?;
+    let backend = Arc::new(ServerBackend::new(engine.clone(), log.clone(), None));
+    let (server, endpoints) = bind(config, &backend, &plan).await?;
     let control = ControlListener::bind(&directory)?;
-    let announcement = banner::StartupBanner::new(&[&plan]);
-    let workflow = start(&engine, &worker, plan).await?;
-    view.add(&workflow);
+    let startup_banner = banner::StartupBanner::new(&[&plan]);
+    let workflow = start(&engine, &worker_metrics, plan).await?;
+    backend.add(&workflow);
 
     let tasks = TaskGroup::new();
     telemetry::start(config, engine.metrics(), &tasks)?;
     tasks.spawn("http server", server.run(tasks.cancelled().clone()));
     if let Some(tls) = endpoints.tls.clone() {
         let stop = tasks.cancelled().clone();
-        tasks.spawn("TLS reload", reload::certificates(tls, reloads, stop));
+        tasks.spawn(
+            "TLS reload",
+            reload::reload_certificates(tls, reloads, stop),
+        );
     }
     let control_handler = Arc::new(RunControlHandler {
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &config.node_name()),
     });
     let stop = tasks.cancelled().clone();
     tasks.spawn("control socket", control.run(control_handler, stop));
-    announcement.print(&endpoints, directory.path());
+    startup_banner.print(&endpoints, directory.path());
     tracing::info!(address = %endpoints.address, data_dir = %directory.path().display(), workflows = 1, "ready");
 
     let node = SingleWorkflowNode {
@@ -109,19 +112,19 @@ async fn run(
         drain_timeout: config.drain_timeout,
         _directory: directory,
     };
-    let failed = tokio::select! {
+    let run_error = tokio::select! {
         signal = signals.next() => {
             tracing::info!(signal = signal.name(), "stopping");
             None
         }
-        ended = node.workflow.ended() => report_end(&node.workflow, ended),
+        outcome = node.workflow.ended() => report_end(&node.workflow, outcome),
         () = node.tasks.cancelled().cancelled() => {
             Some(CommandError::new(ErrorCode::WorkflowFailed, "a node task exited unexpectedly; see the log for details"))
         }
     };
-    view.stop();
+    backend.stop();
     let exit = node.shut_down(&mut signals).await;
-    match (failed, exit) {
+    match (run_error, exit) {
         (Some(failure), ProcessExit::Success) => Err(failure),
         (_, exit) => Ok(exit),
     }
@@ -129,12 +132,12 @@ async fn run(
 
 /// Returns the plan to run. The document is not stored anywhere, so the log determines whether the
 /// workflow is new.
-fn plan(valid: ValidatedBundle, log: &Log) -> WorkflowPlan {
-    let ran_before = hermod_engine::ran_before_defaults(log, &valid.checked.plan.id);
+fn plan(bundle: ValidatedBundle, log: &Log) -> WorkflowPlan {
+    let ran_before = hermod_engine::ran_before_defaults(log, &bundle.checked.plan.id);
     let mut plan = if ran_before {
-        valid.checked.plan
+        bundle.checked.plan
     } else {
-        valid.new_plan()
+        bundle.new_plan()
     };
     // Passing a workflow on the command line runs it, even if the document marks it inactive.
     plan.active = true;
@@ -143,7 +146,7 @@ fn plan(valid: ValidatedBundle, log: &Log) -> WorkflowPlan {
 
 async fn bind(
     config: &NodeConfig,
-    view: &Arc<ServerBackend>,
+    backend: &Arc<ServerBackend>,
     plan: &WorkflowPlan,
 ) -> Result<(Server<ServerBackend>, NodeEndpoints), CommandError> {
     let address = SocketAddr::new(config.listen, config.port);
@@ -154,7 +157,7 @@ async fn bind(
     limits.idle_timeout = config.idle_timeout;
     let listeners = node::listener_options(config)?;
     let tls = listeners.tls.clone();
-    let server = Server::with_listeners(options, limits, listeners, view.clone(), None).await;
+    let server = Server::with_listeners(options, limits, listeners, backend.clone(), None).await;
     let server = server.map_err(node::bind_error)?;
     let endpoints = NodeEndpoints::from_server(&server, config, tls.as_ref());
     Ok((server, endpoints))
@@ -162,10 +165,10 @@ async fn bind(
 
 async fn start(
     engine: &Engine,
-    worker: &WorkerMetrics,
+    worker_metrics: &WorkerMetrics,
     plan: WorkflowPlan,
 ) -> Result<Workflow, CommandError> {
-    let _cycle = worker.cycle();
+    let _cycle = worker_metrics.cycle();
     let id = plan.id.clone();
     let started = engine.start(plan).await;
     started.map_err(|error| {
@@ -176,9 +179,9 @@ async fn start(
     })
 }
 
-fn report_end(workflow: &Workflow, ended: WorkflowOutcome) -> Option<CommandError> {
+fn report_end(workflow: &Workflow, outcome: WorkflowOutcome) -> Option<CommandError> {
     let id = workflow.id();
-    match ended {
+    match outcome {
         WorkflowOutcome::Completed => {
             let dead_letters = workflow.status().dead_letters.unwrap_or(0);
             if dead_letters > 0 {

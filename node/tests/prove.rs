@@ -24,10 +24,10 @@ fn i1_acknowledged_messages_survive_repeated_kills() {
         "--data-dir",
         run_dir.to_str().expect("non-UTF-8 path"),
     ]);
-    let errors = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     let report: Value = serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("no report ({error}): {errors}"));
-    assert!(output.status.success(), "{report:#} {errors}");
+        .unwrap_or_else(|error| panic!("no report ({error}): {stderr}"));
+    assert!(output.status.success(), "{report:#} {stderr}");
     for (field, expected) in [
         ("cycles", 5),
         ("kills", 5),
@@ -54,9 +54,9 @@ fn prove_exits_with_error_code_and_no_report_when_it_cannot_run() {
     let output = prove(&["--data-dir", dir.path().to_str().expect("non-UTF-8 path")]);
     assert_eq!(output.status.code(), Some(1));
     assert!(output.stdout.is_empty());
-    let errors = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
-        errors.contains("HMD-0018") && errors.contains("is not empty"),
-        "{errors}"
+        stderr.contains("HMD-0018") && stderr.contains("is not empty"),
+        "{stderr}"
     );
 }

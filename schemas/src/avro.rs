@@ -37,11 +37,11 @@ impl CompiledAvroSchema {
             .references
             .iter()
             .map(|reference| &*reference.text);
-        let (schema, others) =
-            Schema::parse_str_with_list(&definition.text, references).map_err(|error| {
+        let (schema, referenced) = Schema::parse_str_with_list(&definition.text, references)
+            .map_err(|error| {
                 InvalidSchemaError::new(format!("is not a valid Avro schema: {error}"))
             })?;
-        let (types, root) = AvroTypeArena::build(&schema, &others)?;
+        let (types, root) = AvroTypeArena::build(&schema, &referenced)?;
         let can_expand = types.can_expand();
         Ok(Self {
             types,
@@ -91,7 +91,7 @@ impl CompiledAvroSchema {
         adapt::adapt(reader, writer, document, &mut DecodeBudget::document())
     }
 
-    pub(crate) fn lost_from(&self, writer: &Self) -> Vec<BreakingChange> {
+    pub(crate) fn breaking_changes_from(&self, writer: &Self) -> Vec<BreakingChange> {
         resolve::breaking_changes((&self.types, self.root), (&writer.types, writer.root))
     }
 }

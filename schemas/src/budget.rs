@@ -39,7 +39,9 @@ impl DecodeBudget {
 
     /// Charges for memory that is about to be allocated.
     pub(crate) fn charge(&mut self, bytes: usize) -> Result<(), SchemaViolation> {
-        self.remaining = self.remaining.and_then(|left| left.checked_sub(bytes));
+        self.remaining = self
+            .remaining
+            .and_then(|remaining| remaining.checked_sub(bytes));
         self.check()
     }
 

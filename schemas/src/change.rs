@@ -13,9 +13,9 @@ pub struct BreakingChange {
 }
 
 impl BreakingChange {
-    pub(crate) fn new(place: impl Into<String>, reason: impl Into<String>) -> Self {
+    pub(crate) fn new(location: impl Into<String>, reason: impl Into<String>) -> Self {
         Self {
-            place: place.into(),
+            place: location.into(),
             reason: reason.into(),
         }
     }

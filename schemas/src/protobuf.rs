@@ -33,11 +33,11 @@ pub(crate) struct CompiledProtobufSchema {
 impl CompiledProtobufSchema {
     pub(crate) fn compile(definition: &SchemaDefinition) -> Result<Self, InvalidSchemaError> {
         let (pool, file) = files::compile(&definition.text, &definition.references)?;
-        let found = match &definition.message {
+        let selected = match &definition.message {
             Some(name) => pool.get_message_by_name(name),
             None => file.messages().next(),
         };
-        let message = found.ok_or_else(|| {
+        let message = selected.ok_or_else(|| {
             let available = file
                 .messages()
                 .map(|message| message.full_name().to_owned());

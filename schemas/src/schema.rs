@@ -148,7 +148,7 @@ impl Schema {
                 reader.breaking_changes_from(writer)
             }
             (CompiledSchema::Avro(reader), CompiledSchema::Avro(writer)) => {
-                reader.lost_from(writer)
+                reader.breaking_changes_from(writer)
             }
             (CompiledSchema::Protobuf(reader), CompiledSchema::Protobuf(writer)) => {
                 reader.breaking_changes_from(writer)

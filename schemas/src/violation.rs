@@ -43,7 +43,7 @@ impl SchemaViolation {
 
     /// Creates a violation for a value of the wrong type.
     pub(crate) fn type_mismatch(value: &Value, expected: &str) -> Self {
-        let found = match value {
+        let actual = match value {
             Value::Null => "null",
             Value::Bool(_) => "a boolean",
             Value::Number(_) => "a number",
@@ -51,7 +51,7 @@ impl SchemaViolation {
             Value::Array(_) => "an array",
             Value::Object(_) => "an object",
         };
-        Self::new(format!("must be {expected}, but is {found}"))
+        Self::new(format!("must be {expected}, but is {actual}"))
     }
 
     /// Prepends the enclosing field name or index to the pointer.

@@ -13,7 +13,7 @@ mod resource;
 pub use network::{AddressClass, allow_link_local_names, resolve_host};
 #[expect(
     clippy::module_name_repetitions,
-    reason = "`File` would name something else"
+    reason = "plain `File` would be confused with `std::fs::File`"
 )]
 pub use protected::FileAccess;
 pub use protected::{ProtectedResources, check_path, check_variable};

@@ -79,26 +79,26 @@ impl BroadcastRegistry {
     /// backlog, while its workflow runs on another node.
     pub fn offer(
         &self,
-        offer: BroadcastOptions,
+        options: BroadcastOptions,
         cx: &SinkContext,
     ) -> Result<BroadcastPublisher, ConnectorError> {
         let mut channels = self.channels();
         channels.retain(|_, channel| !channel.is_expired());
-        let found = channels.get(&offer.name);
+        let existing = channels.get(&options.name);
         let is_owner = cx.tenure == SinkOwnership::Owner;
-        let channel = match found {
+        let channel = match existing {
             Some(channel) => Arc::clone(channel),
-            None if is_owner => Arc::new(BroadcastChannel::new(&offer)),
-            None => return Err(not_owner_error(&offer.name, &cx.workflow)),
+            None if is_owner => Arc::new(BroadcastChannel::new(&options)),
+            None => return Err(not_owner_error(&options.name, &cx.workflow)),
         };
         if is_owner {
-            channel.join(&offer, cx)?;
-        } else if !channel.is_offered_by(cx) {
-            return Err(not_owner_error(&offer.name, &cx.workflow));
+            channel.join(&options, cx)?;
+        } else if !channel.is_published_by(cx) {
+            return Err(not_owner_error(&options.name, &cx.workflow));
         }
-        channels.insert(offer.name.clone(), Arc::clone(&channel));
+        channels.insert(options.name.clone(), Arc::clone(&channel));
         Ok(BroadcastPublisher {
-            name: offer.name,
+            name: options.name,
             workflow: cx.workflow.clone(),
             is_owner,
             channel,
@@ -156,7 +156,7 @@ impl BroadcastPublisher {
         token: &BatchToken,
         events: Vec<BroadcastEvent>,
     ) -> Result<(), ConnectorError> {
-        if !self.is_owner && !self.channel.is_offered() {
+        if !self.is_owner && !self.channel.has_publisher() {
             return Err(not_owner_error(&self.name, &self.workflow));
         }
         self.channel.publish(token, events);
@@ -189,7 +189,7 @@ pub struct BroadcastSubscription(Arc<BroadcastChannel>);
 impl BroadcastSubscription {
     /// Returns whether a sink is currently publishing the stream.
     pub fn is_offered(&self) -> bool {
-        self.0.is_offered()
+        self.0.has_publisher()
     }
 
     /// Returns whether a subscriber with the given token, or without one, may read.

@@ -12,13 +12,13 @@ const WRAPPER_PREFIXES: [&str; 3] = [
 /// Describes why a request failed by joining its error chain, without the client's wrapper errors.
 /// Strip the URL from the error first, because its query string may contain a secret (I10).
 pub fn cause_of_request(error: &(dyn Error + 'static)) -> String {
-    let all = successors(Some(error), |&error| error.source());
-    let causes: Vec<String> = all
+    let chain = successors(Some(error), |&error| error.source());
+    let causes: Vec<String> = chain
         .map(ToString::to_string)
         .filter(|message| {
             !WRAPPER_PREFIXES
                 .iter()
-                .any(|layer| message.starts_with(layer))
+                .any(|prefix| message.starts_with(prefix))
         })
         .collect();
     if causes.is_empty() {
@@ -36,9 +36,9 @@ mod tests {
     fn omits_wrapper_errors_unless_there_is_no_other_cause() {
         let layer = |message: &str| ConnectorError::new(ErrorKind::Unavailable, message);
         let connect = layer("client error (Connect)").with_source("Connection refused");
-        let whole = layer("error sending request").with_source(connect);
-        assert_eq!(cause_of_request(&whole), "Connection refused");
-        let alone = layer("error sending request");
-        assert_eq!(cause_of_request(&alone), alone.to_string());
+        let wrapped = layer("error sending request").with_source(connect);
+        assert_eq!(cause_of_request(&wrapped), "Connection refused");
+        let wrapper_only = layer("error sending request");
+        assert_eq!(cause_of_request(&wrapper_only), wrapper_only.to_string());
     }
 }

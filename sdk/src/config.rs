@@ -65,8 +65,8 @@ impl ConfigProblems {
     }
 
     /// Adds all problems of the subdocument at `prefix`.
-    pub fn add_below(&mut self, prefix: &str, part: ConfigProblems) {
-        for problem in part.0 {
+    pub fn add_below(&mut self, prefix: &str, problems: ConfigProblems) {
+        for problem in problems.0 {
             self.add(format!("{prefix}{}", problem.pointer), problem.message);
         }
     }
@@ -129,18 +129,18 @@ pub fn coerce(value: &mut Value, schema: &Value) {
     match value {
         Value::Object(fields) => {
             for (name, field) in fields.iter_mut() {
-                let sub = schema
+                let subschema = schema
                     .pointer("/properties")
-                    .and_then(|all| all.get(name.as_str()));
-                if let Some(sub) = sub.or_else(|| schema.get("additionalProperties")) {
-                    coerce(field, sub);
+                    .and_then(|properties| properties.get(name.as_str()));
+                if let Some(subschema) = subschema.or_else(|| schema.get("additionalProperties")) {
+                    coerce(field, subschema);
                 }
             }
         }
         Value::Array(items) => {
-            if let Some(sub) = schema.get("items") {
+            if let Some(subschema) = schema.get("items") {
                 for item in items {
-                    coerce(item, sub);
+                    coerce(item, subschema);
                 }
             }
         }
@@ -212,8 +212,8 @@ fn match_enum_value<'a>(text: &str, variants: &[&'a str]) -> Option<&'a str> {
 
 fn schema_allows(schema: &Value, kind: &str) -> bool {
     match schema.get("type") {
-        Some(Value::String(one)) => one == kind,
-        Some(Value::Array(several)) => several.iter().any(|one| one == kind),
+        Some(Value::String(name)) => name == kind,
+        Some(Value::Array(names)) => names.iter().any(|name| name == kind),
         _ => false,
     }
 }
@@ -235,7 +235,7 @@ fn expects_string_array(schema: &Value) -> bool {
 
 /// Parses `K:V,K2:V2`. Errors never include a value, which may be a credential (I10).
 fn parse_pairs(text: &str) -> Result<Map<String, Value>, String> {
-    let mut found = Map::new();
+    let mut pairs = Map::new();
     let parts = text.split(',').map(str::trim).enumerate();
     for (index, part) in parts.filter(|(_, part)| !part.is_empty()) {
         let number = index + 1;
@@ -246,11 +246,11 @@ fn parse_pairs(text: &str) -> Result<Map<String, Value>, String> {
             ));
         };
         let name = name.trim();
-        if found.insert(name.to_owned(), value.trim().into()).is_some() {
+        if pairs.insert(name.to_owned(), value.trim().into()).is_some() {
             return Err(format!("`{name}` appears more than once"));
         }
     }
-    Ok(found)
+    Ok(pairs)
 }
 
 /// Validates a configuration against its schema, deserializes it, and runs its own `check`.
@@ -306,14 +306,14 @@ fn report_error(
     problems: &mut ConfigProblems,
 ) {
     let pointer = error.instance_path().as_str().to_owned();
-    let part = schema::subschema_at(schema, value, &pointer).unwrap_or(&Value::Null);
+    let subschema = schema::subschema_at(schema, value, &pointer).unwrap_or(&Value::Null);
     match error.kind() {
         ValidationErrorKind::AdditionalProperties { unexpected } => {
             for name in unexpected {
-                let known = unknown_key_hint(name, schema::effective(part, error.instance()));
+                let hint = unknown_key_hint(name, schema::effective(subschema, error.instance()));
                 problems.add(
                     format!("{pointer}/{}", escape(name)),
-                    format!("unknown key `{name}`{known}"),
+                    format!("unknown key `{name}`{hint}"),
                 );
             }
         }
@@ -325,12 +325,12 @@ fn report_error(
         ValidationErrorKind::Format { format } if format == "uri" => {
             problems.add(pointer, "is not a valid URL");
         }
-        _ if let Some(problem) = pairs_error(part, value, &pointer) => {
+        _ if let Some(problem) = pairs_error(subschema, value, &pointer) => {
             problems.add(pointer, problem);
         }
         // I10: the message must not contain a secret's value or an object's contents.
-        _ if is_secret(part) => problems.add(pointer, error.masked().to_string()),
-        _ if let Some(variants) = enum_values(part) => {
+        _ if is_secret(subschema) => problems.add(pointer, error.masked().to_string()),
+        _ if let Some(variants) = enum_values(subschema) => {
             let variants = variants.join("`, `");
             let message = format!(
                 "`{}` is not one of `{variants}`",
@@ -340,8 +340,8 @@ fn report_error(
         }
         // For a nullable value, report the errors of the non-null alternative.
         ValidationErrorKind::AnyOf { context }
-            if let Some(inner) =
-                schema::sole_non_null_branch(part).and_then(|(index, _)| context.get(index)) =>
+            if let Some(inner) = schema::sole_non_null_branch(subschema)
+                .and_then(|(index, _)| context.get(index)) =>
         {
             for error in inner {
                 report_error(schema, value, error, problems);
@@ -349,10 +349,10 @@ fn report_error(
         }
         // For a tagged union, report the errors of the variant that the tag selects.
         ValidationErrorKind::OneOfNotValid { context } | ValidationErrorKind::AnyOf { context }
-            if let Some((tag, variants)) = schema::tag(schema::non_null(part)) =>
+            if let Some((tag, variants)) = schema::tag(schema::non_null(subschema)) =>
         {
-            let named = schema::variant(schema::non_null(part), error.instance());
-            if let Some(inner) = named.and_then(|(index, _)| context.get(index)) {
+            let selected = schema::variant(schema::non_null(subschema), error.instance());
+            if let Some(inner) = selected.and_then(|(index, _)| context.get(index)) {
                 for error in inner {
                     report_error(schema, value, error, problems);
                 }
@@ -381,25 +381,27 @@ fn display_value(value: &Value) -> String {
 }
 
 /// Returns the parse error of a string given in place of a map, if any.
-fn pairs_error(part: &Value, value: &Value, pointer: &str) -> Option<String> {
+fn pairs_error(subschema: &Value, value: &Value, pointer: &str) -> Option<String> {
     let text = value.pointer(pointer)?.as_str()?;
-    expects_string_map(schema::non_null(part)).then(|| parse_pairs(text).err())?
+    expects_string_map(schema::non_null(subschema)).then(|| parse_pairs(text).err())?
 }
 
 /// Suggests the closest match for an unknown key, and lists all accepted keys.
-fn unknown_key_hint(unknown: &str, part: &Value) -> String {
-    let Some(fields) = part.get("properties").and_then(Value::as_object) else {
+fn unknown_key_hint(unknown: &str, subschema: &Value) -> String {
+    let Some(fields) = subschema.get("properties").and_then(Value::as_object) else {
         return String::new();
     };
     let names: Vec<&str> = fields.keys().map(String::as_str).collect();
     let suggestion = nearest(unknown, names.iter().copied())
-        .map_or_else(String::new, |meant| format!("; did you mean `{meant}`?"));
+        .map_or_else(String::new, |candidate| {
+            format!("; did you mean `{candidate}`?")
+        });
     format!("{suggestion} (expected one of `{}`)", names.join("`, `"))
 }
 
-fn is_secret(part: &Value) -> bool {
+fn is_secret(subschema: &Value) -> bool {
     let marked = |schema: &Value| schema.get("x-secret") == Some(&Value::Bool(true));
-    marked(part) || marked(schema::non_null(part))
+    marked(subschema) || marked(schema::non_null(subschema))
 }
 
 fn escape(name: &str) -> String {
@@ -567,13 +569,13 @@ mod tests {
             let config = run(&json!({"url": "x", "form": text})).unwrap();
             assert_eq!(config.form, Some(form), "{text}");
         }
-        for (value, said) in [
+        for (value, shown) in [
             (json!("tsv"), "tsv"),
             (json!("json_lines"), "json_lines"),
             (json!(5), "5"),
         ] {
             let problems = run(&json!({"url": "x", "form": value})).unwrap_err();
-            let message = format!("/form: `{said}` is not one of `csv`, `json-lines`");
+            let message = format!("/form: `{shown}` is not one of `csv`, `json-lines`");
             assert_eq!(problems.to_string(), message);
         }
         let long = run(&json!({"url": "x", "form": "ä".repeat(1 << 20)})).unwrap_err();
@@ -588,7 +590,10 @@ mod tests {
             7
         );
         let problems = limits(json!({"most": -1, "least": 1})).unwrap_err();
-        let pointers: Vec<_> = problems.iter().map(|one| one.pointer.as_str()).collect();
+        let pointers: Vec<_> = problems
+            .iter()
+            .map(|problem| problem.pointer.as_str())
+            .collect();
         assert_eq!(pointers, ["/limits/most", "/limits/least"], "{problems}");
         let problems = limits(json!({"most": 1, "code": 123_456_789})).unwrap_err();
         assert!(!problems.to_string().contains("123456789"), "{problems}");
@@ -597,12 +602,12 @@ mod tests {
     #[test]
     fn tagged_union_reports_problems_of_selected_variant() {
         let auth = |auth: Value| run(&json!({"url": "x", "auth": auth}));
-        let taken = auth(json!({"type": "Basic", "name": "n", "wait_ms": "2s"})).unwrap();
+        let config = auth(json!({"type": "Basic", "name": "n", "wait_ms": "2s"})).unwrap();
         let expected = Auth::Basic {
             name: "n".to_owned(),
             wait_ms: 2000,
         };
-        assert_eq!(taken.auth, Some(expected));
+        assert_eq!(config.auth, Some(expected));
         let message = |value: Value| auth(value).unwrap_err().to_string();
         assert_eq!(
             message(json!({"type": "basic", "name": "n", "token": "swordfish"})),

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decimal<'a> {
     negative: bool,
-    whole: &'a [u8],
+    integer: &'a [u8],
     fraction: &'a [u8],
     // The value is `0.DIGITS × 10^point`, where DIGITS starts with a nonzero digit. Saturates on
     // overflow.
@@ -27,32 +27,35 @@ impl<'a> Decimal<'a> {
             _ => (false, text),
         };
         let (number, exponent) = match text.find(['e', 'E']) {
-            Some(at) => (&text[..at], exponent(&text[at + 1..])?),
+            Some(index) => (&text[..index], exponent(&text[index + 1..])?),
             None => (text, 0),
         };
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-        if (whole.is_empty() && fraction.is_empty()) || !digits(whole) || !digits(fraction) {
+        let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+        if (integer.is_empty() && fraction.is_empty())
+            || !is_digits(integer)
+            || !is_digits(fraction)
+        {
             return None;
         }
-        let whole = whole.trim_start_matches('0').as_bytes();
+        let integer = integer.trim_start_matches('0').as_bytes();
         let fraction = fraction.trim_end_matches('0').as_bytes();
-        let leading = if whole.is_empty() {
+        let leading = if integer.is_empty() {
             -(fraction.iter().take_while(|digit| **digit == b'0').count() as i128)
         } else {
-            whole.len() as i128
+            integer.len() as i128
         };
         Some(Self {
             negative,
-            whole,
+            integer,
             fraction,
             point: leading.saturating_add(exponent),
         })
     }
 
     fn digits(&self) -> impl Iterator<Item = u8> + '_ {
-        let all = self.whole.iter().chain(self.fraction).copied();
-        all.skip_while(|digit| *digit == b'0')
+        let digits = self.integer.iter().chain(self.fraction).copied();
+        digits.skip_while(|digit| *digit == b'0')
     }
 
     fn is_zero(&self) -> bool {
@@ -145,11 +148,11 @@ fn exponent(text: &str) -> Option<i128> {
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    let size = digits.parse::<i64>().unwrap_or(i64::MAX);
+    let magnitude = digits.parse::<i64>().unwrap_or(i64::MAX);
     Some(if text.starts_with('-') {
-        -i128::from(size)
+        -i128::from(magnitude)
     } else {
-        i128::from(size)
+        i128::from(magnitude)
     })
 }
 

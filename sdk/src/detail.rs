@@ -56,7 +56,7 @@ impl MessageDetail {
 /// Describes a payload as a table row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowMetadata {
-    shape: Arc<RowSchema>,
+    row_schema: Arc<RowSchema>,
     // Column indexes, in ascending order.
     unchanged: Vec<u16>,
     json_nulls: Vec<u16>,
@@ -64,9 +64,9 @@ pub struct RowMetadata {
 
 impl RowMetadata {
     /// Creates a row that has a value for every column in its schema.
-    pub fn new(shape: Arc<RowSchema>) -> Self {
+    pub fn new(row_schema: Arc<RowSchema>) -> Self {
         Self {
-            shape,
+            row_schema,
             unchanged: Vec::new(),
             json_nulls: Vec::new(),
         }
@@ -90,7 +90,7 @@ impl RowMetadata {
 
     /// Returns the row schema.
     pub fn shape(&self) -> &Arc<RowSchema> {
-        &self.shape
+        &self.row_schema
     }
 
     /// Returns the indexes of the unchanged columns that are absent from the payload, in ascending
@@ -106,7 +106,7 @@ impl RowMetadata {
 
     /// Looks up a column and its index by name.
     pub fn column(&self, name: &str) -> Option<(u16, &Column)> {
-        let columns = self.shape.columns().iter().enumerate();
+        let columns = self.row_schema.columns().iter().enumerate();
         let mut named = columns.filter(|(_, column)| column.name == name);
         named.next().map(|(index, column)| (index as u16, column))
     }
@@ -191,9 +191,9 @@ impl TableEvent {
     }
 
     /// Creates a schema change event.
-    pub fn schema_change(shape: &RowSchema) -> Self {
+    pub fn schema_change(row_schema: &RowSchema) -> Self {
         Self::SchemaChange {
-            shape: shape.clone(),
+            shape: row_schema.clone(),
         }
     }
 
@@ -266,9 +266,9 @@ impl Message {
     }
 
     /// Sets the step output where the message resumes. With `None`, it starts at the source.
-    pub fn set_outlet(&mut self, outlet: Option<StepOutput>) {
-        if outlet.is_some() || self.outlet().is_some() {
-            self.update_detail(|detail| detail.resume_point = outlet);
+    pub fn set_outlet(&mut self, resume_point: Option<StepOutput>) {
+        if resume_point.is_some() || self.outlet().is_some() {
+            self.update_detail(|detail| detail.resume_point = resume_point);
         }
     }
 
@@ -293,19 +293,19 @@ mod tests {
 
     #[test]
     fn clearing_typed_metadata_restores_equality() {
-        let shape = RowSchema::new(vec![
+        let row_schema = RowSchema::new(vec![
             Column::new("id", ColumnKind::Integer),
             Column::new("text", ColumnKind::Text),
         ]);
-        let plain = Message::new("1", r#"{"id":1}"#);
-        let row = RowMetadata::new(shape).with_unchanged([1, 1]);
-        let mut message = plain.clone().with_row(row);
+        let original = Message::new("1", r#"{"id":1}"#);
+        let row = RowMetadata::new(row_schema).with_unchanged([1, 1]);
+        let mut message = original.clone().with_row(row);
         assert!(message.row().unwrap().is_unchanged("text"));
         assert!(!message.row().unwrap().is_unchanged("id"));
         assert!(!message.row().unwrap().is_unchanged("other"));
-        assert_ne!(message, plain);
+        assert_ne!(message, original);
         message.set_row(None);
-        assert_eq!(message, plain);
+        assert_eq!(message, original);
     }
 
     #[test]

@@ -74,9 +74,9 @@ pub struct PreflightFinding {
 
 impl PreflightFinding {
     /// Creates a finding.
-    pub fn new(weight: FindingSeverity, text: impl Into<String>) -> Self {
+    pub fn new(severity: FindingSeverity, text: impl Into<String>) -> Self {
         Self {
-            weight,
+            weight: severity,
             text: text.into(),
             mend: None,
         }
@@ -84,8 +84,8 @@ impl PreflightFinding {
 
     /// Sets the suggested fix.
     #[must_use]
-    pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
-        self.mend = Some(remedy.into());
+    pub fn with_remedy(mut self, hint: impl Into<String>) -> Self {
+        self.mend = Some(hint.into());
         self
     }
 }

@@ -55,8 +55,8 @@ mod tests {
             (" 1d 2h 3m 4s 5ms ", 93_784_005),
             ("1m0s", 60_000),
         ] {
-            let found = parse_duration(text);
-            assert_eq!(found, Some(Duration::from_millis(ms)), "{text}");
+            let parsed = parse_duration(text);
+            assert_eq!(parsed, Some(Duration::from_millis(ms)), "{text}");
         }
         for text in [
             "",

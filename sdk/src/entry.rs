@@ -110,8 +110,8 @@ pub trait SourceFactory: Send + Sync {
     }
 
     /// See [`SourceConnector::lookup`].
-    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
-        let _ = question;
+    fn lookup(&self, query: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        let _ = query;
         Err(lookup_unsupported("embedded"))
     }
 
@@ -213,8 +213,8 @@ pub trait SinkFactory: Send + Sync {
     }
 
     /// Creates a lookup against the sink's target; see [`SourceConnector::lookup`].
-    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
-        let _ = question;
+    fn lookup(&self, query: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        let _ = query;
         Err(lookup_unsupported(self.spec().kind))
     }
 
@@ -470,8 +470,8 @@ impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
 
     fn earlier(&self, position: &Position) -> Option<Position> {
         // An unreadable position is reported where it is used.
-        let at: T::At = position.decode().ok()?;
-        at.earlier(position.generation())
+        let typed: T::At = position.decode().ok()?;
+        typed.earlier(position.generation())
     }
 
     fn holds(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
@@ -498,8 +498,8 @@ impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
         Box::pin(T::sample(&self.config, dataset, messages))
     }
 
-    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
-        T::lookup(&self.config, question)
+    fn lookup(&self, query: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        T::lookup(&self.config, query)
     }
 
     fn traces(&self, cx: &SourceContext) -> Option<Text> {

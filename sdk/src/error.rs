@@ -158,8 +158,8 @@ impl ConnectorError {
 
     /// Adds a suggested fix, such as a statement that can be copied. It is appended to the report.
     #[must_use]
-    pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
-        self.hint = Some(remedy.into());
+    pub fn with_remedy(mut self, hint: impl Into<String>) -> Self {
+        self.hint = Some(hint.into());
         self
     }
 
@@ -177,8 +177,8 @@ impl ConnectorError {
 
     /// Sets the retry delay that the server requested.
     #[must_use]
-    pub fn with_retry_after(mut self, wait: Duration) -> Self {
-        self.retry_after = Some(wait);
+    pub fn with_retry_after(mut self, delay: Duration) -> Self {
+        self.retry_after = Some(delay);
         self
     }
 
@@ -197,16 +197,16 @@ impl ConnectorError {
         let mut text = self.message.clone();
         let mut cause = self.source();
         while let Some(error) = cause {
-            let part = error.to_string();
-            if !text.contains(&part) {
+            let cause_text = error.to_string();
+            if !text.contains(&cause_text) {
                 text.push_str(": ");
-                text.push_str(&part);
+                text.push_str(&cause_text);
             }
             cause = error.source();
         }
-        if let Some(remedy) = &self.hint {
+        if let Some(hint) = &self.hint {
             text.push_str("; to fix it: ");
-            text.push_str(remedy);
+            text.push_str(hint);
         }
         text
     }

@@ -26,8 +26,8 @@ impl ExponentNotations {
             let original = std::str::from_utf8(&json[range]).ok()?;
             let normalized = original.parse::<Number>().ok()?.to_string();
             differs |= normalized != original;
-            let same_number = notations.entry(normalized).or_default();
-            same_number.push(original.to_owned());
+            let originals = notations.entry(normalized).or_default();
+            originals.push(original.to_owned());
         }
         differs.then_some(Self(notations))
     }
@@ -35,21 +35,21 @@ impl ExponentNotations {
     /// Rewrites the numbers of serialized JSON in their original notation. Their values do not change.
     pub(crate) fn restore(&self, json: &[u8]) -> Vec<u8> {
         let mut restored = Vec::with_capacity(json.len());
-        let mut seen = HashMap::<&str, usize>::new();
-        let mut copied = 0;
+        let mut occurrences = HashMap::<&str, usize>::new();
+        let mut copied_to = 0;
         for range in exponent_ranges(json) {
             let normalized = std::str::from_utf8(&json[range.clone()]).unwrap_or_default();
             let Some(originals) = self.0.get(normalized) else {
                 continue;
             };
-            let count = seen.entry(normalized).or_default();
+            let count = occurrences.entry(normalized).or_default();
             let original = &originals[(*count).min(originals.len() - 1)];
             *count += 1;
-            restored.extend_from_slice(&json[copied..range.start]);
+            restored.extend_from_slice(&json[copied_to..range.start]);
             restored.extend_from_slice(original.as_bytes());
-            copied = range.end;
+            copied_to = range.end;
         }
-        restored.extend_from_slice(&json[copied..]);
+        restored.extend_from_slice(&json[copied_to..]);
         restored
     }
 }

@@ -43,11 +43,11 @@ pub struct RemoteLogDurability {
 
 impl RemoteLogDurability {
     /// Creates a durability guarantee.
-    pub fn new(copies: u32, is_synced: bool, words: impl Into<String>) -> Self {
+    pub fn new(copies: u32, is_synced: bool, description: impl Into<String>) -> Self {
         Self {
             copies,
             is_synced,
-            words: words.into(),
+            words: description.into(),
         }
     }
 }
@@ -101,9 +101,9 @@ pub trait RemoteLog: Send {
 /// Reads acknowledged entries from a remote log.
 #[async_trait]
 pub trait RemoteLogReader: Send {
-    /// Returns the first entries of a range, each with its sequence number; `most` is a soft limit.
-    /// The result is empty only if the range has no entries. The range must not extend past the end
-    /// of the log.
+    /// Returns the first entries of a range, each with its sequence number; `limit` is a soft
+    /// limit. The result is empty only if the range has no entries. The range must not extend past
+    /// the end of the log.
     ///
     /// # Errors
     /// See [`RemoteLog::append`].

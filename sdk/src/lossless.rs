@@ -37,8 +37,8 @@ pub fn nests_too_deep(text: &[u8]) -> bool {
         if depth > NESTING_MAX {
             // Other text can contain any number of brackets, so check that this is JSON. Parsing a
             // `RawValue` does not recurse.
-            let read = serde_json::from_slice::<&RawValue>(text);
-            return read.map_or_else(|error| error.is_eof(), |_| true);
+            let parsed = serde_json::from_slice::<&RawValue>(text);
+            return parsed.map_or_else(|error| error.is_eof(), |_| true);
         }
         offset += 1;
     }
@@ -126,9 +126,12 @@ impl JsonScan {
                     offset = end;
                 }
                 b'-' | b'0'..=b'9' => {
-                    let part =
+                    let is_number_byte =
                         |byte: &u8| matches!(byte, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E');
-                    let length = text[offset..].iter().take_while(|byte| part(byte)).count();
+                    let length = text[offset..]
+                        .iter()
+                        .take_while(|byte| is_number_byte(byte))
+                        .count();
                     let number = &text[offset..offset + length];
                     if number.iter().any(|byte| matches!(byte, b'e' | b'E')) {
                         scan.exponents.push(offset..offset + length);
@@ -145,11 +148,11 @@ impl JsonScan {
 /// Returns the offset just past the string that starts at `offset`.
 fn string_end(text: &[u8], mut offset: usize) -> usize {
     offset += 1;
-    while let Some(found) = text
+    while let Some(distance) = text
         .get(offset..)
         .and_then(|rest| memchr::memchr2(b'"', b'\\', rest))
     {
-        offset += found;
+        offset += distance;
         if text[offset] == b'"' {
             return offset + 1;
         }
@@ -160,8 +163,8 @@ fn string_end(text: &[u8], mut offset: usize) -> usize {
 
 /// Returns whether the string that ends at `end` is an object key.
 fn is_key(text: &[u8], end: usize) -> bool {
-    let space = |byte: &&u8| matches!(byte, b' ' | b'\t' | b'\n' | b'\r');
-    text[end..].iter().find(|byte| !space(byte)) == Some(&b':')
+    let is_space = |byte: &&u8| matches!(byte, b' ' | b'\t' | b'\n' | b'\r');
+    text[end..].iter().find(|byte| !is_space(byte)) == Some(&b':')
 }
 
 /// An object or array that has not been closed yet.
@@ -193,9 +196,9 @@ fn search_duplicate_key(text: &[u8]) -> Option<String> {
                     && let Some(OpenContainer::Object { seen, key }) = open.last_mut()
                     && let Ok(name) = serde_json::from_slice::<String>(&text[offset..end])
                 {
-                    let bad = name.starts_with(RESERVED) || !seen.insert(name.clone());
+                    let is_conflict = name.starts_with(RESERVED) || !seen.insert(name.clone());
                     *key = name;
-                    if bad {
+                    if is_conflict {
                         return Some(pointer(&open));
                     }
                 }
@@ -277,7 +280,7 @@ mod tests {
 
     #[test]
     fn finds_duplicate_keys_after_unescaping() {
-        let found =
+        let duplicate_in =
             |text: &str| find_duplicate_key(text.as_bytes(), &serde_json::from_str(text).unwrap());
         for (text, pointer) in [
             (r#"{"a":1,"a":2}"#, "/a"),
@@ -289,16 +292,16 @@ mod tests {
                 "/n/$serde_json::private::Number",
             ),
         ] {
-            assert_eq!(found(text).as_deref(), Some(pointer), "{text}");
+            assert_eq!(duplicate_in(text).as_deref(), Some(pointer), "{text}");
         }
         for text in [
             r#"{"a":{"a":"a"},"b":[{"a":1},{"a":"\":"}],"$c":1,"\"":2,"\\":3}"#,
             r#"["a","a"]"#,
             "5",
         ] {
-            assert_eq!(found(text), None, "{text}");
+            assert_eq!(duplicate_in(text), None, "{text}");
         }
         let long = format!(r#"{{"{0}":1,"{0}":2}}"#, "k".repeat(1000));
-        assert_eq!(found(&long).unwrap().chars().count(), 257);
+        assert_eq!(duplicate_in(&long).unwrap().chars().count(), 257);
     }
 }

@@ -4,9 +4,9 @@
 /// in `+json`.
 pub fn is_json_type(content_type: &str) -> bool {
     let essence = content_type.split(';').next().unwrap_or_default().trim();
-    let is = |name: &str| essence.eq_ignore_ascii_case(name);
+    let is_type = |name: &str| essence.eq_ignore_ascii_case(name);
     let suffix = essence.rsplit_once('+').map_or("", |(_, suffix)| suffix);
-    is("application/json") || is("text/json") || suffix.eq_ignore_ascii_case("json")
+    is_type("application/json") || is_type("text/json") || suffix.eq_ignore_ascii_case("json")
 }
 
 #[cfg(test)]

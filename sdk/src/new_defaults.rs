@@ -19,24 +19,25 @@
 use serde_json::{Map, Value};
 
 /// Schema keyword that holds the default for new documents.
-const NEW: &str = "x-new";
+const NEW_DEFAULT_KEYWORD: &str = "x-new";
 
 /// Fills in the `x-new` defaults that a source or sink document, `{type, config, …}`, does not set.
 ///
-/// `before` is the stored document being replaced, if any. Keys that it omits are not added, unless
-/// the connector type has changed. An explicit `null` keeps a key unset.
+/// `previous` is the stored document being replaced, if any. Keys that it omits are not added,
+/// unless the connector type has changed. An explicit `null` keeps a key unset.
 pub fn apply_new_defaults(
     document: &mut Map<String, Value>,
     schema: &Value,
-    before: Option<&Map<String, Value>>,
+    previous: Option<&Map<String, Value>>,
 ) {
-    let before = before.filter(|before| before.get("type") == document.get("type"));
-    for (name, value) in keys_with_new_default(schema, |property| property.get(NEW)) {
-        let was_absent = before.is_some_and(|before| config_value(before, name).is_none());
+    let previous = previous.filter(|previous| previous.get("type") == document.get("type"));
+    for (name, value) in keys_with_new_default(schema, |property| property.get(NEW_DEFAULT_KEYWORD))
+    {
+        let was_absent = previous.is_some_and(|previous| config_value(previous, name).is_none());
         if was_absent || config_value(document, name).is_some() {
             continue;
         }
-        set(document, name, value);
+        set_config_value(document, name, value);
     }
 }
 
@@ -45,7 +46,7 @@ pub fn remove_new_defaults(schema: &mut Value) {
     let properties = schema.get_mut("properties").and_then(Value::as_object_mut);
     for property in properties.into_iter().flat_map(Map::values_mut) {
         if let Value::Object(property) = property {
-            property.remove(NEW);
+            property.remove(NEW_DEFAULT_KEYWORD);
         }
     }
 }
@@ -53,10 +54,10 @@ pub fn remove_new_defaults(schema: &mut Value) {
 /// Writes the original default of each absent `x-new` key into a document, so that it behaves the
 /// same when it is created again.
 pub fn pin_original_defaults(document: &mut Map<String, Value>, schema: &Value) {
-    let implied = |property| Some(Value::get(property, "default").unwrap_or(&Value::Null));
-    for (name, value) in keys_with_new_default(schema, implied) {
+    let original_default = |property| Some(Value::get(property, "default").unwrap_or(&Value::Null));
+    for (name, value) in keys_with_new_default(schema, original_default) {
         if config_value(document, name).is_none() {
-            set(document, name, value);
+            set_config_value(document, name, value);
         }
     }
 }
@@ -67,9 +68,9 @@ fn keys_with_new_default<'a>(
     value: impl Fn(&'a Value) -> Option<&'a Value>,
 ) -> impl Iterator<Item = (&'a str, &'a Value)> {
     let properties = schema.get("properties").and_then(Value::as_object);
-    let fresh = properties.into_iter().flatten();
-    fresh
-        .filter(|(_, property)| property.get(NEW).is_some())
+    let all_properties = properties.into_iter().flatten();
+    all_properties
+        .filter(|(_, property)| property.get(NEW_DEFAULT_KEYWORD).is_some())
         .filter_map(move |(name, property)| Some((name.as_str(), value(property)?)))
 }
 
@@ -77,7 +78,7 @@ fn config_value<'a>(document: &'a Map<String, Value>, name: &str) -> Option<&'a 
     document.get("config")?.get(name)
 }
 
-fn set(document: &mut Map<String, Value>, name: &str, value: &Value) {
+fn set_config_value(document: &mut Map<String, Value>, name: &str, value: &Value) {
     let config = document
         .entry("config")
         .or_insert_with(|| Value::Object(Map::new()));
@@ -93,28 +94,31 @@ mod tests {
 
     use super::*;
 
-    fn completed(document: Value, before: Option<Value>) -> Value {
+    fn with_new_defaults(document: Value, previous: Option<Value>) -> Value {
         let schema = json!({"properties": {
             "a": {"type": "boolean", "default": false, "x-new": true},
             "b": {"type": "string"},
         }});
         let object = |value: Value| value.as_object().cloned().unwrap();
         let mut document = object(document);
-        apply_new_defaults(&mut document, &schema, before.map(object).as_ref());
+        apply_new_defaults(&mut document, &schema, previous.map(object).as_ref());
         document.into()
     }
 
     #[test]
     fn new_document_gets_defaults_for_unset_keys() {
         let new = json!({"type": "x", "config": {"a": true}});
-        assert_eq!(completed(json!({"type": "x"}), None), new);
-        assert_eq!(completed(json!({"type": "x", "config": {}}), None), new);
+        assert_eq!(with_new_defaults(json!({"type": "x"}), None), new);
+        assert_eq!(
+            with_new_defaults(json!({"type": "x", "config": {}}), None),
+            new
+        );
         for explicit in [json!(false), json!(null)] {
             let document = json!({"type": "x", "config": {"a": explicit}});
-            assert_eq!(completed(document.clone(), None), document);
+            assert_eq!(with_new_defaults(document.clone(), None), document);
         }
         let wrong = json!({"type": "x", "config": 7});
-        assert_eq!(completed(wrong.clone(), None), wrong);
+        assert_eq!(with_new_defaults(wrong.clone(), None), wrong);
     }
 
     #[test]
@@ -128,15 +132,18 @@ mod tests {
     fn stored_document_keeps_omitting_absent_keys() {
         let stored = json!({"type": "x", "config": {"b": "1"}});
         let changed = json!({"type": "x", "config": {"b": "2"}});
-        assert_eq!(completed(changed.clone(), Some(stored.clone())), changed);
         assert_eq!(
-            completed(json!({"type": "y"}), Some(stored)),
+            with_new_defaults(changed.clone(), Some(stored.clone())),
+            changed
+        );
+        assert_eq!(
+            with_new_defaults(json!({"type": "y"}), Some(stored)),
             json!({"type": "y", "config": {"a": true}}),
             "a changed type counts as new"
         );
         let stored = json!({"type": "x", "config": {"a": false}});
         assert_eq!(
-            completed(changed, Some(stored)),
+            with_new_defaults(changed, Some(stored)),
             json!({"type": "x", "config": {"b": "2", "a": true}})
         );
     }

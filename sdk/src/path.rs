@@ -46,8 +46,8 @@ pub fn get_path<'a>(root: &'a Value, path: &str) -> Option<&'a Value> {
         return Some(root);
     }
     let exact = path.starts_with('/').then(|| root.pointer(path)).flatten();
-    let found = exact.or_else(|| find(root, path));
-    found.or_else(|| find_normalized(root, path))
+    let literal = exact.or_else(|| find(root, path));
+    literal.or_else(|| find_normalized(root, path))
 }
 
 /// Resolves a path that has no literal match by interpreting brackets or stripping a prefix.
@@ -55,12 +55,14 @@ fn find_normalized<'a>(root: &'a Value, path: &str) -> Option<&'a Value> {
     if path.starts_with('/') {
         return None;
     }
-    let plain = syntax::normalize(path);
-    let found = plain.as_ref().and_then(|plain| find(root, plain));
-    found.or_else(|| {
+    let normalized = syntax::normalize(path);
+    let resolved = normalized
+        .as_ref()
+        .and_then(|normalized| find(root, normalized));
+    resolved.or_else(|| {
         find(
             root,
-            syntax::strip_legacy_prefix(root, plain.as_deref().unwrap_or(path))?,
+            syntax::strip_legacy_prefix(root, normalized.as_deref().unwrap_or(path))?,
         )
     })
 }
@@ -82,8 +84,8 @@ fn step<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
 
 /// Parses an array index in the canonical form that JSON pointers require.
 fn index(name: &str) -> Option<usize> {
-    let is_plain = name == "0" || !name.starts_with(['0', '+']);
-    name.parse().ok().filter(|_| is_plain)
+    let is_canonical = name == "0" || !name.starts_with(['0', '+']);
+    name.parse().ok().filter(|_| is_canonical)
 }
 
 /// Sets the value at every location that the path matches, so that none keeps its old value. If
@@ -110,15 +112,15 @@ pub fn set_path(root: &mut Value, path: &str, value: Value) -> Result<(), PathEr
 }
 
 /// Replaces every value that the path matches. Returns whether there was a match.
-fn replace(value: &mut Value, path: &str, new: &Value) -> bool {
+fn replace(value: &mut Value, path: &str, replacement: &Value) -> bool {
     let mut found = false;
     if let Some(target) = step_mut(value, path) {
-        target.clone_from(new);
+        target.clone_from(replacement);
         found = true;
     }
     for (dot, _) in path.rmatch_indices('.') {
         if let Some(inner) = step_mut(value, &path[..dot]) {
-            found |= replace(inner, &path[dot + 1..], new);
+            found |= replace(inner, &path[dot + 1..], replacement);
         }
     }
     found
@@ -145,14 +147,14 @@ fn create(root: &mut Value, path: &str, value: Value) -> Result<(), PathError> {
         } else {
             segment_end(current, rest)
         };
-        let at = path[..path.len() - rest.len()].trim_end_matches(['.', '/']);
+        let parent_path = path[..path.len() - rest.len()].trim_end_matches(['.', '/']);
         let name = &rest[..end.unwrap_or(rest.len())];
         let name = if is_exact {
             Cow::Owned(name.replace("~1", "/").replace("~0", "~"))
         } else {
             Cow::Borrowed(name)
         };
-        let slot = slot(current, &name, at, path)?;
+        let slot = slot(current, &name, parent_path, path)?;
         let Some(end) = end else {
             *slot = value;
             return Ok(());
@@ -179,26 +181,26 @@ fn segment_end(value: &Value, rest: &str) -> Option<usize> {
 fn slot<'a>(
     value: &'a mut Value,
     name: &str,
-    at: &str,
+    parent_path: &str,
     path: &str,
 ) -> Result<&'a mut Value, PathError> {
     match value {
         Value::Object(fields) => Ok(fields.entry(name.to_owned()).or_insert(Value::Null)),
         Value::Array(items) => {
             let index = index(name).ok_or_else(|| PathError::NotAnObject {
-                at: at.to_owned(),
+                at: parent_path.to_owned(),
                 path: path.to_owned(),
             })?;
             items
                 .get_mut(index)
                 .ok_or_else(|| PathError::NoSuchElement {
-                    at: at.to_owned(),
+                    at: parent_path.to_owned(),
                     index,
                     path: path.to_owned(),
                 })
         }
         _ => Err(PathError::NotAnObject {
-            at: at.to_owned(),
+            at: parent_path.to_owned(),
             path: path.to_owned(),
         }),
     }

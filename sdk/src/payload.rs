@@ -122,13 +122,13 @@ impl Payload {
         }
     }
 
-    /// Returns up to `most` leading bytes of the payload, without serializing the rest.
-    pub fn head(&self, most: usize) -> Bytes {
+    /// Returns up to `limit` leading bytes of the payload, without serializing the rest.
+    pub fn head(&self, limit: usize) -> Bytes {
         match (&self.bytes, &self.value) {
-            (Some(bytes), _) => bytes.slice(..bytes.len().min(most)),
-            (None, Some(_)) if self.notations.is_some() => Self::from(self.bytes()).head(most),
+            (Some(bytes), _) => bytes.slice(..bytes.len().min(limit)),
+            (None, Some(_)) if self.notations.is_some() => Self::from(self.bytes()).head(limit),
             (None, Some(value)) => {
-                let (text, remaining) = (Vec::new(), most);
+                let (text, remaining) = (Vec::new(), limit);
                 let mut head = TruncatingWriter { text, remaining };
                 // Serialization stops with an error once the writer is full.
                 drop(serde_json::to_writer(&mut head, value));
@@ -323,9 +323,9 @@ mod tests {
         let mut changed = original.clone();
         changed.value_mut().unwrap()["a"][0] = "ä".into();
         for payload in [original, changed] {
-            let whole = payload.bytes();
-            for most in 0..whole.len() + 2 {
-                assert_eq!(payload.head(most), whole[..most.min(whole.len())]);
+            let bytes = payload.bytes();
+            for limit in 0..bytes.len() + 2 {
+                assert_eq!(payload.head(limit), bytes[..limit.min(bytes.len())]);
             }
         }
     }

@@ -83,7 +83,8 @@ pub enum PositionError {
 #[derive(Serialize)]
 struct VersionedPosition<'a, T> {
     v: u16,
-    at: &'a T,
+    #[serde(rename = "at")]
+    position: &'a T,
 }
 
 #[derive(Deserialize)]
@@ -93,7 +94,8 @@ struct PositionVersion {
 
 #[derive(Deserialize)]
 struct PositionBody<T> {
-    at: T,
+    #[serde(rename = "at")]
+    position: T,
 }
 
 impl Position {
@@ -101,8 +103,12 @@ impl Position {
     ///
     /// If it cannot be serialized as JSON, the result is an unreadable position. Use
     /// [`try_encode`](Self::try_encode) to detect that immediately.
-    pub fn encode<T: TypedPosition>(generation: u64, at: &T) -> Self {
-        let body = serde_json::to_vec(&VersionedPosition { v: T::VERSION, at }).unwrap_or_default();
+    pub fn encode<T: TypedPosition>(generation: u64, position: &T) -> Self {
+        let body = serde_json::to_vec(&VersionedPosition {
+            v: T::VERSION,
+            position,
+        })
+        .unwrap_or_default();
         Self::from_body(generation, Bytes::from(body))
     }
 
@@ -112,9 +118,12 @@ impl Position {
     /// Fails if it cannot be serialized as JSON.
     pub fn try_encode<T: TypedPosition>(
         generation: u64,
-        at: &T,
+        position: &T,
     ) -> Result<Self, serde_json::Error> {
-        let body = serde_json::to_vec(&VersionedPosition { v: T::VERSION, at })?;
+        let body = serde_json::to_vec(&VersionedPosition {
+            v: T::VERSION,
+            position,
+        })?;
         Ok(Self::from_body(generation, Bytes::from(body)))
     }
 
@@ -152,7 +161,7 @@ impl Position {
             });
         }
         let body: PositionBody<T> = serde_json::from_slice(&self.body).map_err(unreadable)?;
-        Ok(body.at)
+        Ok(body.position)
     }
 
     /// Returns whether this position covers `other`. Always `false` across generations.
@@ -200,18 +209,18 @@ impl Position {
     /// Returns the JSON document for display. Each part follows on its own line, prefixed with its
     /// name.
     pub fn text(&self) -> std::borrow::Cow<'_, str> {
-        let whole = String::from_utf8_lossy(&self.body);
+        let body_text = String::from_utf8_lossy(&self.body);
         let mut parts = self.parts().peekable();
         if parts.peek().is_none() {
-            return whole;
+            return body_text;
         }
-        let mut text = whole.into_owned();
+        let mut text = body_text.into_owned();
         for name in parts {
             if !text.is_empty() {
                 text.push('\n');
             }
-            let at = self.part(name).map(|part| part.text().into_owned());
-            text.push_str(&format!("{name}: {}", at.unwrap_or_default()));
+            let part_text = self.part(name).map(|part| part.text().into_owned());
+            text.push_str(&format!("{name}: {}", part_text.unwrap_or_default()));
         }
         text.into()
     }
@@ -237,8 +246,8 @@ mod tests {
             Position::encode(1, &Index(3)),
             Position::encode(1, &Index(9)),
         );
-        let back = Position::from_bytes(&Bytes::from(high.to_bytes())).unwrap();
-        assert_eq!(back, high);
+        let decoded = Position::from_bytes(&Bytes::from(high.to_bytes())).unwrap();
+        assert_eq!(decoded, high);
         assert!(high.covers::<Index>(&low).unwrap());
         assert!(!low.covers::<Index>(&high).unwrap());
         assert!(
@@ -258,9 +267,9 @@ mod tests {
                 supported: 1
             })
         ));
-        let damaged = Position::from_body(1, Bytes::from_static(b"{\"v\":1,"));
+        let corrupt = Position::from_body(1, Bytes::from_static(b"{\"v\":1,"));
         assert!(matches!(
-            damaged.decode::<Index>(),
+            corrupt.decode::<Index>(),
             Err(PositionError::Unreadable { .. })
         ));
         assert!(Position::from_bytes(&Bytes::from_static(b"short")).is_err());

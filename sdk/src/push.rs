@@ -32,8 +32,8 @@ impl PushProtocol {
     /// Strips the prefix and surrounding slashes that users often paste into a configured path.
     pub fn clean_path(self, path: &str) -> &str {
         let path = path.trim_matches('/');
-        let below = |prefix: &str| path.strip_prefix(&prefix[1..])?.strip_prefix('/');
-        self.prefix().and_then(below).unwrap_or(path)
+        let strip_prefix = |prefix: &str| path.strip_prefix(&prefix[1..])?.strip_prefix('/');
+        self.prefix().and_then(strip_prefix).unwrap_or(path)
     }
 }
 

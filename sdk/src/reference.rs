@@ -20,14 +20,16 @@ pub struct ReferenceKey {
 
 /// Returns all keys of a schema, in declaration order.
 pub fn reference_keys(schema: &Value) -> Vec<ReferenceKey> {
-    let mut found = Vec::new();
-    collect_keys(schema, "", &mut found);
-    found
+    let mut keys = Vec::new();
+    collect_keys(schema, "", &mut keys);
+    keys
 }
 
-fn collect_keys(schema: &Value, prefix: &str, found: &mut Vec<ReferenceKey>) {
+fn collect_keys(schema: &Value, prefix: &str, keys: &mut Vec<ReferenceKey>) {
     let required = schema["required"].as_array();
-    let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|one| one == name));
+    let is_required = |name: &str| {
+        required.is_some_and(|names| names.iter().any(|required_name| required_name == name))
+    };
     let fields = schema["properties"].as_object().into_iter().flatten();
     // The tag of a tagged union is listed once for all variants.
     for (name, field) in fields.filter(|(_, field)| field.get("const").is_none()) {
@@ -40,22 +42,22 @@ fn collect_keys(schema: &Value, prefix: &str, found: &mut Vec<ReferenceKey>) {
             _ => "–".to_owned(),
         };
         let description = field["description"].as_str().unwrap_or_default();
-        found.push(ReferenceKey {
+        keys.push(ReferenceKey {
             path: path.clone(),
             kind: describe_type(field),
             default,
             what: description.replace('\n', " "),
         });
         if let Some((name, variants)) = tag(non_null(field)) {
-            found.push(ReferenceKey {
+            keys.push(ReferenceKey {
                 path: format!("{path}.{name}"),
                 kind: format!("one of `{}`", variants.join("`, `")),
                 default: "required".to_owned(),
-                what: "Selects the variant.".to_owned(),
+                what: "Which of these options to use; it determines the other keys.".to_owned(),
             });
         }
         for variant in union_variants(field) {
-            collect_keys(variant, &format!("{path}."), found);
+            collect_keys(variant, &format!("{path}."), keys);
         }
     }
 }
@@ -65,13 +67,14 @@ fn describe_type(field: &Value) -> String {
         return format!("one of `{}`", variants.join("`, `"));
     }
     let mut kind = match &field["type"] {
-        Value::String(one) => one.clone(),
-        Value::Array(several) => {
-            let names = several.iter().filter_map(Value::as_str);
+        Value::String(type_name) => type_name.clone(),
+        Value::Array(types) => {
+            let names = types.iter().filter_map(Value::as_str);
             let names = names.filter(|name| *name != "null");
             names.collect::<Vec<_>>().join(" or ")
         }
-        _ => "one of several".to_owned(),
+        _ if tag(non_null(field)).is_some() => "object".to_owned(),
+        _ => "any".to_owned(),
     };
     if let Some(unit) = field["x-unit"].as_str() {
         kind = format!("{kind} ({unit})");

@@ -185,15 +185,15 @@ mod tests {
         id.nullable = false;
         id.size = Some(64);
         id.native = "bigint".into();
-        let shape = RowSchema::new(vec![id, Column::new("note", ColumnKind::Text)]);
-        let text = serde_json::to_string(&*shape).unwrap();
+        let row_schema = RowSchema::new(vec![id, Column::new("note", ColumnKind::Text)]);
+        let text = serde_json::to_string(&*row_schema).unwrap();
         assert_eq!(
             text,
             r#"[{"name":"id","kind":"integer","key":true,"size":64,"native":"bigint"},{"name":"note","kind":"text","nullable":true}]"#
         );
-        let back: RowSchema = serde_json::from_str(&text).unwrap();
-        assert_eq!(back, *shape);
+        let decoded: RowSchema = serde_json::from_str(&text).unwrap();
+        assert_eq!(decoded, *row_schema);
         // Stored rows refer to their schema by this ID.
-        assert_eq!(back.id(), 12_857_527_311_922_926_926);
+        assert_eq!(decoded.id(), 12_857_527_311_922_926_926);
     }
 }

@@ -4,15 +4,15 @@ use serde_json::Value;
 
 /// Unwraps a nullable schema to its non-null alternative.
 pub(crate) fn non_null(schema: &Value) -> &Value {
-    sole_non_null_branch(schema).map_or(schema, |(_, only)| non_null(only))
+    sole_non_null_branch(schema).map_or(schema, |(_, branch)| non_null(branch))
 }
 
 /// Returns the only non-null branch of a schema, and its index.
 pub(crate) fn sole_non_null_branch(schema: &Value) -> Option<(usize, &Value)> {
-    let mut others = branches(schema)?.iter().enumerate();
-    let only = others.find(|(_, branch)| is_non_null(branch))?;
-    let is_alone = !others.any(|(_, branch)| is_non_null(branch));
-    is_alone.then_some(only)
+    let mut candidates = branches(schema)?.iter().enumerate();
+    let first = candidates.find(|(_, branch)| is_non_null(branch))?;
+    let is_sole = !candidates.any(|(_, branch)| is_non_null(branch));
+    is_sole.then_some(first)
 }
 
 /// Returns the subschema for the value at a JSON pointer in a document.
@@ -23,11 +23,13 @@ pub(crate) fn subschema_at<'a>(
 ) -> Option<&'a Value> {
     let start = (schema, Some(document));
     let mut steps = pointer.split('/').skip(1);
-    let found = steps.try_fold(start, |(schema, value), step| {
+    let target = steps.try_fold(start, |(schema, value), step| {
         let schema = effective(schema, value.unwrap_or(&Value::Null));
         let name = step.replace("~1", "/").replace("~0", "~");
         let child = match value {
-            Some(Value::Array(items)) => name.parse().ok().and_then(|at: usize| items.get(at)),
+            Some(Value::Array(items)) => {
+                name.parse().ok().and_then(|index: usize| items.get(index))
+            }
             value => value.and_then(|value| value.get(&name)),
         };
         let schema = schema
@@ -37,7 +39,7 @@ pub(crate) fn subschema_at<'a>(
             .or_else(|| schema.get("additionalProperties"))?;
         Some((schema, child))
     });
-    found.map(|(schema, _)| schema)
+    target.map(|(schema, _)| schema)
 }
 
 /// Returns the schema that applies to a value. For a tagged union, this is the variant its tag
@@ -62,8 +64,8 @@ pub(crate) fn tag(schema: &Value) -> Option<(&str, Vec<&str>)> {
     let branches = branches(schema)?;
     let names = branches.first()?.get("properties")?.as_object()?.keys();
     let mut tags = names.map(|name| {
-        let words = branches.iter().map(|branch| constant(branch, name));
-        Some((name.as_str(), words.collect::<Option<Vec<_>>>()?))
+        let values = branches.iter().map(|branch| constant(branch, name));
+        Some((name.as_str(), values.collect::<Option<Vec<_>>>()?))
     });
     tags.find_map(|tag| tag)
 }
@@ -86,18 +88,18 @@ pub fn enum_values(schema: &Value) -> Option<Vec<&str>> {
     if let Some(variant_name) = schema.get("const") {
         return Some(vec![variant_name.as_str()?]);
     }
-    if let Some(listed) = schema.get("enum") {
-        let listed = listed
+    if let Some(values) = schema.get("enum") {
+        let values = values
             .as_array()?
             .iter()
             .filter(|variant_name| !variant_name.is_null());
-        return listed.map(Value::as_str).collect();
+        return values.map(Value::as_str).collect();
     }
-    let all = branches(schema)?
+    let branch_values = branches(schema)?
         .iter()
         .filter(|branch| is_non_null(branch))
         .map(enum_values);
-    Some(all.collect::<Option<Vec<_>>>()?.concat())
+    Some(branch_values.collect::<Option<Vec<_>>>()?.concat())
 }
 
 fn branches(schema: &Value) -> Option<&Vec<Value>> {
@@ -120,12 +122,16 @@ mod tests {
         let described = json!({"oneOf": [{"const": "a", "description": "A."}, {"const": "b"}]});
         let mixed = json!({"oneOf": [{"enum": ["a"], "type": "string"}, {"const": "b"}]});
         let nullable = json!({"anyOf": [described, {"type": "null"}]});
-        let plain = json!({"type": ["string", "null"], "enum": ["a", "b", null]});
-        for schema in [&described, &mixed, &nullable, &plain] {
+        let simple = json!({"type": ["string", "null"], "enum": ["a", "b", null]});
+        for schema in [&described, &mixed, &nullable, &simple] {
             assert_eq!(enum_values(schema), Some(vec!["a", "b"]), "{schema}");
         }
-        let open = json!({"anyOf": [{"const": "a"}, {"type": "string"}]});
-        for schema in [open, json!({"type": "string"}), json!({"enum": [1, 2]})] {
+        let open_ended = json!({"anyOf": [{"const": "a"}, {"type": "string"}]});
+        for schema in [
+            open_ended,
+            json!({"type": "string"}),
+            json!({"enum": [1, 2]}),
+        ] {
             assert_eq!(enum_values(&schema), None, "{schema}");
         }
     }

@@ -56,8 +56,8 @@ pub trait Source: Send {
     ///
     /// Per-message positions are needed when a sink stores the position in its own transaction,
     /// because it may commit only part of a read.
-    fn mark_each(&mut self, each: bool) {
-        let _ = each;
+    fn mark_each(&mut self, per_message: bool) {
+        let _ = per_message;
     }
 
     /// Acknowledges that everything up to `position` is safe at the workflow's acknowledgment level
@@ -160,7 +160,7 @@ pub trait SourceConnector: Source + Sized + 'static {
     /// Returns the query's problems, with pointers to the keys of the lookup step.
     fn lookup(
         _config: &Self::Config,
-        _question: &LookupQuery,
+        _query: &LookupQuery,
     ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         Err(lookup_unsupported(Self::SPEC.kind))
     }
@@ -179,7 +179,7 @@ pub trait SourceConnector: Source + Sized + 'static {
     }
 }
 
-pub(crate) fn unsupported(kind: &str, what: &str) -> ConnectorError {
-    let message = format!("source `{kind}` cannot {what}");
+pub(crate) fn unsupported(kind: &str, action: &str) -> ConnectorError {
+    let message = format!("source `{kind}` cannot {action}");
     ConnectorError::new(ErrorKind::Invalid, message)
 }

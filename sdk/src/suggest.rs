@@ -9,10 +9,10 @@ pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         return None;
     }
     let distance_to = |candidate: &&str| distance(word, candidate);
-    let found = candidates.into_iter().min_by_key(distance_to)?;
+    let closest = candidates.into_iter().min_by_key(distance_to)?;
     // Up to a third of the characters may be wrong, but no more than two.
-    let allowed = (word.chars().count().max(found.chars().count()) / 3).min(2);
-    (distance(word, found) <= allowed).then_some(found)
+    let allowed = (word.chars().count().max(closest.chars().count()) / 3).min(2);
+    (distance(word, closest) <= allowed).then_some(closest)
 }
 
 /// Returns the edit distance, counting insertions, deletions, substitutions and adjacent

@@ -45,8 +45,8 @@ fn utf8(bytes: Vec<u8>) -> io::Result<String> {
     })
 }
 
-fn encoding_error(what: &str) -> io::Error {
-    let message = format!("{what}; save the file as UTF-8");
+fn encoding_error(problem: &str) -> io::Error {
+    let message = format!("{problem}; save the file as UTF-8");
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
@@ -57,9 +57,12 @@ mod tests {
     #[test]
     fn decodes_every_supported_encoding() {
         let text = "key = \"ä€𝄞\"\r\nb = 1\n";
-        let wide =
+        let encode_utf16 =
             |unit: fn(u16) -> [u8; 2]| -> Vec<u8> { text.encode_utf16().flat_map(unit).collect() };
-        let (little, big) = (wide(u16::to_le_bytes), wide(u16::to_be_bytes));
+        let (little, big) = (
+            encode_utf16(u16::to_le_bytes),
+            encode_utf16(u16::to_be_bytes),
+        );
         for bytes in [
             text.as_bytes().to_vec(),
             [b"\xef\xbb\xbf", text.as_bytes()].concat(),

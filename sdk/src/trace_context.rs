@@ -69,11 +69,11 @@ fn parse_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
     if pairs.len() != N || !rest.is_empty() {
         return None;
     }
-    let mut all = [0; N];
-    for (byte, [high, low]) in all.iter_mut().zip(pairs) {
+    let mut bytes = [0; N];
+    for (byte, [high, low]) in bytes.iter_mut().zip(pairs) {
         *byte = digit(*high)? << 4 | digit(*low)?;
     }
-    Some(all)
+    Some(bytes)
 }
 
 impl fmt::Display for TraceContext {

@@ -39,10 +39,10 @@ impl<T: ?Sized> TakeOnce<T> {
         Self(Mutex::new(Some(object)))
     }
 
-    fn take(&self, what: &str) -> Result<Box<T>, ConnectorError> {
+    fn take(&self, role: &str) -> Result<Box<T>, ConnectorError> {
         let taken = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
         taken.ok_or_else(|| {
-            let message = format!("the {what} was provided as an instance and cannot be reopened");
+            let message = format!("the {role} was provided as an instance and cannot be reopened");
             ConnectorError::new(ErrorKind::Internal, message)
         })
     }
@@ -50,7 +50,7 @@ impl<T: ?Sized> TakeOnce<T> {
 
 struct SourceInstanceFactory(TakeOnce<dyn Source>);
 
-pub(super) fn source_object(source: Box<dyn Source>) -> Arc<dyn SourceFactory> {
+pub(super) fn source_instance(source: Box<dyn Source>) -> Arc<dyn SourceFactory> {
     // A boxed source is `Send`; the mutex makes it `Sync`.
     Arc::new(SourceInstanceFactory(TakeOnce::new(source)))
 }
@@ -114,7 +114,7 @@ where
 
 struct SinkInstanceFactory(TakeOnce<dyn Sink>);
 
-pub(super) fn sink_object(sink: Box<dyn Sink>) -> Arc<dyn SinkFactory> {
+pub(super) fn sink_instance(sink: Box<dyn Sink>) -> Arc<dyn SinkFactory> {
     Arc::new(SinkInstanceFactory(TakeOnce::new(sink)))
 }
 

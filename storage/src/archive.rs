@@ -151,7 +151,7 @@ impl StoreArchive {
     ///
     /// # Errors
     /// Returns any error from the writer.
-    pub fn write(&self, to: &mut impl Write) -> io::Result<()> {
+    pub fn write(&self, writer: &mut impl Write) -> io::Result<()> {
         let counters = self.state.counters();
         let header = ArchiveHeader {
             hermod_store: FORMAT,
@@ -160,13 +160,13 @@ impl StoreArchive {
             now_ms: counters.now_ms,
             next_entry: counters.next_entry,
         };
-        write_line(to, &header)?;
+        write_line(writer, &header)?;
         let mut lines = 0;
         for line in self.lines() {
-            write_line(to, &line)?;
+            write_line(writer, &line)?;
             lines += 1;
         }
-        write_line(to, &ArchiveLine::End { lines })
+        write_line(writer, &ArchiveLine::End { lines })
     }
 
     /// Re-encrypts all secrets with a new key. Returns the number re-encrypted and the number that
@@ -176,8 +176,8 @@ impl StoreArchive {
     /// Fails if the system's random number generator fails.
     pub fn rekey(
         &mut self,
-        old: &StoreKey,
-        new: &StoreKey,
+        old_key: &StoreKey,
+        new_key: &StoreKey,
     ) -> Result<(usize, usize), EncryptionError> {
         let mut contexts: Vec<_> = self
             .state
@@ -193,31 +193,34 @@ impl StoreArchive {
             contexts.extend(ids.map(|key| key.to_string()));
         }
         let contexts = EncryptionContexts::new(contexts.into_iter());
-        let (mut sealed, mut unreadable) = (0, 0);
+        let (mut total_reencrypted, mut unreadable) = (0, 0);
         let objects: Vec<_> = self.state.all_objects().cloned().collect();
         for mut object in objects {
             // Only JSON documents contain secrets.
             let Ok(mut document) = decode::<Value>(&object) else {
                 continue;
             };
-            let (resealed, skipped) = old.reencrypt_all(new, &mut document, &contexts)?;
-            (sealed, unreadable) = (sealed + resealed, unreadable + skipped);
-            if resealed > 0 {
+            let (reencrypted, skipped) =
+                old_key.reencrypt_all(new_key, &mut document, &contexts)?;
+            (total_reencrypted, unreadable) =
+                (total_reencrypted + reencrypted, unreadable + skipped);
+            if reencrypted > 0 {
                 object.document = document.to_string().into();
                 self.replace(object);
             }
         }
-        Ok((sealed, unreadable))
+        Ok((total_reencrypted, unreadable))
     }
 
     /// Inserts an object, replacing any with the same key.
     pub fn replace(&mut self, object: StoreObject) {
         let mut counters = self.state.counters();
-        let before = self
+        let previous = self
             .state
             .object(&object.key)
-            .map_or(0, |before| before.bytes);
-        counters.bytes = counters.bytes + StoredObjectMetadata::from_object(&object).bytes - before;
+            .map_or(0, |previous| previous.bytes);
+        counters.bytes =
+            counters.bytes + StoredObjectMetadata::from_object(&object).bytes - previous;
         self.state.put_object(object);
         self.state.set_counters(counters);
     }
@@ -225,7 +228,7 @@ impl StoreArchive {
     /// Removes an object, if it exists.
     pub fn remove(&mut self, key: &ObjectKey) {
         let mut counters = self.state.counters();
-        counters.bytes -= self.state.object(key).map_or(0, |before| before.bytes);
+        counters.bytes -= self.state.object(key).map_or(0, |previous| previous.bytes);
         self.state.remove_object(key);
         self.state.set_counters(counters);
     }
@@ -281,26 +284,26 @@ impl StoreArchive {
     ///
     /// # Errors
     /// A truncated or malformed archive is rejected entirely.
-    pub fn read(from: impl BufRead) -> Result<Self, ArchiveError> {
-        let mut lines = from.lines().zip(1..);
+    pub fn read(reader: impl BufRead) -> Result<Self, ArchiveError> {
+        let mut lines = reader.lines().zip(1..);
         let malformed = |line: usize, reason: String| ArchiveError::Malformed { line, reason };
-        let Some((first, _)) = lines.next() else {
+        let Some((header_line, _)) = lines.next() else {
             return Err(malformed(1, "the file is empty".to_owned()));
         };
-        let header: ArchiveHeader = serde_json::from_str(&first?)
+        let header: ArchiveHeader = serde_json::from_str(&header_line?)
             .map_err(|error| malformed(1, format!("not a store archive: {error}")))?;
         if header.hermod_store != FORMAT {
             let found = header.hermod_store;
             return Err(ArchiveError::Newer { found });
         }
-        let (mut state, mut bytes, mut read) = (MetadataState::new(), 0, 0);
+        let (mut state, mut bytes, mut line_count) = (MetadataState::new(), 0, 0);
         for (text, line_number) in lines {
             let line = serde_json::from_str(&text?)
                 .map_err(|error| malformed(line_number, error.to_string()))?;
             if let ArchiveLine::End { lines } = line {
-                if lines != read {
+                if lines != line_count {
                     let reason =
-                        format!("expected {lines} lines before this one, but found {read}");
+                        format!("expected {lines} lines before this one, but found {line_count}");
                     return Err(malformed(line_number, reason));
                 }
                 state.set_counters(StoreCounters {
@@ -314,16 +317,16 @@ impl StoreArchive {
             }
             bytes +=
                 apply_line(line, &mut state).map_err(|reason| malformed(line_number, reason))?;
-            read += 1;
+            line_count += 1;
         }
         let reason = "the end marker is missing: the file is truncated".to_owned();
-        Err(malformed(read as usize + 2, reason))
+        Err(malformed(line_count as usize + 2, reason))
     }
 }
 
-fn write_line(to: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
-    serde_json::to_writer(&mut *to, line)?;
-    to.write_all(b"\n")
+fn write_line(writer: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
+    serde_json::to_writer(&mut *writer, line)?;
+    writer.write_all(b"\n")
 }
 
 /// Applies a line to a state. Returns the bytes it counts toward the store's size.
@@ -425,7 +428,7 @@ mod tests {
             entity_id: "a\"\n".into(),
             document: Bytes::from_static(&[0xff, 0]),
         };
-        let put = StoreTransaction::new()
+        let transaction = StoreTransaction::new()
             .put(
                 ObjectKey::new(ObjectKind::Workflow, "a\"\n"),
                 ObjectPrecondition::Any,
@@ -443,7 +446,7 @@ mod tests {
         };
         let lease = ByteString::from("workflow/a");
         for operation in [
-            StoreOperation::Commit(put),
+            StoreOperation::Commit(transaction),
             StoreOperation::Acquire {
                 lease,
                 owner,
@@ -459,19 +462,20 @@ mod tests {
     fn rekey_reencrypts_deeply_nested_secrets() {
         let (old, new) = (StoreKey::generate().unwrap(), StoreKey::generate().unwrap());
         let key = ObjectKey::new(ObjectKind::Sink, "a");
-        let sealed = old.encrypt(&key.to_string(), b"open sesame").unwrap();
+        let encrypted = old.encrypt(&key.to_string(), b"open sesame").unwrap();
         let (open, close) = ("[".repeat(300), "]".repeat(300));
-        let document = format!("{open}{{\"$sealed\":\"{sealed}\"}}{close}");
+        let document = format!("{open}{{\"$sealed\":\"{encrypted}\"}}{close}");
         let mut state = MetadataState::new();
-        let put = StoreTransaction::new().put(key.clone(), ObjectPrecondition::Any, document);
-        state.apply(1, &StoreOperation::Commit(put));
+        let transaction =
+            StoreTransaction::new().put(key.clone(), ObjectPrecondition::Any, document);
+        state.apply(1, &StoreOperation::Commit(transaction));
         let mut archive = StoreArchive::new("raft 01", state);
         assert_eq!(archive.rekey(&old, &new).unwrap(), (1, 0));
         let document = &archive.state.get(&key).unwrap().document;
-        let sealed = document.split(|byte| *byte == b'"').nth(3).unwrap();
-        let sealed = std::str::from_utf8(sealed).unwrap();
-        let plain = new.open(&key.to_string(), sealed).unwrap();
-        assert_eq!(&**plain, b"open sesame");
+        let encrypted = document.split(|byte| *byte == b'"').nth(3).unwrap();
+        let encrypted = std::str::from_utf8(encrypted).unwrap();
+        let plaintext = new.open(&key.to_string(), encrypted).unwrap();
+        assert_eq!(&**plaintext, b"open sesame");
     }
 
     #[test]
@@ -481,9 +485,9 @@ mod tests {
         archive.write(&mut file).unwrap();
         assert_eq!(StoreArchive::read(&*file).unwrap(), archive);
         // A truncated archive is rejected.
-        for (line_number, byte) in file.iter().enumerate() {
-            if *byte == b'\n' && line_number + 1 < file.len() {
-                let error = StoreArchive::read(&file[..=line_number])
+        for (offset, byte) in file.iter().enumerate() {
+            if *byte == b'\n' && offset + 1 < file.len() {
+                let error = StoreArchive::read(&file[..=offset])
                     .unwrap_err()
                     .to_string();
                 assert!(error.contains("truncated"), "{error}");

@@ -69,8 +69,8 @@ impl Default for AuditQuery {
 impl AuditQuery {
     /// Returns whether an entry matches the filter.
     pub fn matches(&self, entry: &AuditEntry) -> bool {
-        let matches_filter = |filter: &Option<ByteString>, found: &ByteString| {
-            filter.as_ref().is_none_or(|filter| filter == found)
+        let matches_filter = |filter: &Option<ByteString>, value: &ByteString| {
+            filter.as_ref().is_none_or(|filter| filter == value)
         };
         entry.sequence < self.before
             && (self.from_ms..self.until_ms).contains(&entry.at_ms)

@@ -37,7 +37,7 @@ const HEADER_BYTES: usize = 2 * ID_BYTES + NONCE_BYTES;
 const VERSION: &str = "v1:";
 
 /// The only field of an encrypted value in JSON.
-const SEALED: &str = "$sealed";
+const SEALED_KEY: &str = "$sealed";
 
 /// Maximum JSON nesting depth to traverse. Parsed documents never exceed it.
 const DEPTH_MAX: usize = 128;
@@ -151,8 +151,8 @@ impl StoreKey {
     /// An unkeyed hash would allow offline guessing of passwords in the input (I10).
     pub fn mark(&self, text: &[u8]) -> String {
         // HKDF's first step is HMAC-SHA256. Source: RFC 5869, section 2.2.
-        let (mark, _) = Hkdf::<Sha256>::extract(Some(&*self.0), text);
-        hex(&mark[..16])
+        let (mac, _) = Hkdf::<Sha256>::extract(Some(&*self.0), text);
+        hex(&mac[..16])
     }
 
     /// Encrypts a secret for the object identified by `context`. Decryption requires the same
@@ -186,21 +186,21 @@ impl StoreKey {
         if sealed.len() < HEADER_BYTES {
             return Err(EncryptionError::Malformed);
         }
-        let (names, rest) = sealed.split_at(2 * ID_BYTES);
-        let (key, subject) = names.split_at(ID_BYTES);
-        if key != self.key_id() {
+        let (ids, rest) = sealed.split_at(2 * ID_BYTES);
+        let (stored_key_id, stored_context_id) = ids.split_at(ID_BYTES);
+        if stored_key_id != self.key_id() {
             return Err(EncryptionError::OtherKey {
-                found: hex(key),
+                found: hex(stored_key_id),
                 expected: hex(&self.key_id()),
             });
         }
-        if subject != context_id(context) {
+        if stored_context_id != context_id(context) {
             let context = context.to_owned();
             return Err(EncryptionError::OtherContext { context });
         }
         let (nonce, encrypted) = rest.split_at(NONCE_BYTES);
         let nonce: [u8; NONCE_BYTES] = nonce.try_into().map_err(|_| EncryptionError::Malformed)?;
-        let aad = associated_data(names, context);
+        let aad = associated_data(ids, context);
         let payload = Payload {
             msg: encrypted,
             aad: &aad,
@@ -223,46 +223,46 @@ impl StoreKey {
         pointers: impl IntoIterator<Item = P>,
         context: &str,
     ) -> Result<usize, EncryptionError> {
-        let mut sealed = 0;
+        let mut count = 0;
         for pointer in pointers {
             let pointer = pointer.as_ref();
-            let steps: Vec<_> = pointer.split('/').skip(1).map(unescape).collect();
-            sealed += self
-                .encrypt_recursive(document, &steps, context)
+            let segments: Vec<_> = pointer.split('/').skip(1).map(unescape).collect();
+            count += self
+                .encrypt_recursive(document, &segments, context)
                 .map_err(|error| error_at(pointer.to_owned(), error))?;
         }
-        Ok(sealed)
+        Ok(count)
     }
 
     fn encrypt_recursive(
         &self,
         value: &mut Value,
-        steps: &[String],
+        segments: &[String],
         context: &str,
     ) -> Result<usize, EncryptionError> {
-        let Some((step, rest)) = steps.split_first() else {
+        let Some((segment, rest)) = segments.split_first() else {
             if value.is_null() || sealed_text(value).is_some() {
                 return Ok(0);
             }
             let plaintext = Zeroizing::new(value.to_string());
             let text = self.encrypt(context, plaintext.as_bytes())?;
-            *value = Value::Object(Map::from_iter([(SEALED.to_owned(), text.into())]));
+            *value = Value::Object(Map::from_iter([(SEALED_KEY.to_owned(), text.into())]));
             return Ok(1);
         };
         let children: Vec<&mut Value> = match value {
-            Value::Object(fields) if step == "*" => fields.values_mut().collect(),
-            Value::Object(fields) => fields.get_mut(step).into_iter().collect(),
-            Value::Array(items) if step == "*" => items.iter_mut().collect(),
+            Value::Object(fields) if segment == "*" => fields.values_mut().collect(),
+            Value::Object(fields) => fields.get_mut(segment).into_iter().collect(),
+            Value::Array(items) if segment == "*" => items.iter_mut().collect(),
             Value::Array(items) => {
-                let index = step.parse().unwrap_or(usize::MAX);
+                let index = segment.parse().unwrap_or(usize::MAX);
                 items.get_mut(index).into_iter().collect()
             }
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
         };
-        let sealed = children
+        let counts = children
             .into_iter()
             .map(|child| self.encrypt_recursive(child, rest, context));
-        sealed.sum()
+        counts.sum()
     }
 
     /// Decrypts every encrypted value in a document and returns their number.
@@ -287,11 +287,11 @@ impl StoreKey {
             return Err(error_at(pointer.clone(), EncryptionError::TooDeep));
         }
         if let Some(text) = sealed_text(value) {
-            let opened = self.open(context, text).and_then(|plaintext| {
+            let decrypted = self.open(context, text).and_then(|plaintext| {
                 // The plaintext was valid JSON when it was encrypted.
                 serde_json::from_slice(&plaintext).map_err(|_| EncryptionError::Damaged)
             });
-            *value = opened.map_err(|error| error_at(pointer.clone(), error))?;
+            *value = decrypted.map_err(|error| error_at(pointer.clone(), error))?;
             return Ok(1);
         }
         let children: Vec<(String, &mut Value)> = match value {
@@ -306,36 +306,36 @@ impl StoreKey {
                 .collect(),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
         };
-        let mut opened = 0;
-        for (step, child) in children {
+        let mut decrypted = 0;
+        for (segment, child) in children {
             let length = pointer.len();
             pointer.push('/');
-            pointer.push_str(&step);
-            opened += self.decrypt_recursive(child, context, pointer, depth + 1)?;
+            pointer.push_str(&segment);
+            decrypted += self.decrypt_recursive(child, context, pointer, depth + 1)?;
             pointer.truncate(length);
         }
-        Ok(opened)
+        Ok(decrypted)
     }
 
-    /// Re-encrypts every value in a document from this key to `new`, looking up each value's
+    /// Re-encrypts every value in a document from this key to `new_key`, looking up each value's
     /// context in `contexts`.
     ///
     /// Returns the number of re-encrypted values and the number that cannot be decrypted because
     /// their object no longer exists. The latter are left unchanged.
     pub(crate) fn reencrypt_all(
         &self,
-        new: &Self,
+        new_key: &Self,
         document: &mut Value,
         contexts: &EncryptionContexts,
     ) -> Result<(usize, usize), EncryptionError> {
         if let Some(text) = sealed_text(document) {
             let context = contexts.find(text);
-            let opened = context.map(|context| (context, self.open(context, text)));
-            let Some((context, Ok(plaintext))) = opened else {
+            let decrypted = context.map(|context| (context, self.open(context, text)));
+            let Some((context, Ok(plaintext))) = decrypted else {
                 return Ok((0, 1));
             };
-            let text = new.encrypt(context, &plaintext)?;
-            *document = Value::Object(Map::from_iter([(SEALED.to_owned(), text.into())]));
+            let text = new_key.encrypt(context, &plaintext)?;
+            *document = Value::Object(Map::from_iter([(SEALED_KEY.to_owned(), text.into())]));
             return Ok((1, 0));
         }
         let children: Vec<&mut Value> = match document {
@@ -343,12 +343,13 @@ impl StoreKey {
             Value::Array(items) => items.iter_mut().collect(),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
         };
-        let (mut sealed, mut skipped) = (0, 0);
+        let (mut reencrypted, mut skipped) = (0, 0);
         for child in children {
-            let (child_sealed, child_skipped) = self.reencrypt_all(new, child, contexts)?;
-            (sealed, skipped) = (sealed + child_sealed, skipped + child_skipped);
+            let (child_reencrypted, child_skipped) =
+                self.reencrypt_all(new_key, child, contexts)?;
+            (reencrypted, skipped) = (reencrypted + child_reencrypted, skipped + child_skipped);
         }
-        Ok((sealed, skipped))
+        Ok((reencrypted, skipped))
     }
 
     fn cipher(&self) -> XChaCha20Poly1305 {
@@ -375,15 +376,15 @@ impl EncryptionContexts {
 
     fn find(&self, sealed: &str) -> Option<&str> {
         let sealed = BASE64.decode(sealed.strip_prefix(VERSION)?).ok()?;
-        let name = sealed.get(ID_BYTES..)?.first_chunk::<ID_BYTES>()?;
-        self.0.get(name).map(String::as_str)
+        let id = sealed.get(ID_BYTES..)?.first_chunk::<ID_BYTES>()?;
+        self.0.get(id).map(String::as_str)
     }
 }
 
 /// Returns the encrypted string if `value` is an encrypted value.
 pub fn sealed_text(value: &Value) -> Option<&str> {
     let fields = value.as_object().filter(|fields| fields.len() == 1)?;
-    fields.get(SEALED)?.as_str()
+    fields.get(SEALED_KEY)?.as_str()
 }
 
 fn error_at(pointer: String, error: EncryptionError) -> EncryptionError {
@@ -394,8 +395,8 @@ fn error_at(pointer: String, error: EncryptionError) -> EncryptionError {
 }
 
 /// Returns the associated data that is authenticated along with the secret.
-fn associated_data(names: &[u8], context: &str) -> Vec<u8> {
-    [VERSION.as_bytes(), names, context.as_bytes()].concat()
+fn associated_data(ids: &[u8], context: &str) -> Vec<u8> {
+    [VERSION.as_bytes(), ids, context.as_bytes()].concat()
 }
 
 fn context_id(context: &str) -> [u8; ID_BYTES] {
@@ -438,8 +439,8 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
     bytes.collect()
 }
 
-fn unescape(step: &str) -> String {
-    step.replace("~1", "/").replace("~0", "~")
+fn unescape(segment: &str) -> String {
+    segment.replace("~1", "/").replace("~0", "~")
 }
 
 #[cfg(test)]

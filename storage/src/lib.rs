@@ -11,7 +11,7 @@
 //!   and restarts.
 //! - The **audit log** records who did what.
 //!
-//! Every write is an [`StoreOperation`] that yields one [`OperationOutcome`], and its semantics are
+//! Every write is a [`StoreOperation`] that yields one [`OperationOutcome`], and its semantics are
 //! defined once, by the pure function [`MetadataState::apply`]. A store treats documents as opaque;
 //! only [`registry`], which is layered on top, knows that some are workflows, users or sessions.
 //!

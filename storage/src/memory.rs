@@ -141,8 +141,8 @@ pub(crate) fn check_submission(operations: &[StoreOperation]) -> Result<(), Stor
 
 /// Returns the wall-clock time in milliseconds since the Unix epoch.
 pub(crate) fn wall_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_millis() as u64)
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
+    since_epoch.map_or(0, |since_epoch| since_epoch.as_millis() as u64)
 }
 
 #[cfg(test)]
@@ -157,10 +157,13 @@ mod tests {
         ObjectKey::new(ObjectKind::Setting, "a")
     }
 
-    fn put(expect: ObjectPrecondition, document: impl Into<bytes::Bytes>) -> Vec<StoreOperation> {
+    fn put(
+        precondition: ObjectPrecondition,
+        document: impl Into<bytes::Bytes>,
+    ) -> Vec<StoreOperation> {
         vec![StoreOperation::Commit(StoreTransaction::new().put(
             key(),
-            expect,
+            precondition,
             document,
         ))]
     }
@@ -186,12 +189,12 @@ mod tests {
             key: key(),
         };
         assert_eq!(watch.changed().await, [event]);
-        let again = store
+        let repeated = store
             .submit(put(ObjectPrecondition::Absent, "2"))
             .await
             .unwrap();
         assert!(matches!(
-            again[..],
+            repeated[..],
             [OperationOutcome::Refused(
                 OperationRejection::Conflict { .. }
             )]

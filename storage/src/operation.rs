@@ -52,9 +52,19 @@ impl ObjectChange {
     /// Returns the object's key and precondition.
     pub fn subject(&self) -> (&ObjectKey, ObjectPrecondition) {
         match self {
-            Self::Put { key, expect, .. }
-            | Self::Delete { key, expect }
-            | Self::Check { key, expect } => (key, *expect),
+            Self::Put {
+                key,
+                expect: precondition,
+                ..
+            }
+            | Self::Delete {
+                key,
+                expect: precondition,
+            }
+            | Self::Check {
+                key,
+                expect: precondition,
+            } => (key, *precondition),
         }
     }
 }
@@ -97,13 +107,13 @@ impl StoreTransaction {
     pub fn put(
         mut self,
         key: ObjectKey,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         document: impl Into<Bytes>,
     ) -> Self {
         let document = document.into();
         self.changes.push(ObjectChange::Put {
             key,
-            expect,
+            expect: precondition,
             document,
         });
         self
@@ -111,15 +121,21 @@ impl StoreTransaction {
 
     /// Adds a deletion.
     #[must_use]
-    pub fn delete(mut self, key: ObjectKey, expect: ObjectPrecondition) -> Self {
-        self.changes.push(ObjectChange::Delete { key, expect });
+    pub fn delete(mut self, key: ObjectKey, precondition: ObjectPrecondition) -> Self {
+        self.changes.push(ObjectChange::Delete {
+            key,
+            expect: precondition,
+        });
         self
     }
 
     /// Adds a precondition.
     #[must_use]
-    pub fn check(mut self, key: ObjectKey, expect: ObjectPrecondition) -> Self {
-        self.changes.push(ObjectChange::Check { key, expect });
+    pub fn check(mut self, key: ObjectKey, precondition: ObjectPrecondition) -> Self {
+        self.changes.push(ObjectChange::Check {
+            key,
+            expect: precondition,
+        });
         self
     }
 
@@ -194,25 +210,31 @@ pub enum StoreOperation {
 impl StoreOperation {
     /// Returns the approximate size in bytes, for enforcing limits.
     pub fn weight(&self) -> usize {
-        const FIXED: usize = 64;
+        const OVERHEAD_BYTES: usize = 64;
         match self {
             Self::Commit(transaction) => {
                 let changes = transaction.changes.iter().map(|change| {
-                    FIXED
+                    OVERHEAD_BYTES
                         + change.subject().0.id.len()
                         + match change {
                             ObjectChange::Put { document, .. } => document.len(),
                             ObjectChange::Delete { .. } | ObjectChange::Check { .. } => 0,
                         }
                 });
-                let guards = transaction.guards.iter().map(|g| FIXED + g.lease.len());
+                let guards = transaction
+                    .guards
+                    .iter()
+                    .map(|guard| OVERHEAD_BYTES + guard.lease.len());
                 let entries = transaction.entries.iter().map(entry_weight);
-                FIXED + changes.sum::<usize>() + guards.sum::<usize>() + entries.sum::<usize>()
+                OVERHEAD_BYTES
+                    + changes.sum::<usize>()
+                    + guards.sum::<usize>()
+                    + entries.sum::<usize>()
             }
             Self::Acquire { lease, .. }
             | Self::Renew { lease, .. }
-            | Self::Release { lease, .. } => FIXED + lease.len(),
-            Self::TrimJournal { .. } => FIXED,
+            | Self::Release { lease, .. } => OVERHEAD_BYTES + lease.len(),
+            Self::TrimJournal { .. } => OVERHEAD_BYTES,
         }
     }
 }

@@ -120,20 +120,26 @@ impl RaftStore {
         } = disk.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })??;
-        let stored = identity.record();
-        let (cluster, heard) = (
-            Arc::new(AtomicU64::new(stored.cluster)),
+        let identity_record = identity.record();
+        let (cluster, last_seen) = (
+            Arc::new(AtomicU64::new(identity_record.cluster)),
             PeerLastSeen::default(),
         );
         let network = RaftNetworkClientFactory {
             channel: Arc::clone(&options.channel),
             cluster: Arc::clone(&cluster),
-            from: stored.node,
-            last_seen: heard.clone(),
+            from: identity_record.node,
+            last_seen: last_seen.clone(),
             ping_after: options.timings.election_min,
         };
-        let config = Arc::new(openraft_config(&options, stored.node)?);
-        let raft = openraft::Raft::new(stored.node, config, network, log.clone(), machine.clone());
+        let config = Arc::new(openraft_config(&options, identity_record.node)?);
+        let raft = openraft::Raft::new(
+            identity_record.node,
+            config,
+            network,
+            log.clone(),
+            machine.clone(),
+        );
         let raft = raft.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })?;
@@ -142,20 +148,20 @@ impl RaftStore {
         let node = Arc::new(RaftNode {
             wants_vote,
             options,
-            id: stored.node,
+            id: identity_record.node,
             identity,
             cluster,
             raft,
             machine,
             log,
-            last_seen: heard,
-            announced: watch::Sender::new(None),
+            last_seen,
+            established_vote: watch::Sender::new(None),
             latest_ms: AtomicU64::new(0),
             queue,
             barrier,
             paused: watch::Sender::new(false),
             clock_state: watch::Sender::new(LeaderClockState::Unknown),
-            list_mismatch: watch::Sender::new(None),
+            peer_list_mismatch: watch::Sender::new(None),
             formed: watch::Sender::new(None),
             failed: watch::Sender::new(None),
             draining: AtomicBool::new(false),
@@ -315,9 +321,9 @@ fn validate_options(options: &RaftOptions) -> Result<(), RaftError> {
             "a cluster member needs an address at which the other members can reach it",
         );
     }
-    let has_duplicate = |part: fn(&(String, String)) -> &String| {
-        let parts: BTreeSet<_> = options.founders.iter().map(part).collect();
-        parts.len() < options.founders.len()
+    let has_duplicate = |field: fn(&(String, String)) -> &String| {
+        let distinct: BTreeSet<_> = options.founders.iter().map(field).collect();
+        distinct.len() < options.founders.len()
     };
     if has_duplicate(|founder| &founder.0) || has_duplicate(|founder| &founder.1) {
         return invalid("a name or address appears twice in the list of peers");

@@ -189,8 +189,8 @@ impl MetadataRegistry {
     /// # Errors
     /// [`RegistryError::Missing`] if it does not exist.
     pub async fn get(&self, kind: ObjectKind, id: &str) -> Result<RegistryEntity, RegistryError> {
-        let found = self.find(kind, id).await?;
-        found.ok_or_else(|| RegistryError::Missing(ObjectKey::new(kind, id)))
+        let entity = self.find(kind, id).await?;
+        entity.ok_or_else(|| RegistryError::Missing(ObjectKey::new(kind, id)))
     }
 
     /// Returns an entity with a linearizable read, for use in a read-modify-write.
@@ -219,7 +219,7 @@ impl MetadataRegistry {
         &self,
         kind: ObjectKind,
         prefix: &str,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, RegistryError> {
         let mut range = ObjectRange {
             prefix: prefix.into(),
@@ -227,13 +227,13 @@ impl MetadataRegistry {
         };
         let mut objects = Vec::new();
         loop {
-            let page = self.store.list(&range, read).await?;
-            let full = page.len() == PAGE_MAX;
+            let page = self.store.list(&range, consistency).await?;
+            let is_full_page = page.len() == PAGE_MAX;
             objects.extend(page);
             if objects.len() > OBJECTS_MAX {
                 return Err(RegistryError::TooMany { kind });
             }
-            if !full {
+            if !is_full_page {
                 return Ok(objects);
             }
             range.after = objects
@@ -311,7 +311,7 @@ impl MetadataRegistry {
                 .record(audit.draft(&key));
             match self.commit(transaction).await {
                 Err(RegistryError::Conflict { .. }) => {}
-                done => return done,
+                result => return result,
             }
         }
         Err(RegistryError::Contended(key))
@@ -324,8 +324,8 @@ pub(crate) fn decode<T: DeserializeOwned>(object: &StoreObject) -> Result<T, Reg
     // The depth was checked when the document was accepted. One unreadable document would make
     // listing the others fail.
     parser.disable_recursion_limit();
-    let read = T::deserialize(&mut parser).and_then(|read| parser.end().map(|()| read));
-    read.map_err(|source| RegistryError::Damaged {
+    let value = T::deserialize(&mut parser).and_then(|value| parser.end().map(|()| value));
+    value.map_err(|source| RegistryError::Damaged {
         key: object.key.clone(),
         // A `serde_json` error message may quote the document (I10).
         line: source.line(),

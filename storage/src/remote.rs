@@ -165,7 +165,7 @@ impl RemoteStoreClient {
     ) -> Result<RemoteStoreResponse, StoreError> {
         self.exchange(request, call_timeout)
             .await?
-            .told
+            .result
             .map_err(Into::into)
     }
 
@@ -187,7 +187,7 @@ impl RemoteStoreClient {
             let message = "cannot decode the response from the node that hosts the store";
             StoreError::new(StoreErrorKind::Unknown, message).with_source(error)
         })?;
-        self.record_response(reply.outlook.clone());
+        self.record_response(reply.status.clone());
         Ok(reply)
     }
 
@@ -227,30 +227,30 @@ impl Store for RemoteStore {
         check_submission(&operations)?;
         let response = self.request(RemoteStoreRequest::Submit(operations)).await?;
         let RemoteStoreResponse::Done {
-            answers: responses,
+            outcomes,
             session,
-            at,
+            offset,
         } = response
         else {
             return Err(unexpected_response());
         };
         // A new session starts with a full reload, which includes all earlier writes.
-        let mut followed = self.client.feed_position.subscribe();
-        let position =
-            followed.wait_for(|position| position.session != session || position.offset >= at);
-        if timeout(READ_YOUR_WRITES_TIMEOUT, position).await.is_err() {
+        let mut feed_position = self.client.feed_position.subscribe();
+        let caught_up = feed_position
+            .wait_for(|caught_up| caught_up.session != session || caught_up.offset >= offset);
+        if timeout(READ_YOUR_WRITES_TIMEOUT, caught_up).await.is_err() {
             let message = "the write was committed, but is not yet visible on this worker";
             return Err(StoreError::new(StoreErrorKind::Unknown, message));
         }
-        Ok(responses)
+        Ok(outcomes)
     }
 
     async fn get(
         &self,
         key: &ObjectKey,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Option<StoreObject>, StoreError> {
-        if read == ReadConsistency::Local {
+        if consistency == ReadConsistency::Local {
             self.ensure_open()?;
             return Ok(self.client.objects().get(key).cloned());
         }
@@ -263,36 +263,40 @@ impl Store for RemoteStore {
     async fn list(
         &self,
         range: &ObjectRange,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, StoreError> {
-        if read == ReadConsistency::Local {
+        if consistency == ReadConsistency::Local {
             self.ensure_open()?;
             return Ok(self.client.objects().list(range));
         }
         let mut range = range.clone();
         range.limit = range.limit.min(PAGE_MAX);
-        let mut all = Vec::new();
+        let mut listed = Vec::new();
         loop {
-            let RemoteStoreResponse::Objects { objects, more } = self
-                .request(RemoteStoreRequest::List(range.clone(), read))
+            let RemoteStoreResponse::Objects { objects, has_more } = self
+                .request(RemoteStoreRequest::List(range.clone(), consistency))
                 .await?
             else {
                 return Err(unexpected_response());
             };
             range.limit = range.limit.saturating_sub(objects.len());
             range.after = objects.last().map(|object| object.key.id.clone());
-            all.extend(objects);
-            if !more || range.limit == 0 || range.after.is_none() {
-                return Ok(all);
+            listed.extend(objects);
+            if !has_more || range.limit == 0 || range.after.is_none() {
+                return Ok(listed);
             }
         }
     }
 
     // Renewals do not produce events, so leases are always fetched from the server.
 
-    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
+    async fn lease(
+        &self,
+        name: &str,
+        consistency: ReadConsistency,
+    ) -> Result<Option<Lease>, StoreError> {
         match self
-            .request(RemoteStoreRequest::Lease(name.into(), read))
+            .request(RemoteStoreRequest::Lease(name.into(), consistency))
             .await?
         {
             RemoteStoreResponse::Lease(lease) => Ok(lease),
@@ -300,8 +304,11 @@ impl Store for RemoteStore {
         }
     }
 
-    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
-        match self.request(RemoteStoreRequest::Leases(read)).await? {
+    async fn leases(&self, consistency: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        match self
+            .request(RemoteStoreRequest::Leases(consistency))
+            .await?
+        {
             RemoteStoreResponse::Leases(leases) => Ok(leases),
             _ => Err(unexpected_response()),
         }
@@ -310,24 +317,24 @@ impl Store for RemoteStore {
     async fn entries(
         &self,
         query: &AuditQuery,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<AuditEntry>, StoreError> {
         let mut query = query.clone();
         query.limit = query.limit.min(PAGE_MAX);
-        let mut all = Vec::new();
+        let mut collected = Vec::new();
         loop {
             let response = self
-                .request(RemoteStoreRequest::Entries(query.clone(), read))
+                .request(RemoteStoreRequest::Entries(query.clone(), consistency))
                 .await?;
-            let RemoteStoreResponse::Entries { entries, more } = response else {
+            let RemoteStoreResponse::Entries { entries, has_more } = response else {
                 return Err(unexpected_response());
             };
             query.limit = query.limit.saturating_sub(entries.len());
             let last = entries.last().map(|entry| entry.sequence);
-            all.extend(entries);
+            collected.extend(entries);
             match last {
-                Some(last) if more && query.limit > 0 => query.before = last,
-                _ => return Ok(all),
+                Some(last) if has_more && query.limit > 0 => query.before = last,
+                _ => return Ok(collected),
             }
         }
     }

@@ -89,8 +89,9 @@ impl SqlStore {
             opened.head,
         ));
         shared.set_clock(opened.clock_ms);
-        let (objects, next) = cache::read_all_objects(&mut opened.connection, dialect).await?;
-        let cache = Arc::new(SqlObjectCache::new(objects, next));
+        let (objects, next_change) =
+            cache::read_all_objects(&mut opened.connection, dialect).await?;
+        let cache = Arc::new(SqlObjectCache::new(objects, next_change));
         let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
         let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, closing.clone());
         let readers = opened.options.read_pool()?;
@@ -101,14 +102,14 @@ impl SqlStore {
             (shared.clone(), cache.clone()),
         );
         tasks.spawn(writer.run());
-        let follower = SqlChangePoller {
+        let poller = SqlChangePoller {
             readers: readers.clone(),
             dialect,
             shared: shared.clone(),
             cache: cache.clone(),
             closing: closing.clone(),
         };
-        tasks.spawn(follower.run());
+        tasks.spawn(poller.run());
         Ok(Self {
             id: opened.id,
             created: opened.created,
@@ -139,8 +140,8 @@ impl SqlStore {
             SqlOpenError::Unusable(error) => error,
             error => StoreError::new(StoreErrorKind::Invalid, error.to_string()),
         })?;
-        let filled = rows::import_state(&mut opened.connection, dialect, state, replaced).await;
-        if filled.map_err(error::to_store_error)? {
+        let imported = rows::import_state(&mut opened.connection, dialect, state, replaced).await;
+        if imported.map_err(error::to_store_error)? {
             return Ok(());
         }
         let message = "the store in this database is not empty";
@@ -175,12 +176,12 @@ impl SqlStore {
         self.shared.check_running()
     }
 
-    async fn read<T>(&self, read: impl Future<Output = sqlx::Result<T>>) -> Result<T, StoreError> {
+    async fn read<T>(&self, query: impl Future<Output = sqlx::Result<T>>) -> Result<T, StoreError> {
         self.ensure_open()?;
-        let error = match read.await {
-            Ok(found) => {
+        let error = match query.await {
+            Ok(value) => {
                 self.shared.record_response();
-                return Ok(found);
+                return Ok(value);
             }
             Err(error) => error::to_store_error(error),
         };
@@ -193,11 +194,11 @@ impl SqlStore {
     /// Runs a read that a request is waiting on, failing fast if the database is unreachable.
     async fn read_fail_fast<T>(
         &self,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
         query: impl Future<Output = sqlx::Result<T>>,
     ) -> Result<T, StoreError> {
         let is_unreachable = self.shared.health(false).age > UNREACHABLE_AFTER;
-        if read == ReadConsistency::Latest || !is_unreachable {
+        if consistency == ReadConsistency::Latest || !is_unreachable {
             return self.read(query).await;
         }
         let bounded = timeout(FAIL_FAST_TIMEOUT, query);
@@ -229,9 +230,9 @@ impl Store for SqlStore {
     async fn get(
         &self,
         key: &ObjectKey,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Option<StoreObject>, StoreError> {
-        if read == ReadConsistency::Local {
+        if consistency == ReadConsistency::Local {
             self.ensure_open()?;
             return Ok(self.cache.get(key));
         }
@@ -241,9 +242,9 @@ impl Store for SqlStore {
     async fn list(
         &self,
         range: &ObjectRange,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, StoreError> {
-        if read == ReadConsistency::Local {
+        if consistency == ReadConsistency::Local {
             self.ensure_open()?;
             return Ok(self.cache.list(range));
         }
@@ -252,22 +253,26 @@ impl Store for SqlStore {
 
     // Renewals do not produce events, so leases are always read from the database.
 
-    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
-        self.read_fail_fast(read, read::lease(self.read_pool(), name))
+    async fn lease(
+        &self,
+        name: &str,
+        consistency: ReadConsistency,
+    ) -> Result<Option<Lease>, StoreError> {
+        self.read_fail_fast(consistency, read::lease(self.read_pool(), name))
             .await
     }
 
-    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
-        self.read_fail_fast(read, read::leases(self.read_pool()))
+    async fn leases(&self, consistency: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        self.read_fail_fast(consistency, read::leases(self.read_pool()))
             .await
     }
 
     async fn leases_named(
         &self,
         names: &[ByteString],
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<Lease>, StoreError> {
-        self.read_fail_fast(read, read::leases_by_name(self.read_pool(), names))
+        self.read_fail_fast(consistency, read::leases_by_name(self.read_pool(), names))
             .await
     }
 

@@ -125,8 +125,8 @@ impl SqliteStore {
             options.busy_timeout,
         );
         tasks.spawn(writer.run());
-        let follower = SqliteChangePoller::new(opened.poller, shared.clone(), closing.clone());
-        tasks.spawn(follower.run());
+        let poller = SqliteChangePoller::new(opened.poller, shared.clone(), closing.clone());
+        tasks.spawn(poller.run());
         Ok(Self {
             id: opened.id,
             created: opened.created,
@@ -154,10 +154,10 @@ impl SqliteStore {
         let mut opened = opened.map_err(|error| {
             StoreError::new(StoreErrorKind::Invalid, error.to_string()).with_source(error)
         })?;
-        let filled = rows::import_state(&mut opened.connection, state, replaced).await;
-        let is_empty = filled.map_err(|error| error::to_store_error(error, "written"))?;
+        let imported = rows::import_state(&mut opened.connection, state, replaced).await;
+        let is_imported = imported.map_err(|error| error::to_store_error(error, "written"))?;
         opened.readers.close().await;
-        if is_empty {
+        if is_imported {
             return Ok(());
         }
         let message = format!("the store at `{}` is not empty", options.path.display());

@@ -28,7 +28,8 @@ pub struct MetadataState {
     revision: Revision,
     objects: RedBlackTreeMapSync<ObjectKey, StoreObject>,
     leases: RedBlackTreeMapSync<ByteString, Lease>,
-    journal: RedBlackTreeMapSync<u64, AuditEntry>,
+    #[serde(rename = "journal")]
+    audit_log: RedBlackTreeMapSync<u64, AuditEntry>,
     next_entry: u64,
     /// Total size of objects and audit log entries, in bytes.
     bytes: u64,
@@ -70,7 +71,7 @@ impl MetadataState {
 
     /// Returns the number of audit log entries.
     pub fn entry_count(&self) -> u64 {
-        self.journal.size() as u64
+        self.audit_log.size() as u64
     }
 
     /// Returns the approximate size of objects and audit log entries, in bytes.
@@ -119,12 +120,12 @@ impl MetadataState {
 
     /// Iterates over the audit log, oldest first.
     pub(crate) fn all_entries(&self) -> impl Iterator<Item = &AuditEntry> {
-        self.journal.values()
+        self.audit_log.values()
     }
 
     /// Returns audit log entries, newest first.
     pub fn entries(&self, query: &AuditQuery) -> Vec<AuditEntry> {
-        self.journal
+        self.audit_log
             .range(..query.before)
             .rev()
             .map(|(_, entry)| entry)
@@ -177,20 +178,20 @@ impl StoreRows for MetadataState {
     }
 
     fn entry_count(&self) -> u64 {
-        self.journal.size() as u64
+        self.audit_log.size() as u64
     }
 
     fn push_entry(&mut self, entry: AuditEntry) {
-        self.journal.insert_mut(entry.sequence, entry);
+        self.audit_log.insert_mut(entry.sequence, entry);
     }
 
     fn trim_entries(&mut self, first: u64) -> u64 {
         let mut freed = 0;
-        while let Some((&sequence, entry)) = self.journal.first()
+        while let Some((&sequence, entry)) = self.audit_log.first()
             && sequence < first
         {
             freed += entry_weight(&entry.draft) as u64;
-            self.journal.remove_mut(&sequence);
+            self.audit_log.remove_mut(&sequence);
         }
         freed
     }

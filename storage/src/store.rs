@@ -129,11 +129,11 @@ pub trait Store: Send + Sync + 'static {
         names: &[ByteString],
         read: ReadConsistency,
     ) -> Result<Vec<Lease>, StoreError> {
-        let mut found = Vec::new();
+        let mut leases = Vec::new();
         for name in names {
-            found.extend(self.lease(name, read).await?);
+            leases.extend(self.lease(name, read).await?);
         }
-        Ok(found)
+        Ok(leases)
     }
 
     /// Reads audit log entries, newest first.

@@ -92,10 +92,10 @@ pub(crate) async fn run(store: &str, factory: impl FixtureFactory) {
             failed.push(*name);
         }
     }
-    let all = CASES.len();
+    let total = CASES.len();
     assert!(
         failed.is_empty(),
-        "{store}: {} of {all} cases failed: {failed:?}",
+        "{store}: {} of {total} cases failed: {failed:?}",
         failed.len()
     );
 }

@@ -1,5 +1,5 @@
 //! Integration tests for the store implementations, using only their public API.
-#![allow(clippy::unwrap_used, reason = "a failed set-up is a failed test")]
+#![allow(clippy::unwrap_used, reason = "test setup may panic on failure")]
 
 mod conformance;
 mod memory;

@@ -76,8 +76,8 @@ async fn import_into(
             Arc::new(SqlStore::open(dialect, &address, false).await.unwrap())
         }
     };
-    let found = store.copy().await.unwrap();
-    (store, found)
+    let imported = store.copy().await.unwrap();
+    (store, imported)
 }
 
 async fn write_changes(store: &dyn Store, name: &str) {
@@ -118,11 +118,11 @@ async fn state_migrates_between_every_pair_of_backends() {
         StoreArchive::new("raft 1", state.clone())
             .write(&mut file)
             .unwrap();
-        let moved = StoreArchive::read(&*file).unwrap().state;
-        assert_eq!(moved, state);
-        let (store, found) =
-            import_into(backend, &directory.path().join(step.to_string()), &moved).await;
-        assert_eq!(found, state, "step {step}, to {backend}");
+        let archived = StoreArchive::read(&*file).unwrap().state;
+        assert_eq!(archived, state);
+        let (store, imported) =
+            import_into(backend, &directory.path().join(step.to_string()), &archived).await;
+        assert_eq!(imported, state, "step {step}, to {backend}");
         write_changes(&*store, &format!("step-{step}")).await;
         state = store.copy().await.unwrap();
         store.close().await;

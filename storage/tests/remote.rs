@@ -120,15 +120,15 @@ async fn serves_local_reads_and_rejects_writes_while_platform_is_down() {
     .await;
     let mut watch = store.watch();
     channel.down.store(true, Ordering::SeqCst);
-    let read = store.get(&key("a"), ReadConsistency::Local).await.unwrap();
-    assert_eq!(read.unwrap().document, "1");
+    let local = store.get(&key("a"), ReadConsistency::Local).await.unwrap();
+    assert_eq!(local.unwrap().document, "1");
     let latest = store
         .get(&key("a"), ReadConsistency::Latest)
         .await
         .unwrap_err();
     assert_eq!(latest.kind(), StoreErrorKind::Unavailable);
-    let written = store.submit(Vec::new()).await.unwrap_err();
-    assert!(written.retry_after().is_some(), "{written}");
+    let write_error = store.submit(Vec::new()).await.unwrap_err();
+    assert!(write_error.retry_after().is_some(), "{write_error}");
     assert!(!store.health().writable);
     let revision = commit_ok(
         &*memory,
@@ -139,7 +139,10 @@ async fn serves_local_reads_and_rejects_writes_while_platform_is_down() {
     let events = watch.changed().await;
     let key = key("b");
     assert_eq!(events, [StoreEvent::Object { revision, key }]);
-    wait_until("it is writable again", || async { store.health().writable }).await;
+    wait_until("the store is writable again", || async {
+        store.health().writable
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -87,8 +87,8 @@ async fn concurrent_starts_on_empty_database_create_one_store() {
         assert!(matches!(missing, SqlOpenError::Missing), "{missing}");
         let opened = (0..6).map(|_| open(dialect, &address));
         let opened = futures_util::future::join_all(opened).await;
-        let new = opened.iter().filter(|store| store.is_new()).count();
-        assert_eq!(new, 1, "{dialect:?}");
+        let created_count = opened.iter().filter(|store| store.is_new()).count();
+        assert_eq!(created_count, 1, "{dialect:?}");
         assert!(opened.iter().all(|store| store.id() == opened[0].id()));
         for store in opened {
             store.close().await;

@@ -130,8 +130,8 @@ fn run_rounds(round: &impl Fn() -> CanaryObservations, receiver: &Receiver<Sende
         let blocked = waits.iter().filter(|(_, n)| **n >= WAITING_ROUNDS_MAX);
         harm.extend(blocked.map(|(wait, _)| wait.clone()));
         if let Some(reply) = reply {
-            let all = std::mem::take(&mut harm);
-            reply.send(all.into_iter().collect()).ok();
+            let reported = std::mem::take(&mut harm);
+            reply.send(reported.into_iter().collect()).ok();
         }
     }
 }

@@ -7,8 +7,9 @@ use std::{
 
 /// Returns the directory of a server's binaries. `scripts/conda` installs them on first use.
 ///
-/// A test that uses a server has its name in its own, as `mysql_8_4` or `postgresql_18`, which
-/// lets `scripts/test` skip it on a machine that cannot install the server.
+/// The name of a test that uses one of these servers must contain the server's name, such as
+/// `mysql_8_4` or `postgresql_18`. This lets `scripts/test` skip the test on a machine that cannot
+/// install the server.
 ///
 /// # Panics
 /// If the server cannot be installed, or if the calling test is not named after it.

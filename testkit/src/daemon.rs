@@ -148,12 +148,12 @@ impl ServerDaemon {
         mut ready: impl FnMut() -> bool,
     ) {
         let log = self.dir().join("server.log");
-        let out = fs::OpenOptions::new()
+        let stdout = fs::OpenOptions::new()
             .create(true)
             .append(true)
             .open(&log)
             .expect("failed to open the server log");
-        let errors = out
+        let stderr = stdout
             .try_clone()
             .expect("failed to duplicate the log file handle");
         let mut server = self
@@ -162,8 +162,8 @@ impl ServerDaemon {
             .arg(program)
             .args(arguments)
             .stdin(Stdio::null())
-            .stdout(out)
-            .stderr(errors)
+            .stdout(stdout)
+            .stderr(stderr)
             .spawn()
             .expect("failed to run `sh`");
         let title = self.program.title;
@@ -248,12 +248,12 @@ pub(crate) fn run_setup_command(command: &mut Command) {
     let output = command
         .output()
         .expect("failed to run the server's setup command");
-    let (out, errors) = (
+    let (stdout, stderr) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
     );
     let name = command.get_program().to_string_lossy();
-    assert!(output.status.success(), "{name}: {out}{errors}");
+    assert!(output.status.success(), "{name}: {stdout}{stderr}");
 }
 
 impl Drop for ServerDaemon {

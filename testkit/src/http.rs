@@ -175,18 +175,18 @@ impl MockHttpServer {
     /// If another process has taken the port in the meantime.
     pub fn restart(&mut self) {
         self.kill();
-        let mut bound = None;
+        let mut bound_listener = None;
         wait_until(
             Duration::from_secs(10),
             || {
-                bound = listen(self.port).ok();
-                bound.is_some()
+                bound_listener = listen(self.port).ok();
+                bound_listener.is_some()
             },
             || format!("failed to bind port {}", self.port),
         );
         let (stop, stopped) = oneshot::channel();
         let script = Arc::clone(&self.script);
-        let listener = bound.expect("the listener was bound above");
+        let listener = bound_listener.expect("the listener was bound above");
         let thread = std::thread::spawn(move || serve_until(stopped, listener, &script));
         self.running = Some((stop, thread));
     }
@@ -289,21 +289,21 @@ async fn read_request(
     stream: &mut TcpStream,
     buffer: &mut Vec<u8>,
 ) -> io::Result<Option<RecordedHttpRequest>> {
-    let end = loop {
-        if let Some(at) = find(buffer, b"\r\n\r\n") {
-            break at;
+    let head_end = loop {
+        if let Some(offset) = find(buffer, b"\r\n\r\n") {
+            break offset;
         }
         if fill(stream, buffer).await? == 0 {
             return Ok(None);
         }
     };
-    let head = String::from_utf8_lossy(&buffer[..end]).into_owned();
-    buffer.drain(..end + 4);
+    let head = String::from_utf8_lossy(&buffer[..head_end]).into_owned();
+    buffer.drain(..head_end + 4);
     let mut lines = head.split("\r\n");
-    let mut first = lines.next().unwrap_or_default().split(' ');
+    let mut request_line = lines.next().unwrap_or_default().split(' ');
     let mut request = RecordedHttpRequest {
-        method: first.next().unwrap_or_default().to_owned(),
-        target: first.next().unwrap_or_default().to_owned(),
+        method: request_line.next().unwrap_or_default().to_owned(),
+        target: request_line.next().unwrap_or_default().to_owned(),
         headers: lines
             .filter_map(|line| line.split_once(':'))
             .map(|(name, value)| (name.to_ascii_lowercase(), value.trim().to_owned()))

@@ -146,22 +146,22 @@ impl KafkaTestBroker {
     }
 
     fn start_single(
-        java: &'static [&'static str],
+        jvm_options: &'static [&'static str],
         settings: &[(&str, &str)],
         tls: Option<(&str, &str)>,
     ) -> Self {
-        Self::start_member((1, vec![free_port()]), java, settings, tls)
+        Self::start_member((1, vec![free_port()]), jvm_options, settings, tls)
     }
 
     fn start_member(
         member: (usize, Vec<u16>),
-        java: &'static [&'static str],
+        jvm_options: &'static [&'static str],
         settings: &[(&str, &str)],
         tls: Option<(&str, &str)>,
     ) -> Self {
         let mut kafka = Self {
             daemon: ServerDaemon::new(&PROGRAM),
-            jvm_options: java,
+            jvm_options,
             port: free_port(),
             sasl_port: free_port(),
             tls_port: free_port(),

@@ -145,7 +145,7 @@ impl MariaDbTestServer {
             format!("--pid-file={}", directory.join("mariadbd.pid").display()),
             format!("--port={}", self.port),
         ];
-        let fixed = [
+        let defaults = [
             "--bind-address=127.0.0.1",
             "--skip-name-resolve",
             "--server-id=1",
@@ -154,7 +154,7 @@ impl MariaDbTestServer {
             "--binlog-row-image=FULL",
             "--binlog-row-metadata=FULL",
         ];
-        arguments.extend(fixed.map(str::to_owned));
+        arguments.extend(defaults.map(str::to_owned));
         arguments.extend_from_slice(&self.settings);
         let (client, port) = (find_binary("mariadb"), self.port);
         self.daemon

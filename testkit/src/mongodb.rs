@@ -151,8 +151,8 @@ impl FerretDbTestServer {
         let has_tls = self
             .settings
             .iter()
-            .any(|each| each.starts_with("--listen-tls="));
-        let fixed = [
+            .any(|setting| setting.starts_with("--listen-tls="));
+        let defaults = [
             // Disable telemetry and listen on loopback only.
             "--telemetry=disable".to_owned(),
             "--debug-addr=-".to_owned(),
@@ -162,7 +162,7 @@ impl FerretDbTestServer {
             "--state-dir=.".to_owned(),
             "--log-level=error".to_owned(),
         ];
-        let arguments: Vec<String> = fixed.into_iter().chain(self.settings.clone()).collect();
+        let arguments: Vec<String> = defaults.into_iter().chain(self.settings.clone()).collect();
         let program = install_dir().join("ferretdb");
         self.daemon.launch(&program, &arguments, || {
             is_listening(port) && (!has_tls || is_listening(tls_port))

@@ -194,12 +194,12 @@ impl MosquittoTestBroker {
     /// # Panics
     /// If the file is not written.
     pub fn save(&self) {
-        let store = self.folder().join(PERSISTENCE_FILE);
+        let persistence_file = self.folder().join(PERSISTENCE_FILE);
         // The broker writes a new file and renames it over the old one.
-        fs::remove_file(&store).ok();
+        fs::remove_file(&persistence_file).ok();
         self.daemon.signal("USR1");
         let failure = || "mosquitto did not write its persistence file".to_owned();
-        wait_until(START_STOP_TIMEOUT, || store.exists(), failure);
+        wait_until(START_STOP_TIMEOUT, || persistence_file.exists(), failure);
     }
 
     /// Kills the broker with SIGKILL, simulating a crash.

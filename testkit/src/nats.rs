@@ -81,12 +81,12 @@ impl NatsTestServer {
     /// # Panics
     /// If the server is not installed or a node fails to start.
     pub fn start_three() -> [Self; 3] {
-        let routes = [(); 3].map(|()| free_port());
-        let all = routes.map(|port| format!("nats://127.0.0.1:{port}"));
-        let all = all.join(", ");
-        routes.map(|port| {
+        let route_ports = [(); 3].map(|()| free_port());
+        let route_urls = route_ports.map(|port| format!("nats://127.0.0.1:{port}"));
+        let route_urls = route_urls.join(", ");
+        route_ports.map(|port| {
             Self::start_with(&format!(
-                "server_name: \"n{port}\"\ncluster {{ name: hermod, listen: \"127.0.0.1:{port}\", routes: [{all}] }}"
+                "server_name: \"n{port}\"\ncluster {{ name: hermod, listen: \"127.0.0.1:{port}\", routes: [{route_urls}] }}"
             ))
         })
     }
@@ -111,8 +111,8 @@ impl NatsTestServer {
     /// # Panics
     /// If the server does not respond.
     pub fn version(&self) -> String {
-        let greeting = read_info_line(self.port).expect("the server did not send `INFO`");
-        let version = greeting.split("\"version\":\"").nth(1);
+        let info = read_info_line(self.port).expect("the server did not send `INFO`");
+        let version = info.split("\"version\":\"").nth(1);
         let version = version.and_then(|rest| rest.split('"').next());
         version.expect("the `INFO` line has no version").to_owned()
     }

@@ -77,7 +77,10 @@ impl OpenSearchTestServer {
         Self::start_with_jvm_options(JVM_OPTIONS_FAST, &[])
     }
 
-    fn start_with_jvm_options(java: &'static [&'static str], settings: &[(&str, &str)]) -> Self {
+    fn start_with_jvm_options(
+        jvm_options: &'static [&'static str],
+        settings: &[(&str, &str)],
+    ) -> Self {
         let port = free_port();
         let defaults = [
             ("http.port", &*port.to_string()),
@@ -94,7 +97,7 @@ impl OpenSearchTestServer {
         let mut server = Self {
             daemon: ServerDaemon::new(&PROGRAM),
             port,
-            jvm_options: java,
+            jvm_options,
             settings: defaults.into_iter().chain(overrides).collect(),
         };
         server.launch();
@@ -150,8 +153,8 @@ impl OpenSearchTestServer {
 
     fn launch(&mut self) {
         let directory = install_dir();
-        let java = self.jvm_options.iter();
-        let mut arguments: Vec<String> = java.map(|&flag| flag.to_owned()).collect();
+        let jvm_flags = self.jvm_options.iter();
+        let mut arguments: Vec<String> = jvm_flags.map(|&flag| flag.to_owned()).collect();
         arguments.extend([
             format!("-XX:SharedArchiveFile={}/classes.jsa", directory.display()),
             "-cp".to_owned(),
@@ -162,9 +165,9 @@ impl OpenSearchTestServer {
         let port = self.port;
         let program = PROGRAM.find("java", []).join("java");
         // Also wait until existing indexes accept writes again.
-        let health = "/_cluster/health?wait_for_status=yellow&wait_for_no_initializing_shards=true&timeout=1s";
+        let health_path = "/_cluster/health?wait_for_status=yellow&wait_for_no_initializing_shards=true&timeout=1s";
         self.daemon.launch(&program, &arguments, || {
-            matches!(http_request(port, "GET", health, ""), Ok((200, _)))
+            matches!(http_request(port, "GET", health_path, ""), Ok((200, _)))
         });
     }
 }

@@ -104,9 +104,9 @@ impl PostgresTestServer {
         SourceCanary::postgres(&client, schema)
     }
 
-    fn start_from(programs: PathBuf, settings: &[(&str, &str)]) -> Self {
+    fn start_from(bin_dir: PathBuf, settings: &[(&str, &str)]) -> Self {
         let mut postgres = Self {
-            bin_dir: programs,
+            bin_dir,
             daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
         };
@@ -173,11 +173,11 @@ impl PostgresTestServer {
             .expect("failed to run `psql`");
         let input = client.stdin.as_mut().expect("stdin is piped");
         writeln!(input, "{sql}").expect("failed to write to `psql`");
-        let waiting = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'frozen' \
+        let waiting_query = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'frozen' \
                        AND query LIKE 'COPY%' AND wait_event = 'ClientRead'";
         wait_until(
             START_STOP_TIMEOUT,
-            || self.psql(waiting) == "1",
+            || self.psql(waiting_query) == "1",
             || "the session never started waiting for rows".to_owned(),
         );
         process::signal("STOP", &[client.id()]);
@@ -251,13 +251,13 @@ impl DatabaseServer for PostgresTestServer {
     fn remove(&self, database: &str) {
         // An active replication slot prevents dropping its database; an inactive one is dropped
         // with it.
-        let readers = format!(
+        let terminate_readers = format!(
             "SELECT pg_terminate_backend(active_pid, 5000) FROM pg_replication_slots \
              WHERE active AND database = '{database}'"
         );
-        self.run("postgres", &readers).ok();
-        let drop = format!("DROP DATABASE {database} WITH (FORCE)");
-        self.run("postgres", &drop).ok();
+        self.run("postgres", &terminate_readers).ok();
+        let drop_database = format!("DROP DATABASE {database} WITH (FORCE)");
+        self.run("postgres", &drop_database).ok();
     }
 }
 
@@ -272,14 +272,14 @@ fn query(client: &Path, url: &str, sql: &str) -> Output {
 
 /// Locates the server's binaries: the newest Debian installation, or else the one on `PATH`.
 fn find_bin_dir() -> PathBuf {
-    let debian = fs::read_dir("/usr/lib/postgresql")
+    let debian_dir = fs::read_dir("/usr/lib/postgresql")
         .into_iter()
         .flatten()
         .flatten()
         .map(|entry| entry.path().join("bin"))
         .filter(|bin| bin.join("initdb").exists())
         .max_by_key(|bin| version(bin));
-    PROGRAM.find("initdb", debian)
+    PROGRAM.find("initdb", debian_dir)
 }
 
 fn version(bin: &Path) -> u32 {

@@ -19,17 +19,17 @@ pub(crate) fn children(parent: u32) -> Vec<u32> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     processes
         .filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok())
-        .filter(|id| stat(*id).is_some_and(|(_, its_parent)| its_parent == parent))
+        .filter(|id| stat(*id).is_some_and(|(_, parent_pid)| parent_pid == parent))
         .collect()
 }
 
-pub(crate) fn is_running(process: u32) -> bool {
-    stat(process).is_some_and(|(state, _)| state != 'Z')
+pub(crate) fn is_running(pid: u32) -> bool {
+    stat(pid).is_some_and(|(state, _)| state != 'Z')
 }
 
 /// Returns a process's state and parent PID.
-fn stat(process: u32) -> Option<(char, u32)> {
-    let text = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+fn stat(pid: u32) -> Option<(char, u32)> {
+    let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let mut fields = text.rsplit_once(')')?.1.split_whitespace();
     Some((fields.next()?.chars().next()?, fields.next()?.parse().ok()?))
 }

@@ -123,7 +123,7 @@ async fn socks5_handshake(client: &mut TcpStream) -> io::Result<Option<String>> 
 
 /// Reads a length-prefixed byte string.
 async fn read_length_prefixed(client: &mut TcpStream) -> io::Result<Vec<u8>> {
-    let mut text = vec![0; usize::from(client.read_u8().await?)];
-    client.read_exact(&mut text).await?;
-    Ok(text)
+    let mut bytes = vec![0; usize::from(client.read_u8().await?)];
+    client.read_exact(&mut bytes).await?;
+    Ok(bytes)
 }

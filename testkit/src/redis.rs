@@ -113,12 +113,12 @@ impl RedisTestServer {
 
     fn launch(&mut self) {
         // Defaults come first, so that the test's settings override them.
-        let fixed = [
+        let defaults = [
             ("--port", self.port.to_string()),
             ("--bind", "127.0.0.1".to_owned()),
             ("--dir", self.daemon.dir().display().to_string()),
         ];
-        let mut arguments: Vec<String> = fixed
+        let mut arguments: Vec<String> = defaults
             .into_iter()
             .flat_map(|(name, value)| [name.to_owned(), value])
             .collect();

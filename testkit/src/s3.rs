@@ -126,15 +126,16 @@ impl S3TestServer {
     }
 
     fn request(&self, method: &str, path: &str, body: &[u8]) -> Vec<u8> {
-        let key = format!("authorization: AWS {}:none", Self::KEY.0);
-        let response = http_request(self.port, method, path, &[&key], body);
-        let (status, text) = response.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
-        let body_text = String::from_utf8_lossy(&text);
+        let authorization = format!("authorization: AWS {}:none", Self::KEY.0);
+        let response = http_request(self.port, method, path, &[&authorization], body);
+        let (status, response_body) =
+            response.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
+        let body_text = String::from_utf8_lossy(&response_body);
         assert!(
             (200..300).contains(&status),
             "{method} {path}: {status} {body_text}"
         );
-        text
+        response_body
     }
 }
 

@@ -29,9 +29,9 @@ impl SmtpTestServer {
     /// # Panics
     /// If it cannot be installed or fails to start.
     pub fn start() -> Self {
-        let mails = tempfile::tempdir().expect("failed to create a temporary directory");
+        let maildir = tempfile::tempdir().expect("failed to create a temporary directory");
         let (mut daemon, port) = (ServerDaemon::new(&PROGRAM), free_port());
-        let directory = mails.path().join("mails").display().to_string();
+        let directory = maildir.path().join("mails").display().to_string();
         let listen = format!("127.0.0.1:{port}");
         let handler = "aiosmtpd.handlers.Mailbox";
         let arguments = ["-n", "-l", &listen, "-c", handler, &directory].map(str::to_owned);
@@ -41,7 +41,7 @@ impl SmtpTestServer {
         Self {
             _daemon: daemon,
             port,
-            maildir: mails,
+            maildir,
         }
     }
 

@@ -35,20 +35,20 @@ impl SeverableTcpProxy {
             .local_addr()
             .expect("the listener has a local address")
             .port();
-        let (cut, cuts) = watch::channel(());
+        let (cut, cut_receiver) = watch::channel(());
         let mut task = JoinSet::new();
         task.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((mut client, _)) = listener.accept().await {
-                let mut cuts = cuts.clone();
-                cuts.mark_unchanged();
+                let mut cut_receiver = cut_receiver.clone();
+                cut_receiver.mark_unchanged();
                 connections.spawn(async move {
                     let Ok(mut upstream) = TcpStream::connect(("127.0.0.1", server)).await else {
                         return;
                     };
                     tokio::select! {
                         _ = tokio::io::copy_bidirectional(&mut client, &mut upstream) => {}
-                        _ = cuts.changed() => {}
+                        _ = cut_receiver.changed() => {}
                     }
                 });
             }

@@ -96,13 +96,13 @@ fn killed_kafka_recovers_acknowledged_records() {
     kafka.kill();
     assert!(std::net::TcpStream::connect(kafka.address()).is_err());
     kafka.restart();
-    let read = kafka.read("t");
+    let records = kafka.read("t");
     assert_eq!(
-        (read[0].partition, read[0].offset),
+        (records[0].partition, records[0].offset),
         (Some(positions[0].0), 0)
     );
     assert_eq!(
-        (&read[0].key, &read[0].value, &read[0].headers),
+        (&records[0].key, &records[0].value, &records[0].headers),
         (&record.key, &record.value, &record.headers)
     );
     kafka.produce_in("t", &[record], "id", "abort");
@@ -113,20 +113,20 @@ fn killed_kafka_recovers_acknowledged_records() {
 fn shared_postgres_databases_are_isolated_and_dropped_with_their_slots() {
     let server = PostgresTestServer::shared();
     assert!(std::ptr::eq(server, PostgresTestServer::shared()));
-    let (one, two) = (server.database(), server.database());
-    one.sql("CREATE TABLE t (n int); INSERT INTO t VALUES (1)");
-    two.sql("CREATE TABLE t (n int); INSERT INTO t VALUES (2)");
+    let (first, second) = (server.database(), server.database());
+    first.sql("CREATE TABLE t (n int); INSERT INTO t VALUES (1)");
+    second.sql("CREATE TABLE t (n int); INSERT INTO t VALUES (2)");
     assert_eq!(
-        (one.sql("TABLE t"), two.sql("TABLE t")),
+        (first.sql("TABLE t"), second.sql("TABLE t")),
         ("1".into(), "2".into())
     );
-    assert!(one.url().ends_with(&format!("/{}", one.name())));
+    assert!(first.url().ends_with(&format!("/{}", first.name())));
 
     let slots = "SELECT count(*) FROM pg_replication_slots";
-    one.sql("SELECT pg_create_logical_replication_slot('s', 'pgoutput')");
-    assert_eq!(two.sql(slots), "1");
-    drop(one);
-    assert_eq!(two.sql(slots), "0");
+    first.sql("SELECT pg_create_logical_replication_slot('s', 'pgoutput')");
+    assert_eq!(second.sql(slots), "1");
+    drop(first);
+    assert_eq!(second.sql(slots), "0");
 }
 
 #[test]

@@ -282,7 +282,7 @@ fn dependencies_only_point_down_the_table() {
     let mut findings = Vec::new();
     for package in packages() {
         let name = package["name"].as_str().unwrap().to_owned();
-        let may_use = PACKAGE_RULES
+        let allowed = PACKAGE_RULES
             .iter()
             .find(|rule| rule.package == name)
             .map_or(&[][..], |rule| rule.allowed_dependencies);
@@ -291,7 +291,7 @@ fn dependencies_only_point_down_the_table() {
             // Build and dev dependencies count too: a crate that needs a higher layer for its tests
             // is not really below it.
             let is_internal = used == "hermod" || used.starts_with("hermod-");
-            if is_internal && used != name && !may_use.contains(&used) {
+            if is_internal && used != name && !allowed.contains(&used) {
                 let kind = dependency["kind"].as_str().unwrap_or("normal");
                 findings.push(format!("`{name}` uses `{used}` ({kind})"));
             }

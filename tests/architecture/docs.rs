@@ -37,8 +37,8 @@ fn every_required_decision_has_an_adr() {
         });
         let page = page.unwrap_or_else(|| panic!("docs/adr/YYYYMMDD-{slug}.md is missing"));
         let text = read(page);
-        for part in ["**Decision.**", "**Why", "**Rejected.**"] {
-            assert!(text.contains(part), "{}: {part}", relative_path(page));
+        for section in ["**Decision.**", "**Why", "**Rejected.**"] {
+            assert!(text.contains(section), "{}: {section}", relative_path(page));
         }
     }
 }
@@ -54,8 +54,11 @@ fn links(text: &str) -> Vec<String> {
         if in_code {
             continue;
         }
-        for (at, _) in line.match_indices("](") {
-            let target: String = line[at + 2..].chars().take_while(|c| *c != ')').collect();
+        for (offset, _) in line.match_indices("](") {
+            let target: String = line[offset + 2..]
+                .chars()
+                .take_while(|c| *c != ')')
+                .collect();
             if !target.contains("://") && !target.starts_with("mailto:") {
                 targets.push(target);
             }
@@ -67,7 +70,7 @@ fn links(text: &str) -> Vec<String> {
 /// Returns the heading anchors of a page, as mdBook and GitHub generate them.
 fn anchors(text: &str) -> BTreeSet<String> {
     let mut in_code = false;
-    let mut found = BTreeSet::new();
+    let mut anchors = BTreeSet::new();
     for line in text.lines() {
         if line.starts_with("```") {
             in_code = !in_code;
@@ -82,9 +85,9 @@ fn anchors(text: &str) -> BTreeSet<String> {
             c if c.is_alphanumeric() || c == '-' || c == '_' => Some(c),
             _ => None,
         });
-        found.insert(anchor.collect());
+        anchors.insert(anchor.collect());
     }
-    found
+    anchors
 }
 
 fn pages_with_links() -> Vec<PathBuf> {
@@ -126,7 +129,7 @@ fn every_relative_link_resolves() {
         }
     }
     assert!(checked > 20, "too few links found");
-    assert_no_findings("links that lead nowhere", &findings);
+    assert_no_findings("broken links", &findings);
 }
 
 #[test]
@@ -150,10 +153,10 @@ fn repository_links_resolve_and_every_alert_has_a_runbook() {
     for alert in rules.split("- alert: ").skip(1) {
         if !alert.contains(&format!("runbook_url: {MAIN}docs/")) {
             let name = alert.lines().next().unwrap_or_default();
-            findings.push(format!("{name} says nowhere what to do"));
+            findings.push(format!("{name} has no runbook"));
         }
     }
-    assert_no_findings("links that lead nowhere", &findings);
+    assert_no_findings("broken links", &findings);
 }
 
 #[test]
@@ -220,5 +223,5 @@ fn message_path_table_names_existing_functions() {
         }
     }
     assert!(checked > 20, "too few functions found");
-    assert_no_findings("functions that are not where the book says", &findings);
+    assert_no_findings("functions that are not in the documented file", &findings);
 }

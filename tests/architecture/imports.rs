@@ -117,8 +117,8 @@ fn absolute_paths(code: &str, module: &[String]) -> Vec<Vec<String>> {
         .chain(code.match_indices("super::"));
     let is_inside_path = |c: char| c == ':' || c == '_' || c.is_alphanumeric();
     let relative = starts
-        .filter(|(at, _)| !code[..*at].ends_with(is_inside_path))
-        .flat_map(|(at, _)| expand(&code[at..]).0);
+        .filter(|(offset, _)| !code[..*offset].ends_with(is_inside_path))
+        .flat_map(|(offset, _)| expand(&code[offset..]).0);
     let resolve = |path: Vec<String>| {
         let mut absolute = module.to_vec();
         for segment in path {
@@ -138,8 +138,8 @@ fn expand(text: &str) -> (Vec<Vec<String>>, &str) {
     if let Some(mut rest) = text.strip_prefix('{') {
         let mut paths = Vec::new();
         loop {
-            let (more, after) = expand(rest.trim_start());
-            paths.extend(more);
+            let (nested, after) = expand(rest.trim_start());
+            paths.extend(nested);
             // Skips `as Alias` and `*`.
             let Some(end) = after.find([',', '}']) else {
                 return (paths, "");

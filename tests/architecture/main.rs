@@ -18,7 +18,7 @@ fn root() -> &'static Path {
 /// Recursively lists the files with the given extension, skipping build output and third-party
 /// code.
 fn find_files(directory: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut found = Vec::new();
+    let mut files = Vec::new();
     let mut pending = vec![directory.to_path_buf()];
     while let Some(directory) = pending.pop() {
         let Ok(entries) = std::fs::read_dir(&directory) else {
@@ -35,13 +35,13 @@ fn find_files(directory: &Path, extension: &str) -> Vec<PathBuf> {
                 if !is_generated {
                     pending.push(path);
                 }
-            } else if path.extension().is_some_and(|found| found == extension) {
-                found.push(path);
+            } else if path.extension().is_some_and(|files| files == extension) {
+                files.push(path);
             }
         }
     }
-    found.sort();
-    found
+    files.sort();
+    files
 }
 
 /// Reads a file as text.
@@ -58,6 +58,10 @@ fn relative_path(path: &Path) -> String {
 }
 
 /// Panics with all findings at once, if there are any.
-fn assert_no_findings(what: &str, findings: &[String]) {
-    assert!(findings.is_empty(), "{what}:\n{}", findings.join("\n"));
+fn assert_no_findings(description: &str, findings: &[String]) {
+    assert!(
+        findings.is_empty(),
+        "{description}:\n{}",
+        findings.join("\n")
+    );
 }

@@ -25,7 +25,7 @@ fn no_module_has_a_generic_name() {
         .filter(|path| vague.iter().any(|name| path.file_stem().unwrap() == *name))
         .map(|path| relative_path(path))
         .collect();
-    assert_no_findings("names that say nothing", &findings);
+    assert_no_findings("modules with generic names", &findings);
 }
 
 /// Returns whether a file contains only tests.
@@ -40,8 +40,8 @@ fn is_test(path: &Path) -> bool {
 /// Collects the error codes of the form `HMD-0042` in `text`.
 fn codes_in(text: &str) -> BTreeSet<String> {
     let mut codes = BTreeSet::new();
-    for (at, _) in text.match_indices("HMD-") {
-        let digits: String = text[at + 4..]
+    for (offset, _) in text.match_indices("HMD-") {
+        let digits: String = text[offset + 4..]
             .chars()
             .take_while(char::is_ascii_digit)
             .collect();
@@ -89,7 +89,7 @@ fn every_error_page_starts_with_its_code_and_has_content() {
         }
     }
     assert_no_findings(
-        "pages that do not begin with their code or say too little",
+        "pages that do not start with their code or are too short",
         &findings,
     );
 }
@@ -97,19 +97,19 @@ fn every_error_page_starts_with_its_code_and_has_content() {
 /// Collects strings that look like metric names: `hermod_` followed by at least two words.
 fn metrics_in(text: &str, delimiter: char) -> BTreeSet<String> {
     let opening = format!("{delimiter}hermod_");
-    let mut found = BTreeSet::new();
-    for (at, _) in text.match_indices(&opening) {
-        let rest = &text[at + delimiter.len_utf8()..];
+    let mut names = BTreeSet::new();
+    for (offset, _) in text.match_indices(&opening) {
+        let rest = &text[offset + delimiter.len_utf8()..];
         let name: String = rest
             .chars()
             .take_while(|c| c.is_ascii_lowercase() || *c == '_')
             .collect();
         let is_terminated = rest[name.len()..].starts_with(delimiter);
         if is_terminated && name.matches('_').count() >= 2 {
-            found.insert(name);
+            names.insert(name);
         }
     }
-    found
+    names
 }
 
 #[test]

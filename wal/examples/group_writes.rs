@@ -109,12 +109,12 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 fn build_strategies(dir: &Path) -> Result<Vec<GroupWriteStrategy>, Box<dyn Error>> {
-    let zeros = |name: &str| -> io::Result<PathBuf> {
+    let create_zeroed = |name: &str| -> io::Result<PathBuf> {
         let path = dir.join(name);
         let file = NativeDisk.open(&path, FileAccessMode::Fill)?;
-        let step = vec![0; 1 << 20];
-        for offset in (0..FILE_BYTES).step_by(step.len()) {
-            file.write_at(&step, offset as u64)?;
+        let chunk = vec![0; 1 << 20];
+        for offset in (0..FILE_BYTES).step_by(chunk.len()) {
+            file.write_at(&chunk, offset as u64)?;
         }
         file.sync_data()?;
         Ok(path)
@@ -122,14 +122,17 @@ fn build_strategies(dir: &Path) -> Result<Vec<GroupWriteStrategy>, Box<dyn Error
     let direct = |name: &str, flags: OFlags| -> io::Result<std::fs::File> {
         let flags = (OFlags::DIRECT | flags).bits() as i32;
         let mut options = OpenOptions::new();
-        options.write(true).custom_flags(flags).open(zeros(name)?)
+        options
+            .write(true)
+            .custom_flags(flags)
+            .open(create_zeroed(name)?)
     };
-    let strategy = |name, paged, sink| GroupWriteStrategy {
+    let strategy = |name, page_aligned, target| GroupWriteStrategy {
         name,
-        target: sink,
-        page_aligned: paged,
+        target,
+        page_aligned,
     };
-    let native = |name| NativeDisk.open(&zeros(name)?, FileAccessMode::Write);
+    let native = |name| NativeDisk.open(&create_zeroed(name)?, FileAccessMode::Write);
     let mut strategies = vec![
         strategy(
             "pwrite, fdatasync",
@@ -154,7 +157,7 @@ fn build_strategies(dir: &Path) -> Result<Vec<GroupWriteStrategy>, Box<dyn Error
     ];
     match UringDisk::new() {
         Ok(uring) => {
-            let file = uring.open(&zeros("uring")?, FileAccessMode::Write)?;
+            let file = uring.open(&create_zeroed("uring")?, FileAccessMode::Write)?;
             strategies.push(strategy(
                 "io_uring, linked",
                 false,
@@ -172,21 +175,21 @@ fn measure_round(
     memory: &[u8],
     bytes: usize,
     start: usize,
-    time: Duration,
+    duration: Duration,
 ) -> io::Result<f64> {
     let mut offset = if strategy.page_aligned { 0 } else { start };
     let mut times = Vec::new();
     let started = Instant::now();
-    while started.elapsed() < time || times.len() < 5 {
+    while started.elapsed() < duration || times.len() < 5 {
         // Write to the end of the last page, as the log does.
         let end = (offset + bytes).next_multiple_of(PAGE);
         if end > FILE_BYTES {
             offset = if strategy.page_aligned { 0 } else { start };
             continue;
         }
-        let group = Instant::now();
+        let group_started = Instant::now();
         strategy.write(&memory[..end - offset], offset)?;
-        times.push(group.elapsed().as_secs_f64() * 1e6);
+        times.push(group_started.elapsed().as_secs_f64() * 1e6);
         offset = if strategy.page_aligned {
             end
         } else {

@@ -71,9 +71,9 @@ fn raw_file(dir: &Path) -> Result<File, Box<dyn Error>> {
 
 /// Measures the baseline: one thread drains the queue, frames, writes and syncs the records, and
 /// notifies the producer once per group.
-fn raw_rate(file: &File, record: &[u8], time: Duration) -> Result<f64, Box<dyn Error>> {
-    let (send, queue) = mpsc::sync_channel::<Vec<u8>>(IN_FLIGHT);
-    let (done, completions) = mpsc::channel::<usize>();
+fn raw_rate(file: &File, record: &[u8], duration: Duration) -> Result<f64, Box<dyn Error>> {
+    let (sender, queue) = mpsc::sync_channel::<Vec<u8>>(IN_FLIGHT);
+    let (completion_sender, completions) = mpsc::channel::<usize>();
     thread::scope(|scope| {
         let writer = scope.spawn(move || -> std::io::Result<()> {
             let (mut offset, mut buffer) = (0, Vec::new());
@@ -92,7 +92,7 @@ fn raw_rate(file: &File, record: &[u8], time: Duration) -> Result<f64, Box<dyn E
                 file.write_all_at(&buffer, offset)?;
                 file.sync_data()?;
                 offset += buffer.len() as u64;
-                if done.send(count).is_err() {
+                if completion_sender.send(count).is_err() {
                     break;
                 }
             }
@@ -100,9 +100,9 @@ fn raw_rate(file: &File, record: &[u8], time: Duration) -> Result<f64, Box<dyn E
         });
         let started = Instant::now();
         let (mut in_flight, mut finished) = (0, 0_u64);
-        while started.elapsed() < time {
+        while started.elapsed() < duration {
             while in_flight < IN_FLIGHT {
-                send.send(record.to_vec())?;
+                sender.send(record.to_vec())?;
                 in_flight += 1;
             }
             let count = completions.recv()?;
@@ -110,19 +110,19 @@ fn raw_rate(file: &File, record: &[u8], time: Duration) -> Result<f64, Box<dyn E
             finished += count as u64;
         }
         let rate = finished as f64 / started.elapsed().as_secs_f64();
-        drop(send);
+        drop(sender);
         drop(completions);
         writer.join().map_err(|_| "the raw writer panicked")??;
         Ok(rate)
     })
 }
 
-fn log_rate(log: &Log, record: &[u8], time: Duration) -> Result<f64, Box<dyn Error>> {
+fn log_rate(log: &Log, record: &[u8], duration: Duration) -> Result<f64, Box<dyn Error>> {
     let stream = log.stream("stream")?;
     let started = Instant::now();
     let mut tickets = VecDeque::new();
     let (mut appended, mut finished) = (0_u64, 0_u64);
-    while started.elapsed() < time {
+    while started.elapsed() < duration {
         while tickets.len() < IN_FLIGHT {
             let mut batch = Batch::with_capacity(RECORD_BYTES + 64);
             batch.append(stream, record);
@@ -145,7 +145,7 @@ fn log_rate(log: &Log, record: &[u8], time: Duration) -> Result<f64, Box<dyn Err
             finished += u64::from(
                 tickets
                     .pop_front()
-                    .is_some_and(|ticket| ticket.outcome().is_some_and(|o| o.is_ok())),
+                    .is_some_and(|ticket| ticket.outcome().is_some_and(|result| result.is_ok())),
             );
         }
     }

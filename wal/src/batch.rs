@@ -191,13 +191,13 @@ impl Batch {
             },
         );
         let (offset, end) = (offset as u32, self.buffer.len() as u32);
-        let continues = |last: &FrameOpSpan| {
+        let extends_span = |last: &FrameOpSpan| {
             let in_order =
                 kind == FrameOpKind::Append || (kind == FrameOpKind::Move && last.next() == seq);
             in_order && last.kind == kind && last.stream == stream
         };
         match self.spans.last_mut() {
-            Some(last) if continues(last) => {
+            Some(last) if extends_span(last) => {
                 last.count += 1;
                 last.end = end;
             }

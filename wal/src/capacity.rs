@@ -103,7 +103,7 @@ fn create_spare(
     shared: &SharedLogState,
     capacity: u32,
     purpose: SpareFilePurpose,
-    fill: FileAllocationMode,
+    allocation: FileAllocationMode,
 ) -> io::Result<SpareFile> {
     let for_reserve = matches!(
         purpose,
@@ -130,16 +130,16 @@ fn create_spare(
     if paced {
         lock(&pool.spares).in_progress_bytes = u64::from(capacity);
     }
-    let filling = LogFileName::Filling(number).path(&shared.dir);
-    let filled = match fill {
-        FileAllocationMode::ZeroFill => fill_file(shared, &filling, capacity, paced),
-        FileAllocationMode::Preallocate => allocate_file(shared, &filling, capacity),
+    let temp_path = LogFileName::Filling(number).path(&shared.dir);
+    let result = match allocation {
+        FileAllocationMode::ZeroFill => fill_file(shared, &temp_path, capacity, paced),
+        FileAllocationMode::Preallocate => allocate_file(shared, &temp_path, capacity),
     };
-    let filled = filled.and_then(|()| {
+    let result = result.and_then(|()| {
         let path = LogFileName::Spare(number).path(&shared.dir);
-        shared.disk.rename(&filling, &path)?;
+        shared.disk.rename(&temp_path, &path)?;
         shared.disk.sync_dir(&shared.dir)?;
-        let used = match fill {
+        let used = match allocation {
             FileAllocationMode::ZeroFill => capacity,
             FileAllocationMode::Preallocate => 0,
         };
@@ -149,12 +149,12 @@ fn create_spare(
             used,
         })
     });
-    if filled.is_err() {
+    if result.is_err() {
         // Do not let a partial file hold on to scarce space. Unfinished files are also removed on
         // open.
-        drop(shared.disk.remove(&filling));
+        drop(shared.disk.remove(&temp_path));
     }
-    filled
+    result
 }
 
 fn allocate_file(shared: &SharedLogState, path: &std::path::Path, capacity: u32) -> io::Result<()> {
@@ -172,10 +172,10 @@ fn fill_file(
     let file = shared.disk.open(path, FileAccessMode::Fill)?;
     let mut offset = 0;
     while offset < capacity {
-        let step = FILL_CHUNK_BYTES.min((capacity - offset) as usize);
+        let chunk_bytes = FILL_CHUNK_BYTES.min((capacity - offset) as usize);
         let started = Instant::now();
-        file.write_at(&ZEROS[..step], u64::from(offset))?;
-        offset += step as u32;
+        file.write_at(&ZEROS[..chunk_bytes], u64::from(offset))?;
+        offset += chunk_bytes as u32;
         if paced {
             if shared.pool.is_stopping() {
                 return Err(io::ErrorKind::Interrupted.into());
@@ -190,19 +190,20 @@ fn fill_file(
 
 /// Runs the capacity thread.
 pub(crate) fn run(shared: &Arc<SharedLogState>) {
-    let mut reclaim = SegmentReclaimer::default();
+    let mut reclaimer = SegmentReclaimer::default();
     while !shared.pool.is_stopping() {
         let started = Instant::now();
-        let next = reclaim.run(shared);
+        let schedule = reclaimer.run(shared);
         let elapsed = started.elapsed();
         quota::refresh(shared);
-        let writers_wait = quota::protect_compaction(shared, next == ReclaimSchedule::Now);
+        let writers_are_waiting =
+            quota::protect_compaction(shared, schedule == ReclaimSchedule::Now);
         // While the log grows, the writer seals one segment for each file created here.
         shared.indexes.save(false);
-        let status = top_up(shared);
+        let supply = top_up(shared);
         publish_capacity(shared);
-        let wait = match (status, next) {
-            (_, ReclaimSchedule::Now) if writers_wait => Some(Duration::ZERO),
+        let wait = match (supply, schedule) {
+            (_, ReclaimSchedule::Now) if writers_are_waiting => Some(Duration::ZERO),
             // Sleep as long as the move took, so that compaction uses at most half of the disk's
             // time.
             (_, ReclaimSchedule::Now) => Some(elapsed.min(Duration::from_millis(20))),
@@ -213,24 +214,25 @@ pub(crate) fn run(shared: &Arc<SharedLogState>) {
             (SpareSupply::Enough, ReclaimSchedule::AfterTrim) => None,
         };
         let mut spares = lock(&shared.pool.spares);
-        let until = wait.map(|wait| Instant::now() + wait);
+        let deadline = wait.map(|wait| Instant::now() + wait);
         while !spares.wake_requested && !spares.stop {
-            spares = match until.map(|until| until.saturating_duration_since(Instant::now())) {
-                None => shared
-                    .pool
-                    .wakeup
-                    .wait(spares)
-                    .unwrap_or_else(std::sync::PoisonError::into_inner),
-                Some(Duration::ZERO) => break,
-                Some(remaining) => {
-                    shared
+            spares =
+                match deadline.map(|deadline| deadline.saturating_duration_since(Instant::now())) {
+                    None => shared
                         .pool
                         .wakeup
-                        .wait_timeout(spares, remaining)
-                        .unwrap_or_else(std::sync::PoisonError::into_inner)
-                        .0
-                }
-            };
+                        .wait(spares)
+                        .unwrap_or_else(std::sync::PoisonError::into_inner),
+                    Some(Duration::ZERO) => break,
+                    Some(remaining) => {
+                        shared
+                            .pool
+                            .wakeup
+                            .wait_timeout(spares, remaining)
+                            .unwrap_or_else(std::sync::PoisonError::into_inner)
+                            .0
+                    }
+                };
         }
         spares.wake_requested = false;
     }
@@ -253,17 +255,17 @@ fn top_up(shared: &SharedLogState) -> SpareSupply {
     if surplus::delete_one(shared) {
         return SpareSupply::Short;
     }
-    let (missing, is_needed) = {
+    let (needs_more, is_needed) = {
         let spares = lock(&pool.spares);
         (
             spares.needs_more(pool.is_out_of_space()),
             (spares.prefill || pool.is_out_of_space()) && !spares.stop,
         )
     };
-    if !missing {
+    if !needs_more {
         pool.out_of_space.store(false, Ordering::Release);
     }
-    if !missing || !is_needed {
+    if !needs_more || !is_needed {
         return SpareSupply::Enough;
     }
     let reserve_is_short = pool.missing_reserve_bytes() > 0;
@@ -272,11 +274,11 @@ fn top_up(shared: &SharedLogState) -> SpareSupply {
     } else {
         (SpareFilePurpose::Ahead, pool.sizes.segment_bytes)
     };
-    let filled = create_zero_filled(shared, capacity, purpose);
+    let created = create_zero_filled(shared, capacity, purpose);
     let mut spares = lock(&pool.spares);
     spares.in_progress_bytes = 0;
     pool.file_done.notify_all();
-    match filled {
+    match created {
         Ok(spare) => {
             spares.add(spare);
             SpareSupply::Short
@@ -300,16 +302,16 @@ fn top_up(shared: &SharedLogState) -> SpareSupply {
 /// I8: publishes the remaining capacity to the in-memory state, and leaves the full state once a
 /// file is ready.
 pub(crate) fn publish_capacity(shared: &SharedLogState) {
-    let ready = shared.pool.ready_bytes();
-    let starved = shared.pool.is_out_of_space();
+    let ready_bytes = shared.pool.ready_bytes();
+    let out_of_space = shared.pool.is_out_of_space();
     let signals = {
         let mut state = shared.state();
         let active = state
             .active
             .as_ref()
             .map_or(0, |active| active.remaining_bytes() as u64);
-        state.remaining_capacity = starved.then_some(active + ready);
-        if state.phase == LogPhase::Full && (ready > 0 || !starved) {
+        state.remaining_capacity = out_of_space.then_some(active + ready_bytes);
+        if state.phase == LogPhase::Full && (ready_bytes > 0 || !out_of_space) {
             state.phase = LogPhase::Open;
             tracing::info!(dir = %shared.dir.display(), "the log has free space again");
         }

@@ -133,38 +133,38 @@ fn is_media_error(error: &io::Error) -> bool {
 }
 
 /// Reads at an offset, skipping pages with media errors. Those pages are filled with `0xFF` and
-/// reported to `unreadable`. Fails if nothing at all can be read.
+/// reported to `on_unreadable`. Fails if nothing at all can be read.
 pub(crate) fn read_skipping_bad_pages(
     file: &dyn DiskFile,
     buffer: &mut [u8],
     offset: u64,
-    mut unreadable: impl FnMut(u64, u64),
+    mut on_unreadable: impl FnMut(u64, u64),
 ) -> io::Result<usize> {
     let error = match file.read_at(buffer, offset) {
         Err(error) if is_media_error(&error) => error,
         read => return read,
     };
-    let (mut done, mut any) = (0, false);
-    while done < buffer.len() {
-        let at = offset + done as u64;
-        let page = (u64::from(PAGE_BYTES) - at % u64::from(PAGE_BYTES)) as usize;
-        let to = buffer.len().min(done + page);
-        match file.read_at(&mut buffer[done..to], at) {
+    let (mut filled, mut any_read) = (0, false);
+    while filled < buffer.len() {
+        let position = offset + filled as u64;
+        let page_remainder = (u64::from(PAGE_BYTES) - position % u64::from(PAGE_BYTES)) as usize;
+        let end = buffer.len().min(filled + page_remainder);
+        match file.read_at(&mut buffer[filled..end], position) {
             Ok(read) => {
-                any = true;
-                if read < to - done {
-                    return Ok(done + read);
+                any_read = true;
+                if read < end - filled {
+                    return Ok(filled + read);
                 }
             }
             Err(error) if is_media_error(&error) => {
-                buffer[done..to].fill(0xFF);
-                unreadable(at, offset + to as u64);
+                buffer[filled..end].fill(0xFF);
+                on_unreadable(position, offset + end as u64);
             }
             Err(error) => return Err(error),
         }
-        done = to;
+        filled = end;
     }
-    if any { Ok(done) } else { Err(error) }
+    if any_read { Ok(filled) } else { Err(error) }
 }
 
 /// Returns whether an error means that the disk is out of space, which is a state and not a failure

@@ -167,12 +167,12 @@ impl ChecksumSeed {
     /// checksum.
     pub(crate) fn operation_checksum(self, header: [u8; 20], payload_crc: u32) -> u32 {
         let mut bytes = [0; 24];
-        let (payload_at, header_at) = match self.version {
+        let (payload_offset, header_offset) = match self.version {
             SegmentFormatVersion::V1 => (20, 0),
             SegmentFormatVersion::V2 => (0, 4),
         };
-        put_u32(&mut bytes, payload_at, payload_crc);
-        bytes[header_at..header_at + 20].copy_from_slice(&header);
+        put_u32(&mut bytes, payload_offset, payload_crc);
+        bytes[header_offset..header_offset + 20].copy_from_slice(&header);
         self.checksum(&bytes)
     }
 }
@@ -182,32 +182,32 @@ pub(crate) const fn align8(bytes: usize) -> usize {
     bytes.div_ceil(8) * 8
 }
 
-pub(crate) fn u16_at(bytes: &[u8], at: usize) -> u16 {
-    u16::from_le_bytes([bytes[at], bytes[at + 1]])
+pub(crate) fn u16_at(bytes: &[u8], offset: usize) -> u16 {
+    u16::from_le_bytes([bytes[offset], bytes[offset + 1]])
 }
 
-pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {
+pub(crate) fn u32_at(bytes: &[u8], offset: usize) -> u32 {
     let mut field = [0; 4];
-    field.copy_from_slice(&bytes[at..at + 4]);
+    field.copy_from_slice(&bytes[offset..offset + 4]);
     u32::from_le_bytes(field)
 }
 
-pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
+pub(crate) fn u64_at(bytes: &[u8], offset: usize) -> u64 {
     let mut field = [0; 8];
-    field.copy_from_slice(&bytes[at..at + 8]);
+    field.copy_from_slice(&bytes[offset..offset + 8]);
     u64::from_le_bytes(field)
 }
 
-pub(crate) fn seq_at(bytes: &[u8], at: usize) -> Seq {
-    Seq(u64_at(bytes, at))
+pub(crate) fn seq_at(bytes: &[u8], offset: usize) -> Seq {
+    Seq(u64_at(bytes, offset))
 }
 
-pub(crate) fn put_u32(bytes: &mut [u8], at: usize, value: u32) {
-    bytes[at..at + 4].copy_from_slice(&value.to_le_bytes());
+pub(crate) fn put_u32(bytes: &mut [u8], offset: usize, value: u32) {
+    bytes[offset..offset + 4].copy_from_slice(&value.to_le_bytes());
 }
 
-pub(crate) fn put_u64(bytes: &mut [u8], at: usize, value: u64) {
-    bytes[at..at + 8].copy_from_slice(&value.to_le_bytes());
+pub(crate) fn put_u64(bytes: &mut [u8], offset: usize, value: u64) {
+    bytes[offset..offset + 8].copy_from_slice(&value.to_le_bytes());
 }
 
 /// Header of a segment.
@@ -254,16 +254,20 @@ impl SegmentHeader {
         put_u32(&mut bytes, 44, self.previous_end);
         put_u64(&mut bytes, 48, self.previous);
         put_u64(&mut bytes, 56, self.first_frame);
-        let check = crc32fast::hash(&bytes);
-        put_u32(&mut bytes, 12, check);
+        let checksum = crc32fast::hash(&bytes);
+        put_u32(&mut bytes, 12, checksum);
         bytes
     }
 
     /// Decodes the header from the start of a file, falling back to the backup copy if the primary
     /// is damaged.
-    pub(crate) fn find(start: &[u8]) -> SegmentHeaderStatus {
-        let at = |offset: usize| start.get(offset..offset + HEADER_BYTES).map(Self::decode);
-        match (at(0), at(BACKUP_HEADER_OFFSET)) {
+    pub(crate) fn find(file_start: &[u8]) -> SegmentHeaderStatus {
+        let decode_at = |offset: usize| {
+            file_start
+                .get(offset..offset + HEADER_BYTES)
+                .map(Self::decode)
+        };
+        match (decode_at(0), decode_at(BACKUP_HEADER_OFFSET)) {
             (Some(SegmentHeaderStatus::Valid(header)), _)
             | (_, Some(SegmentHeaderStatus::Valid(header))) => SegmentHeaderStatus::Valid(header),
             // A bit flip in one version field leaves the other copy valid, whereas a newer release
@@ -281,10 +285,10 @@ impl SegmentHeader {
 
     /// Returns the offset and length of the bytes in which the primary or the backup differs from
     /// this header, which was read from the other copy.
-    pub(crate) fn mismatched_range(&self, start: &[u8]) -> Option<(u64, u64)> {
+    pub(crate) fn mismatched_range(&self, file_start: &[u8]) -> Option<(u64, u64)> {
         let encoded = self.encode();
         [0, BACKUP_HEADER_OFFSET].into_iter().find_map(|offset| {
-            let differs = |at: &usize| start.get(offset + at) != encoded.get(*at);
+            let differs = |index: &usize| file_start.get(offset + index) != encoded.get(*index);
             let first = (0..HEADER_BYTES).find(differs)?;
             let last = (first..HEADER_BYTES).rfind(differs)?;
             Some(((offset + first) as u64, (last - first + 1) as u64))
@@ -298,11 +302,12 @@ impl SegmentHeader {
         let mut zeroed = [0; HEADER_BYTES];
         zeroed.copy_from_slice(bytes);
         put_u32(&mut zeroed, 12, 0);
-        let number = u16_at(bytes, 8);
+        let version_number = u16_at(bytes, 8);
         let is_intact = crc32fast::hash(&zeroed) == u32_at(bytes, 12);
-        let Some(version) = SegmentFormatVersion::from_u16(number).filter(|_| is_intact) else {
-            return if number > VERSION as u16 {
-                SegmentHeaderStatus::NewerVersion(number)
+        let Some(version) = SegmentFormatVersion::from_u16(version_number).filter(|_| is_intact)
+        else {
+            return if version_number > VERSION as u16 {
+                SegmentHeaderStatus::NewerVersion(version_number)
             } else {
                 SegmentHeaderStatus::Damaged
             };

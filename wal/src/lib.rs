@@ -7,10 +7,10 @@
 //! - A **batch** holds records for several streams, register writes, trims and rewinds. It is
 //!   atomic: after a crash, all or none of it is present.
 //! - **Group commit**: a single thread writes. The next group accumulates while an fdatasync is in
-//!   flight. A [`AppendTicket`] completes once its batch's group is synced.
+//!   flight. An [`AppendTicket`] completes once its batch's group is synced.
 //!
 //! The crate is synchronous and independent of any async runtime. Everything that can be awaited is
-//! both a [`Future`] and has a blocking `wait`.
+//! a [`Future`] and also has a blocking `wait`.
 //!
 //! It is not a database: there are no key lookups and no scans across streams. Limits: a batch must
 //! fit in a segment (64 MiB by default), a register holds at most 64 KiB, and the table of streams

@@ -38,7 +38,7 @@ pub struct Log(Arc<LogInner>);
 #[derive(Debug)]
 struct LogInner {
     shared: Arc<SharedLogState>,
-    running: Mutex<Option<LogThreads>>,
+    threads: Mutex<Option<LogThreads>>,
 }
 
 #[derive(Debug)]
@@ -74,11 +74,11 @@ impl Log {
         Self::open_with_table(&options, disk, None)
     }
 
-    /// Opens a log. A new log starts with the `first` table, if one is given.
+    /// Opens a log. A new log starts with the given table, if there is one.
     pub(crate) fn open_with_table(
         options: &LogOptions,
         disk: Arc<dyn Disk>,
-        first: Option<SegmentTable>,
+        initial_table: Option<SegmentTable>,
     ) -> Result<Self, LogOpenError> {
         let dir = &options.dir;
         disk.create_dir(dir).map_err(LogOpenError::io(dir))?;
@@ -89,7 +89,7 @@ impl Log {
         let dir_lock = dir_lock.ok_or_else(|| LogOpenError::Locked { dir: dir.clone() })?;
         let listing = LogDirListing::read(disk.as_ref(), dir)?;
         let mut recovered = recover(disk.as_ref(), dir, &listing)?;
-        if let Some(table) = first.filter(|_| listing.live.is_empty()) {
+        if let Some(table) = initial_table.filter(|_| listing.live.is_empty()) {
             recovered.table = table;
         }
         // Make directory entries that a crash left unsynced durable before anything depends on
@@ -115,12 +115,12 @@ impl Log {
                 return Err(error);
             }
         };
-        let running = Mutex::new(Some(LogThreads {
+        let threads = Mutex::new(Some(LogThreads {
             writer,
             capacity: capacity_thread,
             lock: dir_lock,
         }));
-        Ok(Self(Arc::new(LogInner { shared, running })))
+        Ok(Self(Arc::new(LogInner { shared, threads })))
     }
 
     pub(crate) fn shared(&self) -> &SharedLogState {
@@ -193,11 +193,11 @@ impl Log {
             return 1.0;
         }
         let shared = &self.0.shared;
-        let fraction = |used: u64, all: u64| {
-            if all == 0 {
+        let fraction = |used: u64, total: u64| {
+            if total == 0 {
                 1.0
             } else {
-                used as f64 / all as f64
+                used as f64 / total as f64
             }
         };
         let quota = shared.pool.quota_bytes;
@@ -368,7 +368,7 @@ impl LogInner {
             writer,
             capacity: capacity_thread,
             lock: dir_lock,
-        }) = lock(&self.running).take()
+        }) = lock(&self.threads).take()
         else {
             return Ok(());
         };
@@ -445,7 +445,7 @@ fn start(
             "a segment header was recovered from its second copy; no data was lost"
         );
     }
-    let found = report.damage.clone();
+    let damages = report.damage.clone();
     let shared = SharedLogState::new(
         options.dir.clone(),
         disk,
@@ -455,18 +455,20 @@ fn start(
         pool,
         listing,
     );
-    for damage in &found {
+    for damage in &damages {
         report_damage(&shared, damage);
     }
-    let damaged = !found.is_empty();
+    let is_damaged = !damages.is_empty();
     clean_up_files(&shared, listing)?;
     let newest = listing.live.keys().next_back().copied().unwrap_or(0);
     let active = match last {
-        Some(last) if !damaged && last.header.version == VERSION => resume_segment(&shared, last)?,
+        Some(last) if !is_damaged && last.header.version == VERSION => {
+            resume_segment(&shared, last)?
+        }
         // Continue in a new segment if the last one is damaged, which is left untouched, or has an
         // older format, which is sealed.
         last => {
-            if let Some(last) = last.as_ref().filter(|_| !damaged) {
+            if let Some(last) = last.as_ref().filter(|_| !is_damaged) {
                 last.repair_tail(shared.disk.as_ref())
                     .map_err(LogOpenError::io(&last.path))?;
             }
@@ -566,11 +568,11 @@ fn create_first_segment(
 ) -> Result<ActiveSegment, LogOpenError> {
     let dir = &shared.dir;
     let table = shared.state().durable_table().encode();
-    let need = (TABLE_OFFSET + table.len() + 4 * MARKER_BYTES) as u64;
+    let needed_bytes = (TABLE_OFFSET + table.len() + 4 * MARKER_BYTES) as u64;
     let capacity = capacity::FIRST_SEGMENT_BYTES
         .min(shared.segment_bytes)
-        .max(need.next_multiple_of(4096) as u32);
-    let file = match shared.pool.take(need, true) {
+        .max(needed_bytes.next_multiple_of(4096) as u32);
+    let file = match shared.pool.take(needed_bytes, true) {
         Some(spare) => spare,
         None => capacity::create_zero_filled(shared, capacity, capacity::SpareFilePurpose::Urgent)
             .map_err(LogOpenError::io(dir))?,

@@ -69,7 +69,7 @@ pub(crate) struct OfflineSegmentEntry {
     pub(crate) opened: Option<OfflineSegment>,
     /// The end offset, according to the next segment's header.
     pub(crate) known_end: Option<u32>,
-    pub(crate) cuts: SegmentTruncations,
+    pub(crate) truncations: SegmentTruncations,
 }
 
 impl<'a> OfflineSegmentIter<'a> {
@@ -105,7 +105,7 @@ impl<'a> OfflineSegmentIter<'a> {
             number,
             opened,
             known_end,
-            cuts: next_preamble
+            truncations: next_preamble
                 .map(SegmentTruncations::from_successor)
                 .unwrap_or_default(),
         }))

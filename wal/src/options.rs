@@ -101,7 +101,7 @@ impl LogOptions {
 
     /// Returns the segment size to use on this disk.
     pub(crate) fn effective_segment_bytes(&self, disk: &dyn Disk) -> u32 {
-        let by_space = match disk.space(&self.dir) {
+        let disk_limit = match disk.space(&self.dir) {
             Ok(space) => u32::try_from(space.total_bytes / 32)
                 .unwrap_or(u32::MAX)
                 .max(MIB),
@@ -109,10 +109,10 @@ impl LogOptions {
         };
         // The quota must fit several segments: the active one, one waiting to be reclaimed, and the
         // reserve.
-        let by_quota = self.quota_bytes.map_or(u32::MAX, |quota| {
+        let quota_limit = self.quota_bytes.map_or(u32::MAX, |quota| {
             u32::try_from(quota / 8).unwrap_or(u32::MAX)
         });
-        let bytes = self.segment_bytes.min(by_space).min(by_quota);
+        let bytes = self.segment_bytes.min(disk_limit).min(quota_limit);
         let bytes = bytes.clamp(64 << 10, 1 << 31);
         bytes - bytes % format::PAGE_BYTES
     }
@@ -128,8 +128,10 @@ impl LogOptions {
         let bytes = self.reserve_bytes.min(cap.max(u64::from(segment_bytes)));
         // The table, which takes at most 1/8 of a segment, must fit with space to spare.
         let min_bytes = u64::from(segment_bytes / 4);
-        let file = bytes.clamp(min_bytes, u64::from(segment_bytes)) as u32;
-        let file = file.next_multiple_of(format::PAGE_BYTES).min(segment_bytes);
-        (file, bytes.div_ceil(u64::from(file)) as usize)
+        let file_bytes = bytes.clamp(min_bytes, u64::from(segment_bytes)) as u32;
+        let file_bytes = file_bytes
+            .next_multiple_of(format::PAGE_BYTES)
+            .min(segment_bytes);
+        (file_bytes, bytes.div_ceil(u64::from(file_bytes)) as usize)
     }
 }

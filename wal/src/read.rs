@@ -119,8 +119,8 @@ fn read(
     // Retries only if a segment was recycled concurrently, which means that its records were
     // trimmed.
     for _ in 0..8 {
-        let location = plan_read(&shared.state(), request)?;
-        let read = match location {
+        let plan = plan_read(&shared.state(), request)?;
+        let result = match plan {
             RecordReadPlan::Empty => Ok(Vec::new()),
             RecordReadPlan::Tail(slices) => {
                 // The reader has caught up, so release its segment.
@@ -136,7 +136,7 @@ fn read(
                 read_sealed(shared, request, cursor, &locator, bound)
             }
         };
-        match read {
+        match result {
             Ok(records) => return Ok(records),
             Err(SegmentReadError::Retry) => *cursor = segments::SegmentReadCursor::default(),
             Err(SegmentReadError::Fatal(error)) => return Err(error),

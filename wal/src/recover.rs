@@ -103,8 +103,8 @@ pub(crate) fn recover(
     let (chain, has_table) = segments_to_replay(disk, dir, listing, &mut replay)?;
     report.clean = chain.is_empty();
     let mut last = None;
-    for at in (0..chain.len()).rev() {
-        let (number, opened) = &chain[at];
+    for index in (0..chain.len()).rev() {
+        let (number, opened) = &chain[index];
         replay.table.begin_segment();
         let SegmentHeaderStatus::Valid(header) = opened.preamble.header_status else {
             replay.record_damage(
@@ -116,16 +116,16 @@ pub(crate) fn recover(
             last = None;
             continue;
         };
-        let oldest = at + 1 == chain.len();
-        if oldest {
+        let is_oldest = index + 1 == chain.len();
+        if is_oldest {
             replay.next_frame = header.first_frame;
         }
-        if !(oldest && has_table) {
+        if !(is_oldest && has_table) {
             let extent = (TABLE_OFFSET as u64, u64::from(header.table_bytes));
             replay.record_damage(*number, extent, DamagedSegmentPart::Table, Vec::new());
         }
         // The second-newest segment is always retained in case the newest table is damaged.
-        if at == 0 && header.previous != 0 && !listing.live.contains_key(&header.previous) {
+        if index == 0 && header.previous != 0 && !listing.live.contains_key(&header.previous) {
             replay.record_damage(
                 header.previous,
                 (0, 0),
@@ -134,7 +134,8 @@ pub(crate) fn recover(
             );
         }
         let known_end =
-            at.checked_sub(1)
+            index
+                .checked_sub(1)
                 .and_then(|next| match chain[next].1.preamble.header_status {
                     SegmentHeaderStatus::Valid(next) if next.previous == *number => {
                         Some(next.previous_end)
@@ -142,9 +143,9 @@ pub(crate) fn recover(
                     _ => None,
                 });
         let replayed = replay
-            .replay_segment(opened.file.as_ref(), &header, known_end, at == 0)
+            .replay_segment(opened.file.as_ref(), &header, known_end, index == 0)
             .map_err(LogOpenError::io(&opened.path))?;
-        if at == 0 {
+        if index == 0 {
             report.clean = replayed.closed;
             report.torn_bytes = replayed.torn_bytes;
             last = Some(RecoveredSegment {
@@ -199,27 +200,27 @@ impl RecoveredSegment {
         // A failed sync may have left unwritten pages marked clean. Rewrite them so that this sync
         // covers them.
         let mut bytes = vec![0; (self.end - self.unsynced).min(REWRITE_CHUNK_BYTES) as usize];
-        let mut at = self.unsynced;
-        while at < self.end {
-            let step = (self.end - at).min(REWRITE_CHUNK_BYTES);
-            let read = file.read_at(&mut bytes[..step as usize], u64::from(at))?;
+        let mut offset = self.unsynced;
+        while offset < self.end {
+            let chunk_len = (self.end - offset).min(REWRITE_CHUNK_BYTES);
+            let read = file.read_at(&mut bytes[..chunk_len as usize], u64::from(offset))?;
             if read == 0 {
                 break;
             }
-            file.write_at(&bytes[..read], u64::from(at))?;
-            at += read as u32;
+            file.write_at(&bytes[..read], u64::from(offset))?;
+            offset += read as u32;
         }
         let zeros = vec![0; 64 << 10];
-        let mut at = self.end;
+        let mut offset = self.end;
         let dirty_end = self.dirty_end.max(
             self.end
                 .next_multiple_of(PAGE_BYTES)
                 .min(self.header.capacity),
         );
-        while at < dirty_end {
-            let step = (dirty_end - at).min(zeros.len() as u32);
-            file.write_at(&zeros[..step as usize], u64::from(at))?;
-            at += step;
+        while offset < dirty_end {
+            let chunk_len = (dirty_end - offset).min(zeros.len() as u32);
+            file.write_at(&zeros[..chunk_len as usize], u64::from(offset))?;
+            offset += chunk_len;
         }
         file.sync_data()?;
         Ok(file)

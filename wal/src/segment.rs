@@ -25,7 +25,7 @@ const ZERO_AHEAD_BYTES: u32 = 256 << 10;
 pub(crate) struct SpareFile {
     pub(crate) path: PathBuf,
     pub(crate) capacity: u32,
-    /// See [`ActiveSegment::recycled`].
+    /// See [`ActiveSegment::used`].
     pub(crate) used: u32,
 }
 
@@ -76,12 +76,12 @@ impl ActiveSegment {
     /// sync.
     pub(crate) fn padded_end(&mut self, end: u32, bytes: usize) -> u32 {
         let capacity = self.header.capacity;
-        let step = if end > self.used && bytes <= ZERO_AHEAD_BYTES as usize / 2 {
+        let alignment = if end > self.used && bytes <= ZERO_AHEAD_BYTES as usize / 2 {
             ZERO_AHEAD_BYTES
         } else {
             PAGE_BYTES
         };
-        let padded = end.next_multiple_of(step).min(capacity);
+        let padded = end.next_multiple_of(alignment).min(capacity);
         self.used = self.used.max(padded);
         padded
     }
@@ -114,10 +114,10 @@ pub(crate) struct SegmentPreamble {
 
 /// Reads a segment's header and table.
 pub(crate) fn read_preamble(file: &dyn DiskFile) -> io::Result<SegmentPreamble> {
-    let mut start = vec![0; BACKUP_HEADER_OFFSET + HEADER_BYTES];
-    let read = read_skipping_bad_pages(file, &mut start, 0, |_, _| {})?;
-    start.truncate(read);
-    let header_status = SegmentHeader::find(&start);
+    let mut file_start = vec![0; BACKUP_HEADER_OFFSET + HEADER_BYTES];
+    let read = read_skipping_bad_pages(file, &mut file_start, 0, |_, _| {})?;
+    file_start.truncate(read);
+    let header_status = SegmentHeader::find(&file_start);
     let SegmentHeaderStatus::Valid(header) = header_status else {
         return Ok(SegmentPreamble {
             header_status,
@@ -125,7 +125,7 @@ pub(crate) fn read_preamble(file: &dyn DiskFile) -> io::Result<SegmentPreamble> 
             header_mismatch: None,
         });
     };
-    let header_mismatch = header.mismatched_range(&start);
+    let header_mismatch = header.mismatched_range(&file_start);
     let mut bytes = vec![0; header.table_bytes as usize];
     // Treat a completely unreadable table as damaged.
     let read =
@@ -177,17 +177,17 @@ pub(crate) fn activate(
     header.table_checksum = header.seed().checksum(table);
     let encoded = header.encode();
     // Write the whole page that will hold the first frame, so that no page has to be read back in.
-    let mut start = vec![
+    let mut preamble = vec![
         0;
         header
             .frames_offset()
             .next_multiple_of(PAGE_BYTES)
             .min(capacity) as usize
     ];
-    start[..HEADER_BYTES].copy_from_slice(&encoded);
-    start[BACKUP_HEADER_OFFSET..BACKUP_HEADER_OFFSET + HEADER_BYTES].copy_from_slice(&encoded);
-    start[TABLE_OFFSET..TABLE_OFFSET + table.len()].copy_from_slice(table);
-    file.write_at(&start, 0)?;
+    preamble[..HEADER_BYTES].copy_from_slice(&encoded);
+    preamble[BACKUP_HEADER_OFFSET..BACKUP_HEADER_OFFSET + HEADER_BYTES].copy_from_slice(&encoded);
+    preamble[TABLE_OFFSET..TABLE_OFFSET + table.len()].copy_from_slice(table);
+    file.write_at(&preamble, 0)?;
     file.sync_data()?;
     let path = LogFileName::Live(header.number).path(dir);
     disk.rename(&spare.path, &path)?;
@@ -200,7 +200,7 @@ pub(crate) fn activate(
         file,
         pin,
         end: header.frames_offset(),
-        used: spare.used.max(start.len() as u32),
+        used: spare.used.max(preamble.len() as u32),
     })
 }
 
@@ -210,9 +210,9 @@ mod tests {
     use crate::disk::NativeDisk;
 
     fn active_segment(used: u32) -> ActiveSegment {
-        let dir = tempfile::tempdir().expect("a directory");
+        let dir = tempfile::tempdir().expect("failed to create a temporary directory");
         let path = dir.path().join("spare");
-        std::fs::write(&path, []).expect("a file");
+        std::fs::write(&path, []).expect("failed to create the spare file");
         let spare = SpareFile {
             path,
             capacity: 1 << 20,
@@ -224,29 +224,30 @@ mod tests {
             previous_end: 0,
             first_frame: 0,
         };
-        activate(&NativeDisk, dir.path(), &spare, position, &[]).expect("a segment")
+        activate(&NativeDisk, dir.path(), &spare, position, &[])
+            .expect("failed to activate the segment")
     }
 
     #[test]
     fn zeros_are_written_ahead_in_preallocated_space() {
         const KIB: u32 = 1 << 10;
-        let mut used = active_segment(1 << 20);
-        assert_eq!(used.padded_end(17 * KIB, 1024), 20 * KIB);
+        let mut recycled = active_segment(1 << 20);
+        assert_eq!(recycled.padded_end(17 * KIB, 1024), 20 * KIB);
 
-        let mut allocated = active_segment(0);
-        assert_eq!(allocated.padded_end(17 * KIB, 1024), 256 * KIB);
+        let mut preallocated = active_segment(0);
+        assert_eq!(preallocated.padded_end(17 * KIB, 1024), 256 * KIB);
         assert_eq!(
-            allocated.padded_end(21 * KIB, 1024),
+            preallocated.padded_end(21 * KIB, 1024),
             24 * KIB,
             "already padded"
         );
-        assert_eq!(allocated.padded_end(257 * KIB, 1024), 512 * KIB);
+        assert_eq!(preallocated.padded_end(257 * KIB, 1024), 512 * KIB);
         let large = 200 << 10;
         assert_eq!(
-            allocated.padded_end(601 * KIB, large),
+            preallocated.padded_end(601 * KIB, large),
             604 * KIB,
-            "it is large enough"
+            "a large group is padded only to the end of its page"
         );
-        assert_eq!(allocated.padded_end(1023 * KIB, 1024), 1024 * KIB);
+        assert_eq!(preallocated.padded_end(1023 * KIB, 1024), 1024 * KIB);
     }
 }

@@ -30,8 +30,8 @@ use crate::shared::state::{LogMemoryState, LogPhase};
 use crate::signal::{BatchWaiter, LogWakeSignal};
 
 /// Maximum number of failed batch ranges to retain. Beyond it, the oldest two are merged along with
-/// the batches between them. A ticket that is checked that late may then report `FailedLsnRanges`
-/// for a durable batch, but never the reverse.
+/// the batches between them. A ticket that is checked that late may then report a failure for a
+/// durable batch, but never the reverse.
 const FAILED_RANGES_MAX: usize = 4096;
 
 /// State shared by a log's handles, its writer and its capacity thread.
@@ -127,8 +127,8 @@ impl SharedLogState {
 
     /// Returns the total size of the log's files.
     pub(crate) fn disk_bytes(&self) -> u64 {
-        let live: u64 = self.state().live.values().map(|pin| pin.bytes).sum();
-        live + self.pool.bytes()
+        let live_bytes: u64 = self.state().live.values().map(|pin| pin.bytes).sum();
+        live_bytes + self.pool.bytes()
     }
 
     /// I7: marks a segment's file so that it is never written, synced or recycled again.
@@ -143,12 +143,12 @@ impl SharedLogState {
     /// I6: counts damage and prevents the segment's file from being recycled. Returns `true` the
     /// first time this damage is found.
     pub(crate) fn record_damage(&self, segment: u64, offset: u64) -> bool {
-        let (first, is_new_segment) = self.quarantine.record(segment, offset);
+        let (is_first_report, is_new_segment) = self.quarantine.record(segment, offset);
         if is_new_segment {
             let linked = match self.link_quarantined(segment) {
                 Ok(()) => true,
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => true,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => return first,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return is_first_report,
                 Err(error) => {
                     tracing::warn!(segment, %error, "cannot create a quarantine link for a damaged segment; it will be renamed \
                      when it is reclaimed");
@@ -157,10 +157,10 @@ impl SharedLogState {
             };
             self.quarantine.insert(segment, linked);
         }
-        if first {
+        if is_first_report {
             self.state().counts.damage += 1;
         }
-        first
+        is_first_report
     }
 
     /// Hard-links a segment's file under its quarantine name, which preserves it when the segment

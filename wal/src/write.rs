@@ -59,7 +59,7 @@ pub(crate) struct LogSegmentWriter {
     synced_frame: u64,
     last_sync: Instant,
     /// Whether a marker follows the last group.
-    marked: bool,
+    has_marker: bool,
     /// Number of consecutive failed writes.
     failures: u32,
     /// Until this time, the writer spins for the next batch instead of sleeping.
@@ -68,9 +68,10 @@ pub(crate) struct LogSegmentWriter {
     last_woken: usize,
     group: Vec<DequeuedBatch>,
     locations: Vec<FrameLocation>,
-    /// The group's frames. Those up to `sealed` have their numbers and checksums.
+    /// The group's frames. Those in the first `sealed_bytes` bytes have their numbers and
+    /// checksums.
     buffer: Vec<u8>,
-    sealed: usize,
+    sealed_bytes: usize,
     checksums: Vec<u8>,
     /// The frame compressor, if compression is enabled.
     compressor: Option<FrameCompressor>,
@@ -107,14 +108,14 @@ impl LogSegmentWriter {
             next_frame,
             synced_frame: next_frame,
             last_sync: Instant::now(),
-            marked: true,
+            has_marker: true,
             failures: 0,
             spin_until: Instant::now(),
             last_woken: 0,
             group: Vec::new(),
             locations: Vec::new(),
             buffer: Vec::new(),
-            sealed: 0,
+            sealed_bytes: 0,
             checksums: Vec::new(),
             compressor: (options.compression == BatchCompression::Lz4)
                 .then(FrameCompressor::default),
@@ -172,27 +173,30 @@ impl LogSegmentWriter {
                 state = shared.state();
                 continue;
             }
-            let due = match self.policy {
+            let timed_task = match self.policy {
                 SyncPolicy::Interval(interval) if self.is_unsynced() => {
                     Some((self.last_sync + interval, LogWriterTask::Sync))
                 }
-                SyncPolicy::Always if !self.marked => {
+                SyncPolicy::Always if !self.has_marker => {
                     Some((idle_since + IDLE_MARKER_DELAY, LogWriterTask::WriteMarker))
                 }
                 _ => None,
             };
             state.writer_is_idle = true;
-            let poisoned = std::sync::PoisonError::into_inner;
-            state = match due {
-                None => shared.writer_wakeup.wait(state).unwrap_or_else(poisoned),
-                Some((at, task)) => {
-                    let remaining = at.saturating_duration_since(Instant::now());
+            let ignore_poison = std::sync::PoisonError::into_inner;
+            state = match timed_task {
+                None => shared
+                    .writer_wakeup
+                    .wait(state)
+                    .unwrap_or_else(ignore_poison),
+                Some((deadline, task)) => {
+                    let remaining = deadline.saturating_duration_since(Instant::now());
                     if remaining == Duration::ZERO {
                         state.writer_is_idle = false;
                         return task;
                     }
-                    let waited = shared.writer_wakeup.wait_timeout(state, remaining);
-                    waited.unwrap_or_else(std::sync::PoisonError::into_inner).0
+                    let result = shared.writer_wakeup.wait_timeout(state, remaining);
+                    result.unwrap_or_else(std::sync::PoisonError::into_inner).0
                 }
             };
             state.writer_is_idle = false;
@@ -218,7 +222,7 @@ impl LogSegmentWriter {
         }
         self.group.clear();
         self.buffer.clear();
-        self.sealed = 0;
+        self.sealed_bytes = 0;
         // Do not retain the allocation of one large batch forever.
         self.buffer.shrink_to(2 * self.group_bytes_max);
         self.locations.clear();
@@ -241,9 +245,9 @@ impl LogSegmentWriter {
             next.map_or((0, true), |batch| (batch.bytes.len(), batch.reserved))
         };
         if !self.group.is_empty() {
-            let before = self.begin_page();
+            let previous_end = self.begin_page();
             self.gather(space);
-            self.write_group(before);
+            self.write_group(previous_end);
         } else if needed_bytes > 0 {
             match self.roll(needed_bytes, reserved) {
                 Ok(()) => {}
@@ -303,12 +307,12 @@ impl LogSegmentWriter {
     }
 
     /// Writes and syncs the assembled group, then wakes its waiters.
-    fn write_group(&mut self, before: u32) {
+    fn write_group(&mut self, previous_end: u32) {
         let end = self.active.end + self.buffer.len() as u32;
         let frames = self.group.len() as u64;
         let sync = self.policy == SyncPolicy::Always;
         if let Err(error) = self.write_buffer(sync) {
-            self.active.end = before;
+            self.active.end = previous_end;
             self.fail_group(&error);
             return;
         }
@@ -317,7 +321,7 @@ impl LogSegmentWriter {
         if sync {
             self.record_sync();
         }
-        self.marked = false;
+        self.has_marker = false;
         self.failures = 0;
         let (published, out_of_space) = {
             let mut state = self.shared.state();
@@ -347,12 +351,12 @@ impl LogSegmentWriter {
     /// Lays out the group's frames from index `from` on and fills in their numbers and checksums.
     fn seal_from(&mut self, from: usize) {
         let seed = self.active.header.seed();
-        for (at, batch) in self.group.iter().enumerate().skip(from) {
-            let start = self.sealed;
+        for (index, batch) in self.group.iter().enumerate().skip(from) {
+            let start = self.sealed_bytes;
             if let Some(frame) = &batch.frame {
                 self.buffer.extend_from_slice(frame);
             }
-            let numbers = (self.next_frame + at as u64, self.synced_frame);
+            let numbers = (self.next_frame + index as u64, self.synced_frame);
             let appends = batch
                 .spans
                 .iter()
@@ -362,17 +366,17 @@ impl LogSegmentWriter {
             seal(seed, frame, numbers, &mut self.checksums, |_| {
                 Seq(seqs.next().unwrap_or_default())
             });
-            self.sealed = start + batch.bytes;
+            self.sealed_bytes = start + batch.bytes;
             let is_compressed = match &mut self.compressor {
                 Some(compressor) => compress_frame(seed, &mut self.buffer, start, compressor),
                 None => false,
             };
             if is_compressed {
-                self.sealed = self.buffer.len();
+                self.sealed_bytes = self.buffer.len();
             }
             self.locations.push(FrameLocation {
                 start: self.active.end + start as u32,
-                end: self.active.end + self.sealed as u32,
+                end: self.active.end + self.sealed_bytes as u32,
                 uncompressed_bytes: is_compressed.then_some(batch.bytes as u32),
             });
         }
@@ -380,16 +384,16 @@ impl LogSegmentWriter {
 
     /// Writes the buffer at the end of the segment, followed by zero padding.
     fn write_buffer(&mut self, sync: bool) -> io::Result<()> {
-        let frames = self.buffer.len();
-        let end = self.active.end + frames as u32;
-        let padded = self.active.padded_end(end, frames);
-        self.buffer.resize(frames + (padded - end) as usize, 0);
-        let (file, at) = (&self.active.file, u64::from(self.active.end));
+        let frame_bytes = self.buffer.len();
+        let end = self.active.end + frame_bytes as u32;
+        let padded = self.active.padded_end(end, frame_bytes);
+        self.buffer.resize(frame_bytes + (padded - end) as usize, 0);
+        let (file, offset) = (&self.active.file, u64::from(self.active.end));
         if sync {
             // I1: sync before anything is acknowledged.
-            file.write_and_sync(&self.buffer, at)
+            file.write_and_sync(&self.buffer, offset)
         } else {
-            file.write_at(&self.buffer, at)
+            file.write_at(&self.buffer, offset)
         }
     }
 
@@ -426,11 +430,11 @@ impl LogSegmentWriter {
     /// Writes a marker frame, which records that everything before it is durable or that the log is
     /// closed.
     fn write_marker(&mut self, close: bool) {
-        self.marked = true;
+        self.has_marker = true;
         if self.poisoned || self.active.next_page() == self.active.header.capacity {
             return;
         }
-        let before = self.begin_page();
+        let previous_end = self.begin_page();
         self.buffer.clear();
         self.buffer.extend_from_slice(&Batch::marker(close).buffer);
         let seed = self.active.header.seed();
@@ -440,11 +444,11 @@ impl LogSegmentWriter {
         });
         debug_assert!(self.buffer.len() >= FRAME_BYTES);
         let end = self.active.end + self.buffer.len() as u32;
-        let written = self
+        let result = self
             .background_sync
             .finish()
             .and_then(|()| self.write_buffer(close));
-        match written {
+        match result {
             Ok(()) => {
                 self.active.end = end;
                 self.next_frame += 1;
@@ -456,7 +460,7 @@ impl LogSegmentWriter {
                 }
             }
             Err(error) => {
-                self.active.end = before;
+                self.active.end = previous_end;
                 self.fail_group(&error);
             }
         }

@@ -73,11 +73,11 @@ pub(crate) fn read_all(log: &Log, stream: StreamId, from: Seq) -> Vec<LogStreamR
             records: 7,
             bytes: 2000,
         };
-        let read = reader.read(limit).unwrap();
-        if read.is_empty() {
+        let chunk = reader.read(limit).unwrap();
+        if chunk.is_empty() {
             return records;
         }
-        records.extend(read);
+        records.extend(chunk);
     }
 }
 
@@ -156,8 +156,8 @@ fn many_segments_are_read_back_in_order() {
         for (stream, id) in ids.iter().enumerate() {
             let records = read_all(&log, *id, Seq::ZERO);
             assert_eq!(records.len() as u64, count);
-            for (n, got) in records.iter().enumerate() {
-                assert_eq!(got.payload, record(stream as u64, n as u64));
+            for (n, actual) in records.iter().enumerate() {
+                assert_eq!(actual.payload, record(stream as u64, n as u64));
             }
         }
     }

@@ -40,36 +40,39 @@ fn wait_until_shrunk_to(log: &Log, segments: u64) {
 fn dead_letter_does_not_pin_later_segments() {
     let disk = SimDisk::new(1);
     let log = disk.open_log(small_options()).unwrap();
-    let dead = log.stream("dead").unwrap();
-    append(&log, dead, &[b"first", b"second"]);
+    let dead_letters = log.stream("dead").unwrap();
+    append(&log, dead_letters, &[b"first", b"second"]);
     for round in 0..5 {
         generate_traffic(&log, 10);
         wait_until_shrunk_to(&log, 4);
         assert_eq!(
-            payloads(&read_all(&log, dead, Seq::ZERO)),
+            payloads(&read_all(&log, dead_letters, Seq::ZERO)),
             [&b"first"[..], b"second"]
         );
         assert!(log.stats().moved_bytes > 0, "{round}");
     }
     let copy = disk.copy();
-    let second = log.reader(dead, Seq(1)).read(ALL).unwrap();
+    let second = log.reader(dead_letters, Seq(1)).read(ALL).unwrap();
     assert_eq!(payloads(&second), [b"second"]);
     // A relocated record is trimmed like any other.
-    append(&log, dead, &[b"third"]);
-    commit_batch(&log, |batch| batch.trim(dead, Seq(1))).unwrap();
+    append(&log, dead_letters, &[b"third"]);
+    commit_batch(&log, |batch| batch.trim(dead_letters, Seq(1))).unwrap();
     assert!(matches!(
-        log.read(dead, Seq::ZERO, ALL, ReadVisibility::Durable),
+        log.read(dead_letters, Seq::ZERO, ALL, ReadVisibility::Durable),
         Err(LogReadError::Trimmed { first: Seq(1) })
     ));
     assert_eq!(
-        payloads(&read_all(&log, dead, Seq(1))),
+        payloads(&read_all(&log, dead_letters, Seq(1))),
         [&b"second"[..], b"third"]
     );
     drop(log);
     for disk in [disk, copy] {
         let log = disk.open_log(small_options()).unwrap();
         assert!(log.recovery().damage.is_empty());
-        assert_eq!(payloads(&read_all(&log, dead, Seq(1)))[0], b"second");
+        assert_eq!(
+            payloads(&read_all(&log, dead_letters, Seq(1)))[0],
+            b"second"
+        );
     }
 }
 
@@ -83,9 +86,9 @@ fn assert_contents(log: &Log, lagging: &LaggingStreams, seed: u64) {
             (bounds.first.0, bounds.next.0),
             (*first, first + expected.len() as u64)
         );
-        let found = read_all(log, *stream, Seq(*first));
+        let actual = read_all(log, *stream, Seq(*first));
         assert!(
-            payloads(&found) == *expected,
+            payloads(&actual) == *expected,
             "seed {seed}, stream {stream}"
         );
     }
@@ -153,53 +156,53 @@ fn relocated_records_survive_trims_rewinds_crashes_and_further_relocation() {
 fn i6_damage_found_during_relocation_is_reported_and_the_rest_is_served() {
     let disk = SimDisk::new(3);
     let log = disk.open_log(small_options()).unwrap();
-    let dead = log.stream("dead").unwrap();
+    let dead_letters = log.stream("dead").unwrap();
     for n in 0..20_u8 {
-        append(&log, dead, &[&[n; 200]]);
+        append(&log, dead_letters, &[&[n; 200]]);
     }
     log.close().unwrap();
     drop(log);
     let disk = disk.copy();
     let segment = disk.segments().remove(0);
     disk.change(&segment, |bytes| {
-        let at = bytes
+        let offset = bytes
             .windows(200)
             .position(|bytes| bytes == [11; 200])
             .unwrap();
-        bytes[at + 100] ^= 1;
+        bytes[offset + 100] ^= 1;
     });
     let log = disk.open_log(small_options()).unwrap();
     generate_traffic(&log, 12);
     wait_until_shrunk_to(&log, 4);
     for log in [log, disk.copy().open_log(small_options()).unwrap()] {
-        let before = read_all_skipping_damage(&log, dead);
-        assert_eq!(before, (0..20).filter(|n| *n != 11).collect::<Vec<u8>>());
+        let served = read_all_skipping_damage(&log, dead_letters);
+        assert_eq!(served, (0..20).filter(|n| *n != 11).collect::<Vec<u8>>());
         let error = log
-            .read(dead, Seq(11), ALL, ReadVisibility::Durable)
+            .read(dead_letters, Seq(11), ALL, ReadVisibility::Durable)
             .unwrap_err();
         let LogReadError::Damaged { from, to, .. } = error else {
             panic!("{error}")
         };
         assert_eq!((from, to), (Seq(11), Seq(12)));
     }
-    let damaged = disk
+    let damaged_files = disk
         .files()
         .iter()
         .filter(|path| path.to_string_lossy().contains("damaged-"))
         .count();
-    assert_eq!(damaged, 1, "the damaged file is kept");
+    assert_eq!(damaged_files, 1, "the damaged file is kept");
 }
 
 fn read_all_skipping_damage(log: &Log, stream: StreamId) -> Vec<u8> {
-    let (mut reader, mut found) = (log.reader(stream, Seq::ZERO), Vec::new());
+    let (mut reader, mut served) = (log.reader(stream, Seq::ZERO), Vec::new());
     while reader.position() < log.bounds(stream).unwrap().durable {
         match reader.read(ALL) {
-            Ok(records) => found.extend(records.iter().map(|record| record.payload[0])),
+            Ok(records) => served.extend(records.iter().map(|record| record.payload[0])),
             Err(LogReadError::Damaged { to, .. }) => reader.seek(to),
             Err(error) => panic!("{error}"),
         }
     }
-    found
+    served
 }
 
 /// One segment is permanently missing, so readers search all the others for each record while those
@@ -211,8 +214,8 @@ fn i6_record_relocated_during_search_is_not_reported_lost() {
     for seed in 0..if is_long { 1000 } else { 200 } {
         let disk = SimDisk::new(seed);
         let log = disk.open_log(small_options()).unwrap();
-        let dead = log.stream("dead").unwrap();
-        append(&log, dead, &[&[1; 100]]);
+        let dead_letters = log.stream("dead").unwrap();
+        append(&log, dead_letters, &[&[1; 100]]);
         let backlog = log.stream("backlog").unwrap();
         append_numbered(&log, backlog, 0..400);
         log.close().unwrap();
@@ -229,8 +232,8 @@ fn i6_record_relocated_during_search_is_not_reported_lost() {
                 done.store(true, Ordering::Release);
             });
             while !done.load(Ordering::Acquire) {
-                let found = log.read(dead, Seq::ZERO, ALL, ReadVisibility::Durable);
-                assert_eq!(found.unwrap().len(), 1, "seed {seed}");
+                let records = log.read(dead_letters, Seq::ZERO, ALL, ReadVisibility::Durable);
+                assert_eq!(records.unwrap().len(), 1, "seed {seed}");
             }
         });
     }
@@ -247,16 +250,19 @@ fn os_sync_policy_deletes_old_segments_only_when_safe() {
                 ..small_options()
             })
             .unwrap();
-        let dead = log.stream("dead").unwrap();
-        append(&log, dead, &[b"first"]);
+        let dead_letters = log.stream("dead").unwrap();
+        append(&log, dead_letters, &[b"first"]);
         generate_traffic(&log, 8);
         wait_until_shrunk_to(&log, 4);
-        let after = disk.crash(seed).open_log(small_options()).unwrap();
-        assert!(after.recovery().damage.is_empty(), "seed {seed}");
-        assert_eq!(payloads(&read_all(&after, dead, Seq::ZERO)), [b"first"]);
-        let bus = after.find_stream("bus").unwrap();
-        let first = after.bounds(bus).unwrap().first;
-        read_all(&after, bus, first);
+        let recovered = disk.crash(seed).open_log(small_options()).unwrap();
+        assert!(recovered.recovery().damage.is_empty(), "seed {seed}");
+        assert_eq!(
+            payloads(&read_all(&recovered, dead_letters, Seq::ZERO)),
+            [b"first"]
+        );
+        let bus = recovered.find_stream("bus").unwrap();
+        let first = recovered.bounds(bus).unwrap().first;
+        read_all(&recovered, bus, first);
     }
 }
 
@@ -281,14 +287,14 @@ fn log_with_relocated_records_passes_verification() {
         ..small_options()
     };
     let log = Log::open(options).unwrap();
-    let dead = log.stream("dead").unwrap();
-    append(&log, dead, &[&[1; 500], &[2; 500]]);
+    let dead_letters = log.stream("dead").unwrap();
+    append(&log, dead_letters, &[&[1; 500], &[2; 500]]);
     generate_traffic(&log, 10);
     wait_until_shrunk_to(&log, 4);
     log.close().unwrap();
-    let found = verify(dir.path()).unwrap();
-    assert!(found.healthy, "{:?}", found.damage);
-    let stream = found
+    let report = verify(dir.path()).unwrap();
+    assert!(report.healthy, "{:?}", report.damage);
+    let stream = report
         .inspection
         .streams
         .iter()

@@ -56,10 +56,10 @@ fn compressed_records_are_served_normally_and_use_less_space() {
                 records: 3,
                 bytes: usize::MAX,
             };
-            let found = log
+            let records = log
                 .read(a, Seq(333), limit, ReadVisibility::Durable)
                 .unwrap();
-            assert_eq!(payloads(&found), expected[333..336]);
+            assert_eq!(payloads(&records), expected[333..336]);
         }
         segments
     });
@@ -80,8 +80,8 @@ fn rewind_within_compressed_batch_drops_the_right_records() {
     })
     .unwrap();
     for log in [log, disk.copy().open_log(lz4_options()).unwrap()] {
-        let found = read_all(&log, a, Seq::ZERO);
-        assert_eq!(payloads(&found), [&b"0"[..], &[1; 400], &[3; 400]]);
+        let records = read_all(&log, a, Seq::ZERO);
+        assert_eq!(payloads(&records), [&b"0"[..], &[1; 400], &[3; 400]]);
     }
 }
 
@@ -109,17 +109,20 @@ fn i6_damaged_compressed_batch_is_lost_and_reported_exactly() {
     let mut bytes = std::fs::read(&segment).unwrap();
     let frames: Vec<usize> = (8192..bytes.len() - 4)
         .step_by(8)
-        .filter(|at| bytes[*at..*at + 4] == *b"HFRM")
+        .filter(|offset| bytes[*offset..*offset + 4] == *b"HFRM")
         .collect();
     // The last bytes of a compressed frame belong to its compressed block.
-    let field = |at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap());
-    let victim = frames.into_iter().find(|at| field(at + 28) > 0).unwrap();
+    let field = |offset: usize| u32::from_le_bytes(bytes[offset..offset + 4].try_into().unwrap());
+    let victim = frames
+        .into_iter()
+        .find(|offset| field(offset + 28) > 0)
+        .unwrap();
     let end = victim + field(victim + 4) as usize;
     bytes[end - 12] ^= 1;
     std::fs::write(&segment, bytes).unwrap();
 
-    let found = verify(dir.path()).unwrap();
-    let mut lost: Vec<_> = found
+    let report = verify(dir.path()).unwrap();
+    let mut lost: Vec<_> = report
         .damage
         .iter()
         .flat_map(|damage| &damage.lost)

@@ -8,10 +8,13 @@ use hermod_wal::{AppendTicket, Batch, Log, Seq, StreamId, verify};
 
 /// Returns the start and end offsets of the last frame in a segment.
 fn last_frame(bytes: &[u8]) -> (usize, usize) {
-    let magic = |at: &usize| &bytes[*at..*at + 4] == b"HFRM";
-    let at = (8192..bytes.len() - 4).step_by(8).rfind(magic).unwrap();
-    let length = u32::from_le_bytes(bytes[at + 4..at + 8].try_into().unwrap());
-    (at, at + length as usize)
+    let is_frame_start = |offset: &usize| &bytes[*offset..*offset + 4] == b"HFRM";
+    let offset = (8192..bytes.len() - 4)
+        .step_by(8)
+        .rfind(is_frame_start)
+        .unwrap();
+    let length = u32::from_le_bytes(bytes[offset + 4..offset + 8].try_into().unwrap());
+    (offset, offset + length as usize)
 }
 
 #[test]
@@ -39,8 +42,8 @@ fn batch_is_atomic_wherever_it_is_torn() {
     }
     let image = disk.copy();
     let segment = image.segments().pop().unwrap();
-    let (at, end) = last_frame(&image.content(&segment));
-    for cut in at..=end {
+    let (start, end) = last_frame(&image.content(&segment));
+    for cut in start..=end {
         let disk = image.copy();
         disk.change(&segment, |bytes| bytes[cut..end].fill(0));
         // Trailing zeros are padding or a checksum that happens to end in zeros, so zeroing them
@@ -114,7 +117,7 @@ fn start_append(log: &Log, stream: StreamId, payload: &[u8]) -> AppendTicket {
 fn find(bytes: &[u8], payload: &[u8]) -> Option<usize> {
     bytes
         .windows(payload.len())
-        .position(|found| found == payload)
+        .position(|window| window == payload)
 }
 
 /// The first batch of a torn group is lost and the others are intact. The next writer reuses the
@@ -126,8 +129,8 @@ fn remainder_of_torn_group_never_follows_later_writes() {
     for torn_bytes in [6, 4096 - 40 - 24] {
         let torn = [1, 2, 3].map(|n| vec![n; torn_bytes]);
         let (image, segment) = unsynced_group([&torn[0], &torn[1], &torn[2]]);
-        let at = find(&image.content(&segment), &torn[0]).unwrap();
-        image.change(&segment, |bytes| bytes[at] ^= 1);
+        let offset = find(&image.content(&segment), &torn[0]).unwrap();
+        image.change(&segment, |bytes| bytes[offset] ^= 1);
         for next_bytes in [6, 7, 100, 4096 - 40 - 24, 5000] {
             let disk = image.copy();
             let log = disk.open_log(small_options()).unwrap();
@@ -137,9 +140,9 @@ fn remainder_of_torn_group_never_follows_later_writes() {
             append(&log, a, &[&vec![9; next_bytes]]);
             // The process dies before writing anything after it.
             let log = disk.copy().open_log(small_options()).unwrap();
-            let found = read_all(&log, a, Seq::ZERO);
+            let records = read_all(&log, a, Seq::ZERO);
             assert_eq!(
-                payloads(&found),
+                payloads(&records),
                 [&b"0"[..], b"blocks", &vec![9; next_bytes]]
             );
         }
@@ -156,11 +159,11 @@ fn rewound_records_never_reappear_even_from_recycled_file() {
         for n in 0..40_u8 {
             append(&log, a, &[&[generation, n].repeat(700)]);
         }
-        let middle = disk.crash(u64::from(generation));
-        let check = middle.open_log(small_options()).unwrap();
-        let id = check.find_stream("a").unwrap();
-        let first = check.bounds(id).unwrap().first;
-        for record in read_all(&check, id, first) {
+        let crashed = disk.crash(u64::from(generation));
+        let recovered = crashed.open_log(small_options()).unwrap();
+        let id = recovered.find_stream("a").unwrap();
+        let first = recovered.bounds(id).unwrap().first;
+        for record in read_all(&recovered, id, first) {
             assert_eq!(record.payload[0], generation, "{}", record.seq);
         }
         commit_batch(&log, |batch| batch.rewind(a, Seq::ZERO)).unwrap();

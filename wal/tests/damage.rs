@@ -98,11 +98,11 @@ fn i6_damaged_record_in_old_segment_is_reported_and_the_rest_is_served() {
         })
         .unwrap()
         + 9;
-    let at = content
+    let offset = content
         .windows(1000)
         .position(|bytes| bytes == expected_payload(n))
         .unwrap();
-    disk.change(victim, |bytes| bytes[at + 500] ^= 0x10);
+    disk.change(victim, |bytes| bytes[offset + 500] ^= 0x10);
     let log = disk.open_log(small_options()).unwrap();
     assert!(
         log.recovery().damage.is_empty(),
@@ -269,15 +269,15 @@ fn damaged_table_in_oldest_segment_loses_nothing_and_reports_no_loss() {
     log.close().unwrap();
     let disk = disk.copy();
     disk.change(&disk.segments()[0], |bytes| bytes[8192 + 30] ^= 4);
-    let found = disk.verify("/log").unwrap();
-    let [damage] = &found.damage[..] else {
-        panic!("{:?}", found.damage)
+    let report = disk.verify("/log").unwrap();
+    let [damage] = &report.damage[..] else {
+        panic!("{:?}", report.damage)
     };
     assert_eq!(
         (damage.part, &damage.lost[..]),
         (DamagedSegmentPart::Table, &[][..])
     );
-    for stream in found.inspection.streams {
+    for stream in report.inspection.streams {
         assert_eq!(stream.records, count - 100, "{}", stream.name);
     }
 }
@@ -296,7 +296,7 @@ fn damage_before_last_group_is_not_mistaken_for_torn_tail() {
     let content = disk.content(&segment);
     let frames: Vec<_> = (8192..content.len() - 4)
         .step_by(8)
-        .filter(|at| &content[*at..at + 4] == b"HFRM")
+        .filter(|offset| &content[*offset..offset + 4] == b"HFRM")
         .collect();
     disk.change(&segment, |bytes| bytes[frames[5] + 40 + 24] ^= 1);
     let log = disk.open_log(small_options()).unwrap();
@@ -361,8 +361,8 @@ fn clean_close_distinguishes_damaged_last_group_from_torn_tail() {
 fn i6_missing_segment_with_relocated_records_is_reported_and_the_rest_is_served() {
     let disk = SimDisk::new(1);
     let log = disk.open_log(small_options()).unwrap();
-    let [lags, a] = ["lags", "a"].map(|name| log.stream(name).unwrap());
-    append(&log, lags, &[b"0", b"1"]);
+    let [lagging, a] = ["lags", "a"].map(|name| log.stream(name).unwrap());
+    append(&log, lagging, &[b"0", b"1"]);
     while log.stats().moved_bytes == 0 {
         append(&log, a, &[&[1; 3000]]);
         let next = log.bounds(a).unwrap().next;
@@ -405,8 +405,8 @@ fn stream_with_lost_start_operation_begins_at_its_next_record() {
     let disk = disk.copy();
     let start = [6, 0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0];
     disk.change(&disk.segments()[0], |bytes| {
-        let at = bytes.windows(16).position(|bytes| bytes == start).unwrap();
-        bytes[at + 1] = 1;
+        let offset = bytes.windows(16).position(|bytes| bytes == start).unwrap();
+        bytes[offset + 1] = 1;
     });
     assert_eq!(disk.verify("/log").unwrap().damage.len(), 1);
     let log = disk.open_log(small_options()).unwrap();

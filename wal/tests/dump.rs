@@ -28,13 +28,13 @@ fn populated_log(dir: &TempDir) -> (Log, StreamId) {
 }
 
 fn dump_from(dir: &TempDir, from: u64) -> Vec<StreamDumpItem> {
-    let mut all = Vec::new();
+    let mut items = Vec::new();
     dump(dir.path(), "a", Seq(from), |item| {
-        all.push(item);
+        items.push(item);
         ControlFlow::Continue(())
     })
     .unwrap();
-    all
+    items
 }
 
 #[test]
@@ -47,13 +47,13 @@ fn dump_matches_what_the_log_serves() {
         assert_eq!(dump_from(&dir, from), served, "from {from}");
     }
     assert_eq!(dump_from(&dir, 0).len(), 170, "trimmed records are skipped");
-    let mut seen = 0;
+    let mut visited = 0;
     let stop = |_| {
-        seen += 1;
+        visited += 1;
         ControlFlow::Break(())
     };
     dump(dir.path(), "a", Seq::ZERO, stop).unwrap();
-    assert_eq!(seen, 1);
+    assert_eq!(visited, 1);
     let unknown = dump(dir.path(), "c", Seq::ZERO, |_| ControlFlow::Break(()));
     assert!(matches!(unknown, Err(LogOpenError::UnknownStream { name, .. }) if name == "c"));
 }
@@ -72,20 +72,20 @@ fn i6_dump_reports_lost_records_and_reads_the_rest() {
         let offset = bytes
             .windows(damaged.len())
             .position(|window| window == damaged);
-        let Some(at) = offset else { return false };
-        bytes[at + 500] ^= 4;
+        let Some(start) = offset else { return false };
+        bytes[start + 500] ^= 4;
         fs::write(path, bytes).unwrap();
         true
     });
     assert_eq!(corrupted.count(), 1);
-    let all = dump_from(&dir, 0);
+    let items = dump_from(&dir, 0);
     let lost = StreamDumpItem::Lost {
         from: Seq(77),
         to: Seq(78),
     };
-    assert_eq!(all[47], lost);
-    assert_eq!(all.len(), 170);
-    let others = all
+    assert_eq!(items[47], lost);
+    assert_eq!(items.len(), 170);
+    let others = items
         .iter()
         .filter(|item| matches!(item, StreamDumpItem::Record(_)));
     assert_eq!(others.count(), 169);
@@ -106,8 +106,11 @@ fn verify_reports_live_bytes_per_segment() {
     assert!(before.iter().any(is_mostly_live), "{before:?}");
     assert!(!before.iter().all(is_mostly_live), "{before:?}");
     commit_batch(&log, |batch| batch.trim(a, Seq(200))).unwrap();
-    let left: u64 = live().iter().sum();
-    assert!(left < 10_000, "only the other stream is left: {left}");
+    let remaining: u64 = live().iter().sum();
+    assert!(
+        remaining < 10_000,
+        "only the other stream is left: {remaining}"
+    );
 }
 
 /// Even without the table of the segment that contains a rewind, its operations still record the
@@ -131,14 +134,14 @@ fn i6_records_rewound_in_segment_with_damaged_table_do_not_reappear() {
     let mut bytes = fs::read(&newest).unwrap();
     let rewritten = 1104_u64.to_le_bytes().repeat(3);
     let record = bytes.windows(24).position(|window| window == rewritten);
-    for at in [8200, record.unwrap()] {
-        bytes[at] ^= 4;
+    for offset in [8200, record.unwrap()] {
+        bytes[offset] ^= 4;
     }
     fs::write(&newest, bytes).unwrap();
-    let all = dump_from(&dir, 0);
-    assert_eq!(all.len(), 6, "{all:?}");
+    let items = dump_from(&dir, 0);
+    assert_eq!(items.len(), 6, "{items:?}");
     let (from, to) = (Seq(4), Seq(5));
-    assert_eq!(all[4], StreamDumpItem::Lost { from, to });
+    assert_eq!(items[4], StreamDumpItem::Lost { from, to });
 }
 
 /// The segment in which records were rewound and rewritten is lost. The earlier records must not be
@@ -167,14 +170,14 @@ fn i6_records_rewound_in_lost_segment_do_not_reappear() {
         .join(format!("segment-{rewind_segment:016x}.wal"));
     let intact = fs::read(&lost).unwrap();
     fs::write(&lost, &intact[..100]).unwrap();
-    let all = dump_from(&dir, 0);
+    let items = dump_from(&dir, 0);
     let (from, to) = (Seq(4), Seq(10));
-    assert_eq!(all.len(), 5);
-    assert_eq!(all.last(), Some(&StreamDumpItem::Lost { from, to }));
+    assert_eq!(items.len(), 5);
+    assert_eq!(items.last(), Some(&StreamDumpItem::Lost { from, to }));
     fs::remove_file(&lost).unwrap();
-    assert_eq!(dump_from(&dir, 0), all);
-    let found = verify(dir.path()).unwrap();
-    let stream = found.inspection.streams.iter();
+    assert_eq!(dump_from(&dir, 0), items);
+    let report = verify(dir.path()).unwrap();
+    let stream = report.inspection.streams.iter();
     let counted = stream.filter(|stream| stream.name == "a");
     assert_eq!(counted.map(|stream| stream.records).sum::<u64>(), 4);
     let log = open(&dir);
@@ -223,18 +226,18 @@ fn i6_records_rewound_before_lost_table_do_not_reappear() {
     let record = intact.windows(24).position(|window| window == rewritten);
     fs::write(path(rewind_segment), &intact[..record.unwrap()]).unwrap();
     fs::write(path(lost), []).unwrap();
-    let all = dump_from(&dir, 0);
+    let items = dump_from(&dir, 0);
     let (from, to) = (Seq(4), Seq(10));
-    assert_eq!(all.len(), 5, "{all:?}");
-    assert_eq!(all.last(), Some(&StreamDumpItem::Lost { from, to }));
+    assert_eq!(items.len(), 5, "{items:?}");
+    assert_eq!(items.last(), Some(&StreamDumpItem::Lost { from, to }));
     let log = open(&dir);
     let a = log.find_stream("a").unwrap();
     assert_eq!(log.reader(a, Seq::ZERO).read(ALL).unwrap().len(), 4);
     for seq in 4..10 {
-        let read = log.reader(a, Seq(seq)).read(ALL);
+        let result = log.reader(a, Seq(seq)).read(ALL);
         assert!(
-            matches!(read, Err(LogReadError::Damaged { to: Seq(10), .. })),
-            "{seq}: {read:?}"
+            matches!(result, Err(LogReadError::Damaged { to: Seq(10), .. })),
+            "{seq}: {result:?}"
         );
     }
 }

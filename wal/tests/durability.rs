@@ -86,8 +86,8 @@ fn i1_acknowledged_records_survive_power_loss() {
     let a = log.stream("a").unwrap();
     for n in 0..30_u64 {
         append(&log, a, &[&n.to_le_bytes()]);
-        let after = disk.crash(n);
-        let log = after.open_log(small_options()).unwrap();
+        let crashed = disk.crash(n);
+        let log = crashed.open_log(small_options()).unwrap();
         let a = log.find_stream("a").unwrap();
         let records = read_all(&log, a, Seq::ZERO);
         assert_eq!(records.len() as u64, n + 1);

@@ -258,7 +258,7 @@ fn i8_reserved_batches_succeed_when_full_and_trim_frees_space() {
     };
     let log = disk.open_log(options()).unwrap();
     let a = log.stream("a").unwrap();
-    let dead = log.stream("dead").unwrap();
+    let dead_letters = log.stream("dead").unwrap();
     let mut written = 0;
     while commit_batch(&log, |batch| batch.append(a, &[1; 3000])).is_ok() {
         written += 1;
@@ -267,7 +267,7 @@ fn i8_reserved_batches_succeed_when_full_and_trim_frees_space() {
     // The reserve holds one segment, and each batch uses one page of it.
     for n in 0..10_u64 {
         let cursor = commit_batch(&log, |batch| {
-            batch.append(dead, &[2; 300]);
+            batch.append(dead_letters, &[2; 300]);
             batch.set("cursor", &n.to_le_bytes());
             batch.reserved();
         });
@@ -285,7 +285,7 @@ fn i8_reserved_batches_succeed_when_full_and_trim_frees_space() {
     );
     append(&log, a, &[b"again"]);
     assert_eq!(log.state(), LogWriteState::Open);
-    assert_eq!(read_all(&log, dead, Seq::ZERO).len(), 10);
+    assert_eq!(read_all(&log, dead_letters, Seq::ZERO).len(), 10);
     assert!(log.stats().disk_bytes <= quota);
 }
 

@@ -35,16 +35,16 @@ const OPEN_EVERY: usize = 101;
 /// relocated), registers, trims and a compressed batch.
 fn fill(disk: &SimDisk) {
     let log = disk.open_log(small_options()).unwrap();
-    let [a, b, lags, bus] = ["a", "b", "lags", "bus"].map(|name| log.stream(name).unwrap());
+    let [a, b, lagging, bus] = ["a", "b", "lags", "bus"].map(|name| log.stream(name).unwrap());
     // Start the streams far apart, so a bit flip cannot turn a record of one stream into the next
     // record of another.
     commit_batch(&log, |batch| {
-        for (stream, first) in [(a, 1000), (b, 2000), (lags, 3000), (bus, 4000)] {
+        for (stream, first) in [(a, 1000), (b, 2000), (lagging, 3000), (bus, 4000)] {
             batch.start_at(stream, Seq(first));
         }
     })
     .unwrap();
-    append(&log, lags, &[b"first", b"second"]);
+    append(&log, lagging, &[b"first", b"second"]);
     while log.stats().moved_bytes == 0 {
         if log.stats().segments > 2 {
             // Wait for the background thread to relocate the records.
@@ -93,13 +93,13 @@ fn fill(disk: &SimDisk) {
     log.close().unwrap();
 }
 
-/// Appends one batch and, while it is being synced, `more` further batches, which are then written
-/// as one group.
-fn append_group(disk: &SimDisk, log: &Log, more: usize, rng: &mut StdRng) {
+/// Appends one batch and, while it is being synced, `extra_batches` more, which are then written as
+/// one group.
+fn append_group(disk: &SimDisk, log: &Log, extra_batches: usize, rng: &mut StdRng) {
     let [a, b] = ["a", "b"].map(|name| log.stream(name).unwrap());
     disk.hold_syncs(true);
     let mut tickets = Vec::new();
-    for _ in 0..=more {
+    for _ in 0..=extra_batches {
         let mut batch = Batch::new();
         for n in 0..9 {
             let payload: Vec<u8> = (0..n * 397 % 900).map(|_| rng.random()).collect();
@@ -166,9 +166,9 @@ impl ReferenceLog {
         }
     }
 
-    /// Returns the records that are lost if the byte at `at` is corrupted.
-    fn records_lost_at(&self, at: usize) -> RecordRanges {
-        match &self.regions[at] {
+    /// Returns the records that are lost if the byte at `offset` is corrupted.
+    fn records_lost_at(&self, offset: usize) -> RecordRanges {
+        match &self.regions[offset] {
             SegmentRegion::Frame(records) | SegmentRegion::Moved(records) => records.clone(),
             _ => RecordRanges::new(),
         }
@@ -176,9 +176,9 @@ impl ReferenceLog {
 
     /// Opens the log with one bit flipped, and asserts that lost records are reported and all
     /// others are served as written.
-    fn open(&self, at: usize, bit: usize) {
+    fn open(&self, offset: usize, bit: usize) {
         let disk = self.disk.copy();
-        disk.change(&self.victim, |bytes| bytes[at] ^= 1 << bit);
+        disk.change(&self.victim, |bytes| bytes[offset] ^= 1 << bit);
         let log = disk.open_log(small_options()).unwrap();
         let mut lost = RecordRanges::new();
         for stream in &self.streams {
@@ -187,26 +187,26 @@ impl ReferenceLog {
             while reader.position() < end {
                 match reader.read(ALL) {
                     Ok(records) => {
-                        assert!(!records.is_empty(), "byte {at} bit {bit}");
+                        assert!(!records.is_empty(), "byte {offset} bit {bit}");
                         for record in records {
                             let expected =
                                 &stream.payloads[(record.seq.0 - stream.first.0) as usize];
-                            assert!(record.payload == expected, "byte {at} bit {bit}");
+                            assert!(record.payload == expected, "byte {offset} bit {bit}");
                         }
                     }
                     Err(LogReadError::Damaged { from, to, .. }) => {
                         lost.push((stream_number(stream.id), from.0, to.0));
                         reader.seek(to);
                     }
-                    Err(error) => panic!("byte {at} bit {bit}: {error}"),
+                    Err(error) => panic!("byte {offset} bit {bit}: {error}"),
                 }
             }
         }
         append(&log, self.streams[0].id, &[b"it goes on"]);
         assert_eq!(
             merge_ranges(lost.into_iter()),
-            self.untrimmed(self.records_lost_at(at)),
-            "byte {at} bit {bit}"
+            self.untrimmed(self.records_lost_at(offset)),
+            "byte {offset} bit {bit}"
         );
     }
 
@@ -246,17 +246,17 @@ impl<'a> ScratchLog<'a> {
         }
     }
 
-    fn flip(&self, at: usize, bit: usize) {
+    fn flip(&self, offset: usize, bit: usize) {
         let mut byte = [0];
-        self.file.read_at(&mut byte, at as u64).unwrap();
+        self.file.read_at(&mut byte, offset as u64).unwrap();
         byte[0] ^= 1 << bit;
-        self.file.write_at(&byte, at as u64).unwrap();
+        self.file.write_at(&byte, offset as u64).unwrap();
     }
 
     /// Asserts that the reported damage matches the region that was corrupted.
-    fn check(&self, at: usize, bit: usize) {
-        let found = self.disk.inspect(DIR).unwrap();
-        let region = &self.reference.regions[at];
+    fn check(&self, offset: usize, bit: usize) {
+        let inspection = self.disk.inspect(DIR).unwrap();
+        let region = &self.reference.regions[offset];
         let part = match region {
             SegmentRegion::Unused | SegmentRegion::CloseMarker => None,
             SegmentRegion::HeaderCopy => Some(DamagedSegmentPart::HeaderCopy),
@@ -265,13 +265,18 @@ impl<'a> ScratchLog<'a> {
                 Some(DamagedSegmentPart::Frames)
             }
         };
-        let context = || format!("byte {at} bit {bit}, {region:?}: {:?}", found.damage);
-        self.assert_reported(&found.damage, part, &context);
-        let lost = lost_records(&found.damage);
+        let context = || {
+            format!(
+                "byte {offset} bit {bit}, {region:?}: {:?}",
+                inspection.damage
+            )
+        };
+        self.assert_reported(&inspection.damage, part, &context);
+        let lost = lost_records(&inspection.damage);
         if let SegmentRegion::Moved(records) = region {
             assert!(lost.is_empty(), "{}", context());
             let verified = self.disk.verify(DIR).unwrap();
-            let context = || format!("byte {at} bit {bit}, {region:?}: {:?}", verified.damage);
+            let context = || format!("byte {offset} bit {bit}, {region:?}: {:?}", verified.damage);
             self.assert_reported(&verified.damage, part, &context);
             assert_eq!(
                 self::lost_records(&verified.damage),
@@ -280,17 +285,27 @@ impl<'a> ScratchLog<'a> {
                 context()
             );
         } else {
-            assert_eq!(lost, self.reference.records_lost_at(at), "{}", context());
+            assert_eq!(
+                lost,
+                self.reference.records_lost_at(offset),
+                "{}",
+                context()
+            );
         }
         assert_eq!(
-            found.clean,
+            inspection.clean,
             *region != SegmentRegion::CloseMarker,
             "{}",
             context()
         );
         if *region != SegmentRegion::ControlOperation {
-            assert_eq!(found.streams, self.baseline.streams, "{}", context());
-            assert_eq!(found.registers, self.baseline.registers, "{}", context());
+            assert_eq!(inspection.streams, self.baseline.streams, "{}", context());
+            assert_eq!(
+                inspection.registers,
+                self.baseline.registers,
+                "{}",
+                context()
+            );
         }
     }
 
@@ -320,7 +335,7 @@ fn lost_records(damage: &[LogDamage]) -> RecordRanges {
 #[test]
 fn i6_bit_flip_anywhere_in_full_segment_loses_only_the_affected_records() {
     // Pick a different bit in the next byte, and in the same byte of the next page.
-    let is_sampled = |at: usize, bit: usize| (at + at / PAGE) % 8 == bit;
+    let is_sampled = |offset: usize, bit: usize| (offset + offset / PAGE) % 8 == bit;
     let is_long = std::env::var_os("HERMOD_WAL_STATES").is_some();
     let reference = ReferenceLog::new();
     let threads = thread::available_parallelism().map_or(1, usize::from);
@@ -330,15 +345,15 @@ fn i6_bit_flip_anywhere_in_full_segment_loses_only_the_affected_records() {
             scope.spawn(move || {
                 let copy = ScratchLog::new(reference);
                 for n in (first..SEGMENT_BYTES * 8).step_by(threads) {
-                    let (at, bit) = (n / 8, n % 8);
-                    if !is_long && !is_sampled(at, bit) {
+                    let (offset, bit) = (n / 8, n % 8);
+                    if !is_long && !is_sampled(offset, bit) {
                         continue;
                     }
-                    copy.flip(at, bit);
-                    copy.check(at, bit);
-                    copy.flip(at, bit);
+                    copy.flip(offset, bit);
+                    copy.check(offset, bit);
+                    copy.flip(offset, bit);
                     if n % OPEN_EVERY == 0 {
-                        reference.open(at, bit);
+                        reference.open(offset, bit);
                     }
                 }
             });

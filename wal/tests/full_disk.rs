@@ -31,11 +31,11 @@ impl LoopMount {
     /// `None`.
     fn new(fs_type: &str, bytes: u64) -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
-        let (image, at) = (dir.path().join("image"), dir.path().join("mounted"));
+        let (image, mount_point) = (dir.path().join("image"), dir.path().join("mounted"));
         File::create(&image).unwrap().set_len(bytes).unwrap();
-        fs::create_dir(&at).unwrap();
+        fs::create_dir(&mount_point).unwrap();
         let path = std::env::var("PATH").unwrap_or_default();
-        let tool = |name: &str, options: &[&str], paths: &[&Path]| {
+        let run_tool = |name: &str, options: &[&str], paths: &[&Path]| {
             let output = Command::new(name)
                 .env("PATH", format!("{path}:/usr/sbin:/sbin"))
                 .args(options)
@@ -49,10 +49,10 @@ impl LoopMount {
             report_skipped(&format!("a full {fs_type}: `{name}` fails: {reason}"));
             false
         };
-        let is_mounted = tool(&format!("mkfs.{fs_type}"), &["-q"], &[&image])
-            && tool("mount", &["-o", "loop"], &[&image, &at]);
+        let is_mounted = run_tool(&format!("mkfs.{fs_type}"), &["-q"], &[&image])
+            && run_tool("mount", &["-o", "loop"], &[&image, &mount_point]);
         is_mounted.then_some(Self {
-            mount_point: at,
+            mount_point,
             _dir: dir,
         })
     }
@@ -127,10 +127,10 @@ fn assert_contents(log: &Log, acknowledged: u64) {
     assert!(log.recovery().damage.is_empty(), "{:?}", log.recovery());
     let stream = log.find_stream("records").unwrap();
     assert_eq!(log.bounds(stream).unwrap().durable, Seq(acknowledged));
-    let found = read_all(log, stream, Seq::ZERO);
-    assert_eq!(found.len() as u64, acknowledged);
-    for found in found {
-        assert!(found.payload == record(found.seq.0), "{}", found.seq);
+    let stored = read_all(log, stream, Seq::ZERO);
+    assert_eq!(stored.len() as u64, acknowledged);
+    for stored in stored {
+        assert!(stored.payload == record(stored.seq.0), "{}", stored.seq);
     }
 }
 

@@ -126,8 +126,8 @@ pub(crate) fn run_kill_cycles(backend: LogIoBackend, kills: u64) {
         );
         let records = read_all(&log, stream, bounds.first);
         assert_eq!(records.len() as u64, bounds.next.0 - bounds.first.0);
-        for found in &records {
-            assert_eq!(found.payload, record(found.seq.0));
+        for stored in &records {
+            assert_eq!(stored.payload, record(stored.seq.0));
         }
         // I2: the position matches the last record exactly.
         if let Some(position) = log.register("position") {

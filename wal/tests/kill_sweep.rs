@@ -68,10 +68,10 @@ fn prepare(dir: &Path) {
     log.close().unwrap();
     let path = dir.join("segment-0000000000000001.wal");
     let mut bytes = fs::read(&path).unwrap();
-    let at = bytes
+    let offset = bytes
         .windows(13)
         .position(|bytes| bytes == b"to be damaged");
-    bytes[at.unwrap()] ^= 1;
+    bytes[offset.unwrap()] ^= 1;
     fs::write(path, bytes).unwrap();
 }
 
@@ -123,8 +123,9 @@ fn tracing_unavailable() -> Option<String> {
     }
 }
 
-/// Runs the child on a log and kills it at its `nth` matching call on the selected files.
-fn run_child(dir: &Path, (call, files): (&str, &str), nth: usize) -> Output {
+/// Runs the child on a log and kills it at matching call number `call_number` (1-based) on the
+/// selected files.
+fn run_child(dir: &Path, (call, files): (&str, &str), call_number: usize) -> Output {
     let names = (1..100).map(|number| dir.join(format!("{files}-{number:016x}.wal")));
     let paths = names.filter(|_| !files.is_empty());
     Command::new("strace")
@@ -132,7 +133,7 @@ fn run_child(dir: &Path, (call, files): (&str, &str), nth: usize) -> Output {
         .args(["-f", "-qq", "-o", "/dev/null", "-e"])
         .arg(format!("trace={call}"))
         .arg("-e")
-        .arg(format!("inject={call}:signal=KILL:when={nth}"))
+        .arg(format!("inject={call}:signal=KILL:when={call_number}"))
         .arg(std::env::current_exe().unwrap())
         .args(["kill_sweep::child_of_the_sweep", "--exact"])
         .args(["--nocapture", "--test-threads=1"])
@@ -164,10 +165,10 @@ fn assert_contents(dir: &Path, acknowledged: u64) {
         bounds.durable.0 >= acknowledged,
         "{bounds:?} {acknowledged}"
     );
-    let found = read_all(&log, records, bounds.first);
-    assert_eq!(found.len() as u64, bounds.next.0 - bounds.first.0);
-    for found in found {
-        assert!(found.payload == record(found.seq.0), "{}", found.seq);
+    let stored = read_all(&log, records, bounds.first);
+    assert_eq!(stored.len() as u64, bounds.next.0 - bounds.first.0);
+    for stored in stored {
+        assert!(stored.payload == record(stored.seq.0), "{}", stored.seq);
     }
     // I2: the position matches the last record exactly.
     if let Some(position) = log.register("position") {
@@ -193,24 +194,24 @@ fn i1_acknowledged_records_survive_sigkill_at_every_file_modifying_call() {
     }
     let template = tempfile::tempdir().unwrap();
     prepare(template.path());
-    let all = std::env::var("HERMOD_WAL_KILLS").is_ok_and(|kills| kills == "all");
+    let try_all = std::env::var("HERMOD_WAL_KILLS").is_ok_and(|kills| kills == "all");
     let mut report = Vec::new();
-    for (call, files, step) in CALLS {
-        let (mut nth, mut kills) = (1, 0);
+    for (call, files, stride) in CALLS {
+        let (mut call_number, mut kills) = (1, 0);
         loop {
             let dir = tempfile::tempdir().unwrap();
             for file in fs::read_dir(template.path()).unwrap() {
                 let file = file.unwrap();
                 fs::copy(file.path(), dir.path().join(file.file_name())).unwrap();
             }
-            let output = run_child(dir.path(), (call, files), nth);
+            let output = run_child(dir.path(), (call, files), call_number);
             assert_contents(dir.path(), last_acknowledged(&output));
             if output.status.signal() != Some(9) {
                 assert!(output.status.success(), "{output:?}");
                 break;
             }
             kills += 1;
-            nth += if all { 1 } else { step };
+            call_number += if try_all { 1 } else { stride };
         }
         report.push(format!("{kills} at {call} {files}"));
     }

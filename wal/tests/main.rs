@@ -1,5 +1,5 @@
 //! Integration tests that use only the public API.
-#![allow(clippy::unwrap_used, reason = "a failed set-up is a failed test")]
+#![allow(clippy::unwrap_used, reason = "test setup may panic on failure")]
 
 mod basics;
 mod cleaning;

@@ -15,7 +15,7 @@ enum BatchChange {
     Append { stream: usize, bytes: usize },
     Trim { stream: usize, below: u64 },
     Rewind { stream: usize, to: u64 },
-    StartAt { stream: usize, at: u64 },
+    StartAt { stream: usize, seq: u64 },
     Remove { stream: usize },
     Set { register: usize, bytes: usize },
     Unset { register: usize },
@@ -44,7 +44,7 @@ fn change() -> impl Strategy<Value = BatchChange> {
             .prop_map(|(stream, bytes)| BatchChange::Append { stream, bytes }),
         1 => (stream.clone(), 0..60_u64).prop_map(|(stream, below)| BatchChange::Trim { stream, below }),
         1 => (stream.clone(), 0..60_u64).prop_map(|(stream, to)| BatchChange::Rewind { stream, to }),
-        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, at)| BatchChange::StartAt { stream, at }),
+        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, seq)| BatchChange::StartAt { stream, seq }),
         1 => stream.prop_map(|stream| BatchChange::Remove { stream }),
         1 => (0..3_usize, 0..300_usize)
             .prop_map(|(register, bytes)| BatchChange::Set { register, bytes }),
@@ -127,32 +127,32 @@ impl LogModel {
         if removed.contains(&stream) {
             return;
         }
-        let name = id(log, stream);
+        let stream_id = id(log, stream);
         let model = self.streams.entry(stream).or_default();
         match change {
             BatchChange::Append { bytes, .. } => {
                 self.serial += 1;
-                batch.append(name, &payload((*bytes, self.serial)));
+                batch.append(stream_id, &payload((*bytes, self.serial)));
                 model.records.push((*bytes, self.serial));
             }
             BatchChange::Trim { below, .. } => {
-                batch.trim(name, Seq(*below));
+                batch.trim(stream_id, Seq(*below));
                 let trimmed = below.saturating_sub(model.first) as usize;
                 model.records.drain(..trimmed.min(model.records.len()));
                 model.first = model.first.max(*below);
             }
             BatchChange::Rewind { to, .. } => {
-                batch.rewind(name, Seq(*to));
+                batch.rewind(stream_id, Seq(*to));
                 model
                     .records
                     .truncate(to.saturating_sub(model.first) as usize);
             }
-            BatchChange::StartAt { at, .. } if model.records.is_empty() => {
-                batch.start_at(name, Seq(*at));
-                model.first = *at;
+            BatchChange::StartAt { seq, .. } if model.records.is_empty() => {
+                batch.start_at(stream_id, Seq(*seq));
+                model.first = *seq;
             }
             BatchChange::Remove { .. } => {
-                batch.remove(name);
+                batch.remove(stream_id);
                 self.streams.remove(&stream);
                 removed.push(stream);
             }
@@ -176,19 +176,19 @@ impl LogModel {
                 (model.first, model.next()),
                 "{stream}"
             );
-            let (mut at, mut found) = (bounds.first, Vec::new());
+            let (mut position, mut actual) = (bounds.first, Vec::new());
             loop {
                 let limit = LogReadLimit {
                     records: 5,
                     bytes: 2000,
                 };
-                let records = log.read(id, at, limit, visibility).unwrap();
+                let records = log.read(id, position, limit, visibility).unwrap();
                 let Some(last) = records.last() else { break };
-                at = last.seq.next();
-                found.extend(records);
+                position = last.seq.next();
+                actual.extend(records);
             }
-            assert_eq!(found.len(), model.records.len(), "stream {stream}");
-            for (n, (record, expected)) in found.iter().zip(&model.records).enumerate() {
+            assert_eq!(actual.len(), model.records.len(), "stream {stream}");
+            for (n, (record, expected)) in actual.iter().zip(&model.records).enumerate() {
                 assert_eq!(record.seq.0, model.first + n as u64);
                 assert_eq!(
                     record.payload,
@@ -203,12 +203,12 @@ impl LogModel {
             .iter()
             .map(|(register, value)| (format!("register-{register}"), value.clone()))
             .collect();
-        let found: Vec<_> = log
+        let actual: Vec<_> = log
             .registers("")
             .into_iter()
             .map(|(name, value)| (name, value.to_vec()))
             .collect();
-        assert_eq!(found, registers);
+        assert_eq!(actual, registers);
     }
 
     fn read(&self, log: &Log, stream: usize, from: u64, records: usize) {
@@ -221,11 +221,11 @@ impl LogModel {
             bytes: usize::MAX,
         };
         match log.read(id, Seq(from), limit, ReadVisibility::Appended) {
-            Ok(read) => {
+            Ok(actual) => {
                 assert!(from >= model.first);
-                assert!(read.len() <= records);
-                assert_eq!(read.is_empty(), from >= model.next());
-                for (n, record) in read.iter().enumerate() {
+                assert!(actual.len() <= records);
+                assert_eq!(actual.is_empty(), from >= model.next());
+                for (n, record) in actual.iter().enumerate() {
                     let expected = model.records[(from - model.first) as usize + n];
                     assert_eq!(record.payload, payload(expected));
                 }

@@ -49,7 +49,7 @@ impl Drop for PanicReporter<'_> {
         if thread::panicking() {
             self.stop.store(true, Ordering::Relaxed);
             eprintln!(
-                "again: HERMOD_WAL_SEED={} cargo test -p hermod-wal power; the disk is in {}",
+                "to reproduce: HERMOD_WAL_SEED={} cargo test -p hermod-wal power; the disk is in {}",
                 self.seed,
                 failure_dir(self.seed).display()
             );

@@ -32,12 +32,12 @@ fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 /// Creates a log with two streams, in which record 40 of the first is damaged.
 fn create_damaged_log(from: &Path) -> [StreamId; 2] {
     let log = open(from);
-    let [removed, a, b] = ["gone", "a", "b"].map(|name| log.stream(name).unwrap());
+    let [removed, a, window] = ["gone", "a", "b"].map(|name| log.stream(name).unwrap());
     for start in (0..200_u8).step_by(10) {
         commit_batch(&log, |batch| {
             for n in start..start + 10 {
                 batch.append(a, &[n; 700]);
-                batch.append(b, &[n]);
+                batch.append(window, &[n]);
             }
         })
         .unwrap();
@@ -56,12 +56,15 @@ fn create_damaged_log(from: &Path) -> [StreamId; 2] {
     log.close().unwrap();
     drop(log);
     let mut segments = files(from).into_iter();
-    let segment = segments.find(|(_, bytes)| bytes.windows(700).any(|b| b == [40; 700]));
+    let segment = segments.find(|(_, bytes)| bytes.windows(700).any(|window| window == [40; 700]));
     let (path, mut bytes) = segment.unwrap();
-    let at = bytes.windows(700).position(|b| b == [40; 700]).unwrap();
-    bytes[at + 5] ^= 1;
+    let offset = bytes
+        .windows(700)
+        .position(|window| window == [40; 700])
+        .unwrap();
+    bytes[offset + 5] ^= 1;
     std::fs::write(path, bytes).unwrap();
-    [a, b]
+    [a, window]
 }
 
 #[test]
@@ -79,9 +82,9 @@ fn i6_repaired_copy_keeps_intact_records_and_their_sequence_numbers() {
     );
     let lost: Vec<_> = repaired.lost.iter().map(ToString::to_string).collect();
     assert_eq!(lost, ["stream `a` records 40 to 40"]);
-    let found = verify(&to).unwrap();
-    assert!(found.healthy, "{:?}", found.damage);
-    assert_eq!(found.inspection.streams[0].lost, 1);
+    let report = verify(&to).unwrap();
+    assert!(report.healthy, "{:?}", report.damage);
+    assert_eq!(report.inspection.streams[0].lost, 1);
 
     let log = open(&to);
     assert_eq!(log.find_stream("a"), Some(a));

@@ -73,9 +73,9 @@ fn i6_segment_whose_removal_fails_is_removed_before_later_ones() {
         commit_batch(&log, |batch| batch.trim(a, Seq(599))).unwrap();
         wait_until(|| {
             let copy = disk.copy();
-            let found = copy.verify("/log").unwrap();
-            assert!(found.healthy, "{after}: {:?}", found.damage);
-            found.inspection.segments.len() <= 2
+            let report = copy.verify("/log").unwrap();
+            assert!(report.healthy, "{after}: {:?}", report.damage);
+            report.inspection.segments.len() <= 2
         });
         assert_eq!(log.stats().segments, disk.segments().len() as u64);
     }
@@ -268,8 +268,8 @@ fn opening_reads_only_the_newest_segment() {
     drop(log);
     let disk = disk.copy();
     let log = disk.open_log(options()).unwrap();
-    let read = disk.counts().read_bytes;
-    assert!(read < 4 << 20, "read {read} of {bytes} bytes");
+    let bytes_read = disk.counts().read_bytes;
+    assert!(bytes_read < 4 << 20, "read {bytes_read} of {bytes} bytes");
     let a = log.find_stream("a").unwrap();
     assert_eq!(
         log.read(

@@ -18,13 +18,13 @@ use crate::AlertNotification;
 const SUBMISSION_PORTS: (u16, u16) = (465, 587);
 
 pub(super) async fn send(
-    notice: &AlertNotification,
+    notification: &AlertNotification,
     settings: &NotificationSettings,
 ) -> Result<(), String> {
-    let message = build_message(notice, settings)?;
+    let message = build_message(notification, settings)?;
     let transport = build_transport(settings)?;
-    let sent = transport.send(message).await;
-    sent.map(drop).map_err(|error| {
+    let result = transport.send(message).await;
+    result.map(drop).map_err(|error| {
         let mut text = error.to_string();
         let mut source = std::error::Error::source(&error);
         while let Some(cause) = source {
@@ -38,7 +38,7 @@ pub(super) async fn send(
 }
 
 fn build_message(
-    notice: &AlertNotification,
+    notification: &AlertNotification,
     settings: &NotificationSettings,
 ) -> Result<Message, String> {
     let from = settings.string("smtp_from").or_else(|| {
@@ -51,13 +51,13 @@ fn build_message(
     let from: Mailbox = parse_address("smtp_from", &from.unwrap_or_default())?;
     let to = settings.string("default_email").unwrap_or_default();
     let to: Mailboxes = parse_address("default_email", &to.replace(';', ","))?;
-    let mut message = Message::builder().from(from).subject(notice.title());
+    let mut message = Message::builder().from(from).subject(notification.title());
     for mailbox in to {
         message = message.to(mailbox);
     }
     message
         .header(ContentType::TEXT_PLAIN)
-        .body(notice.body(settings.base_url().as_deref()))
+        .body(notification.body(settings.base_url().as_deref()))
         .map_err(|error| error.to_string())
 }
 

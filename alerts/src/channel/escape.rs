@@ -26,8 +26,8 @@ pub(super) fn escape_discord(text: &str) -> String {
 }
 
 /// Truncates `text` to the given number of characters, appending an ellipsis if it was longer.
-pub(super) fn truncate(mut text: String, characters: usize) -> String {
-    if let Some((end, _)) = text.char_indices().nth(characters) {
+pub(super) fn truncate(mut text: String, max_chars: usize) -> String {
+    if let Some((end, _)) = text.char_indices().nth(max_chars) {
         text.truncate(end);
         text.push('…');
     }

@@ -48,14 +48,18 @@ pub fn client() -> Result<Client, String> {
 pub(super) async fn send(
     http: &Client,
     channel: NotificationChannel,
-    notice: &AlertNotification,
+    notification: &AlertNotification,
     settings: &NotificationSettings,
 ) -> Result<(), String> {
     let setting = |name: &str| settings.string(name).ok_or(format!("`{name}` is missing"));
-    let base = settings.base_url();
-    let text = format!("{}\n{}", notice.title(), notice.body(base.as_deref()));
-    let text = if notice.lines.len() == 1 {
-        notice.body(base.as_deref())
+    let base_url = settings.base_url();
+    let text = format!(
+        "{}\n{}",
+        notification.title(),
+        notification.body(base_url.as_deref())
+    );
+    let text = if notification.lines.len() == 1 {
+        notification.body(base_url.as_deref())
     } else {
         text
     };
@@ -71,35 +75,36 @@ pub(super) async fn send(
             (setting("discord_webhook")?, body)
         }
         NotificationChannel::Telegram => {
-            let api = settings.string("telegram_api_url");
-            let api = api
+            let api_url = settings.string("telegram_api_url");
+            let api_url = api_url
                 .as_deref()
                 .unwrap_or(TELEGRAM_API_URL)
                 .trim_end_matches('/');
-            let url = format!("{api}/bot{}/sendMessage", setting("telegram_token")?);
+            let url = format!("{api_url}/bot{}/sendMessage", setting("telegram_token")?);
             let body = json!({
                 "chat_id": setting("telegram_chat_id")?, "text": truncate(text, TELEGRAM_MAX_CHARS),
                 "link_preview_options": {"is_disabled": true},
             });
             (url, body)
         }
-        NotificationChannel::Email | NotificationChannel::Webhook => {
-            (setting("webhook_url")?, webhook_payload(notice, base))
-        }
+        NotificationChannel::Email | NotificationChannel::Webhook => (
+            setting("webhook_url")?,
+            webhook_payload(notification, base_url),
+        ),
     };
     let request = http.post(url).header("content-type", "application/json");
     send_request(request.body(body.to_string())).await
 }
 
 /// Builds the JSON payload for the generic webhook channel.
-fn webhook_payload(notice: &AlertNotification, base: Option<String>) -> Value {
-    let base = base.unwrap_or_default();
-    let base = base.trim_end_matches('/');
-    let lines = notice.lines.iter().map(|line| {
-        json!({"what": line.what, "alert": line.alert, "text": line.text, "url": format!("{base}{}", line.path)})
+fn webhook_payload(notification: &AlertNotification, base_url: Option<String>) -> Value {
+    let base_url = base_url.unwrap_or_default();
+    let base_url = base_url.trim_end_matches('/');
+    let lines = notification.lines.iter().map(|line| {
+        json!({"what": line.what, "alert": line.alert, "text": line.text, "url": format!("{base_url}{}", line.path)})
     });
     json!({
-        "version": 1, "at_ms": notice.at_ms, "title": notice.title(), "left_out": notice.left_out,
+        "version": 1, "at_ms": notification.at_ms, "title": notification.title(), "left_out": notification.left_out,
         "alerts": lines.collect::<Vec<_>>(),
     })
 }

@@ -59,25 +59,25 @@ impl LoginRateLimiter {
 
     fn begin_at(&self, now: Instant, address: IpAddr, name: &str) -> Result<(), Duration> {
         let mut counts = self.counts();
-        let counters = counter_keys(address, name);
-        let waits = counters.iter().filter_map(|counter| {
-            let count = counts.get(counter).filter(|count| now < count.expires_at)?;
-            (count.failures >= counter.max_failures()).then(|| count.expires_at - now)
+        let keys = counter_keys(address, name);
+        let waits = keys.iter().filter_map(|key| {
+            let count = counts.get(key).filter(|count| now < count.expires_at)?;
+            (count.failures >= key.max_failures()).then(|| count.expires_at - now)
         });
         if let Some(wait) = waits.max() {
             return Err(wait);
         }
-        for counter in counters {
-            if !counts.contains_key(&counter) && counts.len() >= MAX_COUNTERS {
+        for key in keys {
+            if !counts.contains_key(&key) && counts.len() >= MAX_COUNTERS {
                 evict(&mut counts, now);
             }
-            let reset = LoginFailureCount {
+            let fresh_count = LoginFailureCount {
                 failures: 0,
                 expires_at: now + WINDOW,
             };
-            let count = counts.entry(counter).or_insert(reset);
+            let count = counts.entry(key).or_insert(fresh_count);
             if count.expires_at <= now {
-                *count = reset;
+                *count = fresh_count;
             }
             count.failures += 1;
         }
@@ -88,10 +88,10 @@ impl LoginRateLimiter {
     /// same username and address.
     pub(crate) fn succeeded(&self, address: IpAddr, name: &str) {
         let mut counts = self.counts();
-        for counter in counter_keys(address, name) {
-            if matches!(counter, LoginCounterKey::AddressAndName(..)) {
-                counts.remove(&counter);
-            } else if let Some(count) = counts.get_mut(&counter) {
+        for key in counter_keys(address, name) {
+            if matches!(key, LoginCounterKey::AddressAndName(..)) {
+                counts.remove(&key);
+            } else if let Some(count) = counts.get_mut(&key) {
                 count.failures = count.failures.saturating_sub(1);
             }
         }
@@ -102,10 +102,10 @@ impl LoginRateLimiter {
         if age >= WINDOW {
             return;
         }
-        let latest_end = Instant::now() + WINDOW.saturating_sub(age);
-        self.counts().retain(|counter, count| match counter {
-            LoginCounterKey::AddressAndName(_, counted) | LoginCounterKey::Name(counted) => {
-                counted != name || count.expires_at > latest_end
+        let expiry_cutoff = Instant::now() + WINDOW.saturating_sub(age);
+        self.counts().retain(|key, count| match key {
+            LoginCounterKey::AddressAndName(_, username) | LoginCounterKey::Name(username) => {
+                username != name || count.expires_at > expiry_cutoff
             }
             LoginCounterKey::Address(_) => true,
         });
@@ -135,7 +135,7 @@ fn evict(counts: &mut HashMap<LoginCounterKey, LoginFailureCount>, now: Instant)
     counts.retain(|_, count| now < count.expires_at);
     while counts.len() >= MAX_COUNTERS {
         let oldest = counts.iter().min_by_key(|(_, count)| count.expires_at);
-        let Some(oldest) = oldest.map(|(counter, _)| counter.clone()) else {
+        let Some(oldest) = oldest.map(|(key, _)| key.clone()) else {
             return;
         };
         counts.remove(&oldest);
@@ -150,34 +150,32 @@ mod tests {
 
     #[test]
     fn failures_expire_after_window() {
-        let (attempts, now) = (LoginRateLimiter::default(), Instant::now());
+        let (limiter, now) = (LoginRateLimiter::default(), Instant::now());
         for _ in 0..MAX_FAILURES_PER_PAIR {
-            attempts.begin_at(now, LOCALHOST, "ann").unwrap();
+            limiter.begin_at(now, LOCALHOST, "ann").unwrap();
         }
-        let wait = attempts.begin_at(now, LOCALHOST, "ann").unwrap_err();
+        let wait = limiter.begin_at(now, LOCALHOST, "ann").unwrap_err();
         assert_eq!(wait, WINDOW);
-        attempts.begin_at(now, LOCALHOST, "bob").unwrap();
-        attempts.begin_at(now + wait, LOCALHOST, "ann").unwrap();
+        limiter.begin_at(now, LOCALHOST, "bob").unwrap();
+        limiter.begin_at(now + wait, LOCALHOST, "ann").unwrap();
     }
 
     #[test]
     fn success_clears_failures() {
-        let attempts = LoginRateLimiter::default();
+        let limiter = LoginRateLimiter::default();
         for _ in 0..=MAX_FAILURES_PER_KEY {
-            attempts.begin(LOCALHOST, "ann").unwrap();
-            attempts.succeeded(LOCALHOST, "ann");
+            limiter.begin(LOCALHOST, "ann").unwrap();
+            limiter.succeeded(LOCALHOST, "ann");
         }
     }
 
     #[test]
     fn i9_attempt_table_is_bounded() {
-        let (attempts, now) = (LoginRateLimiter::default(), Instant::now());
+        let (limiter, now) = (LoginRateLimiter::default(), Instant::now());
         for number in 0..(MAX_COUNTERS as u128 / 3 + 10) {
             let address = IpAddr::V6((number << 64).into());
-            attempts
-                .begin_at(now, address, &number.to_string())
-                .unwrap();
+            limiter.begin_at(now, address, &number.to_string()).unwrap();
         }
-        assert_eq!(attempts.counts().len(), MAX_COUNTERS);
+        assert_eq!(limiter.counts().len(), MAX_COUNTERS);
     }
 }

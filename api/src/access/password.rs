@@ -79,7 +79,8 @@ fn verify(password: &str, phc: &str) -> bool {
 /// Hashes and verifies passwords with bounded concurrency.
 pub(crate) struct PasswordService {
     permits: Arc<Semaphore>,
-    /// Verified against when the user does not exist, so that timing does not reveal this.
+    /// A hash to verify against when the user does not exist, so that timing does not reveal which
+    /// users exist.
     dummy_hash: PasswordHash,
 }
 

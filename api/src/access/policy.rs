@@ -171,8 +171,11 @@ impl AccessPolicy {
         };
         // No lookup is needed if every ordinary address is allowed: connectors reject link-local
         // results themselves.
-        let all = AddressRule::all_but_link_local();
-        if all.iter().all(|rule| self.addresses.contains(rule)) {
+        let ordinary_rules = AddressRule::all_but_link_local();
+        if ordinary_rules
+            .iter()
+            .all(|rule| self.addresses.contains(rule))
+        {
             return true;
         }
         if !self.addresses.iter().any(AddressRule::is_for_ip_addresses) {
@@ -226,18 +229,18 @@ mod tests {
 
     #[tokio::test]
     async fn i10_paths_are_compared_after_links_are_resolved() {
-        let data = tempfile::tempdir().unwrap();
-        std::os::unix::fs::symlink("/etc", data.path().join("link")).unwrap();
+        let data_dir = tempfile::tempdir().unwrap();
+        std::os::unix::fs::symlink("/etc", data_dir.path().join("link")).unwrap();
         let policy = AccessPolicy::default();
         for (name, is_allowed) in [("a/b.csv", true), ("../b.csv", false), ("link/x", false)] {
-            let resource = ExternalResource::Path(data.path().join(name), FileAccess::Read);
-            let reason = policy.denial_reason(&resource, Some(data.path())).await;
+            let resource = ExternalResource::Path(data_dir.path().join(name), FileAccess::Read);
+            let reason = policy.denial_reason(&resource, Some(data_dir.path())).await;
             assert_eq!(reason.is_none(), is_allowed, "{name}");
         }
-        let secret = ExternalResource::SecretFile(data.path().join("token"));
+        let secret = ExternalResource::SecretFile(data_dir.path().join("token"));
         assert!(
             policy
-                .denial_reason(&secret, Some(data.path()))
+                .denial_reason(&secret, Some(data_dir.path()))
                 .await
                 .is_some()
         );

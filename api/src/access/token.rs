@@ -38,19 +38,19 @@ pub(crate) fn hash_token(token: &str) -> String {
 /// Derives the CSRF token that a browser must send along with the session cookie. It is bound to
 /// the session but does not reveal the session token.
 pub(crate) fn derive_csrf_token(token: &str) -> String {
-    let mut hash = Sha256::new();
-    hash.update(b"hermod csrf\0");
-    hash.update(token.as_bytes());
-    hex_encode(&hash.finalize())
+    let mut hasher = Sha256::new();
+    hasher.update(b"hermod csrf\0");
+    hasher.update(token.as_bytes());
+    hex_encode(&hasher.finalize())
 }
 
 /// Compares two strings in constant time.
-pub(crate) fn constant_time_eq(one: &str, other: &str) -> bool {
+pub(crate) fn constant_time_eq(left: &str, right: &str) -> bool {
     // Compare fixed-length digests, so that timing reveals nothing about where the inputs differ.
-    let difference = Sha256::digest(one.as_bytes())
+    let difference = Sha256::digest(left.as_bytes())
         .iter()
-        .zip(Sha256::digest(other.as_bytes()).iter())
-        .fold(0, |sum, (a, b)| sum | (a ^ b));
+        .zip(Sha256::digest(right.as_bytes()).iter())
+        .fold(0, |bits, (a, b)| bits | (a ^ b));
     difference == 0
 }
 
@@ -66,12 +66,12 @@ mod tests {
 
     #[test]
     fn tokens_are_random_and_recognized() {
-        let (one, other) = (generate_token().unwrap(), generate_token().unwrap());
-        assert_ne!(one, other);
-        assert!(is_token(&one) && is_token(&other));
-        assert!(!is_token(&one[1..]) && !is_token(&"*".repeat(TOKEN_LEN)));
-        assert!(constant_time_eq(&one, &one.clone()) && !constant_time_eq(&one, &other));
-        assert_ne!(hash_token(&one), derive_csrf_token(&one));
+        let (first, second) = (generate_token().unwrap(), generate_token().unwrap());
+        assert_ne!(first, second);
+        assert!(is_token(&first) && is_token(&second));
+        assert!(!is_token(&first[1..]) && !is_token(&"*".repeat(TOKEN_LEN)));
+        assert!(constant_time_eq(&first, &first.clone()) && !constant_time_eq(&first, &second));
+        assert_ne!(hash_token(&first), derive_csrf_token(&first));
         assert_eq!(hash_token("").len(), 64);
     }
 }

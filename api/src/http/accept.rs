@@ -80,23 +80,23 @@ pub(crate) fn log_task_panic(result: Result<(), tokio::task::JoinError>) {
 
 /// Binds `address` and returns the listener with the actual local address.
 pub(crate) async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), BindError> {
-    let unusable = |source: io::Error| match source.kind() {
+    let to_bind_error = |source: io::Error| match source.kind() {
         io::ErrorKind::AddrInUse => BindError::InUse { address },
         _ => BindError::Unusable { address, source },
     };
-    let listener = TcpListener::bind(address).await.map_err(unusable)?;
-    let address = listener.local_addr().map_err(unusable)?;
+    let listener = TcpListener::bind(address).await.map_err(to_bind_error)?;
+    let address = listener.local_addr().map_err(to_bind_error)?;
     Ok((listener, address))
 }
 
 /// Performs the TLS handshake on a newly accepted connection. Returns `None` if it did not succeed.
 pub(crate) async fn accept_tls(
     tls: &Tls,
-    purpose: TlsProfile,
+    profile: TlsProfile,
     stream: tokio::net::TcpStream,
     stop: &CancellationToken,
 ) -> Option<ClientTransport> {
-    let handshake = perform_handshake(tls.config(purpose), stream);
+    let handshake = perform_handshake(tls.config(profile), stream);
     match stop.run_until_cancelled(handshake).await? {
         HandshakeOutcome::Secure(stream) => Some(ClientTransport::Tls(stream)),
         HandshakeOutcome::Plaintext(stream) => {

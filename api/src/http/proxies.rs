@@ -48,8 +48,8 @@ impl TrustedProxies {
     ///
     /// # Errors
     /// Returns [`InvalidNetworkError`] for the first invalid entry.
-    pub fn new<T: AsRef<str>>(trusted: &[T]) -> Result<Self, InvalidNetworkError> {
-        let networks = trusted.iter().map(|text| {
+    pub fn new<T: AsRef<str>>(entries: &[T]) -> Result<Self, InvalidNetworkError> {
+        let networks = entries.iter().map(|text| {
             let text = text.as_ref();
             let address = text.parse().map(|address: IpAddr| IpNet::from(address));
             address
@@ -89,12 +89,12 @@ impl TrustedProxies {
 /// Walks the proxy chain backward from the connection for as long as each hop is trusted. Entries
 /// further left could be forged.
 fn resolve_client(
-    connection: IpAddr,
+    peer_address: IpAddr,
     is_trusted: impl Fn(IpAddr) -> bool,
-    reported: &[&str],
+    chain: &[&str],
 ) -> IpAddr {
-    let mut client = connection;
-    for text in reported.iter().rev() {
+    let mut client = peer_address;
+    for text in chain.iter().rev() {
         if !is_trusted(client) {
             break;
         }

@@ -80,19 +80,19 @@ const LINGER_BYTES: usize = 128 << 20;
 
 /// Shuts down the write side, then drains incoming data up to the time and size limits.
 pub(crate) async fn linger(mut stream: ClientTransport) {
-    let rest = async {
+    let drain = async {
         stream.shutdown().await?;
         let mut scratch = vec![0; 16 << 10];
         let mut remaining = LINGER_BYTES;
         while remaining > 0 {
             match stream.read(&mut scratch).await? {
                 0 => break,
-                n => remaining = remaining.saturating_sub(n),
+                bytes_read => remaining = remaining.saturating_sub(bytes_read),
             }
         }
         Ok::<_, std::io::Error>(())
     };
-    if let Ok(Err(error)) = tokio::time::timeout(LINGER, rest).await {
+    if let Ok(Err(error)) = tokio::time::timeout(LINGER, drain).await {
         tracing::trace!(%error, "connection was closed by the peer");
     }
 }

@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn i9_budget_is_bounded_and_released() {
         let budget = ForwardBudget::new();
-        let full = || budget.reserve(1).is_err();
+        let is_full = || budget.reserve(1).is_err();
         let mut permits: Vec<_> = (0..16)
             .map(|_| budget.reserve(MAX_BODY_BYTES).unwrap())
             .collect();
@@ -60,9 +60,9 @@ mod tests {
         assert_eq!(problem.status(), StatusCode::SERVICE_UNAVAILABLE);
         assert!(budget.reserve(0).is_ok());
         shrink(&mut permits[0], MAX_BODY_BYTES);
-        assert!(full());
+        assert!(is_full());
         shrink(&mut permits[0], 1);
-        assert!(!full());
+        assert!(!is_full());
         permits.truncate(1);
         assert!(budget.reserve(15 * MAX_BODY_BYTES).is_ok());
     }

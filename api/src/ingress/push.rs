@@ -32,11 +32,11 @@ enum PushRequestOutcome {
 
 /// Handles one push request over HTTP.
 pub(crate) async fn handle<N: Node>(
-    shared: &IngressState<N>,
+    state: &IngressState<N>,
     protocol: PushProtocol,
     request: hyper::Request<Incoming>,
 ) -> Response<Body> {
-    match process(shared, protocol, request).await {
+    match process(state, protocol, request).await {
         Ok(PushRequestOutcome::Accepted(text)) => response::success(text),
         Ok(PushRequestOutcome::Probed(response)) => response,
         Ok(PushRequestOutcome::Forwarded(response)) => *response,
@@ -49,7 +49,7 @@ pub(crate) async fn handle<N: Node>(
 }
 
 async fn process<N: Node>(
-    shared: &IngressState<N>,
+    state: &IngressState<N>,
     protocol: PushProtocol,
     request: hyper::Request<Incoming>,
 ) -> Result<PushRequestOutcome, HttpProblem> {
@@ -60,14 +60,14 @@ async fn process<N: Node>(
             response::source_not_found(protocol),
         ));
     };
-    let mut ingress = shared.node.intake(protocol, &path);
+    let mut ingress = state.node.intake(protocol, &path);
     if ingress.is_none() {
         // Boxed, so that the rare forwarding path does not enlarge the future of every request.
-        let located = Box::pin(forward::locate_source(&*shared.node, protocol, &path)).await;
+        let located = Box::pin(forward::locate_source(&*state.node, protocol, &path)).await;
         ingress = located.map_err(|problem| body::close_if_unread(&body, problem))?;
     }
     let Some(ingress) = ingress else {
-        let forwarded = Box::pin(forward::forward_http(shared, protocol, &path, &head, body));
+        let forwarded = Box::pin(forward::forward_http(state, protocol, &path, &head, body));
         return forwarded
             .await
             .map(Box::new)
@@ -83,7 +83,7 @@ async fn process<N: Node>(
         ));
     }
     let limit = ingress.source().body_bytes_max();
-    let body = body::read(&head.headers, body, limit, shared.options.body_timeout).await?;
+    let body = body::read(&head.headers, body, limit, state.options.body_timeout).await?;
     let request = PushRequest {
         method: &head.method,
         path: &path,
@@ -91,7 +91,7 @@ async fn process<N: Node>(
         headers: &head.headers,
     };
     let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
-    let result = ingest_or_wait(&*shared.node, protocol, &ingress, &request, body, reply);
+    let result = ingest_or_wait(&*state.node, protocol, &ingress, &request, body, reply);
     result.await.map(PushRequestOutcome::Accepted)
 }
 

@@ -42,9 +42,9 @@ const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
 /// Handles a request to subscribe to a stream.
 pub(crate) async fn handle<N: Node>(
-    shared: Arc<IngressState<N>>,
+    state: Arc<IngressState<N>>,
     request: hyper::Request<Incoming>,
-    busy: ConnectionBusyGuard,
+    busy_guard: ConnectionBusyGuard,
     stop: CancellationToken,
 ) -> Response<Body> {
     let headers = request.headers();
@@ -52,12 +52,14 @@ pub(crate) async fn handle<N: Node>(
     let mut origin_allowed = false;
     let result = match *request.method() {
         Method::GET => match parse_request(request.uri(), headers) {
-            Ok(subscription) => open(shared, subscription, busy, stop, &mut origin_allowed).await,
+            Ok(subscription) => {
+                open(state, subscription, busy_guard, stop, &mut origin_allowed).await
+            }
             Err(problem) => Err(problem),
         },
         Method::OPTIONS => match parse_request(request.uri(), headers) {
             Ok(subscription) => {
-                origin_allowed = shared.node.listen(subscription).await.is_origin_allowed();
+                origin_allowed = state.node.listen(subscription).await.is_origin_allowed();
                 Ok(preflight(origin_allowed))
             }
             Err(problem) => Err(problem),
@@ -110,8 +112,8 @@ fn parse_request(uri: &Uri, headers: &HeaderMap) -> Result<SsePollRequest, HttpP
             "missing stream name; use `/streams/sse?stream=NAME`",
         ));
     }
-    let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    let bearer = text(AUTHORIZATION).and_then(|credentials| {
+    let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let bearer = header(AUTHORIZATION).and_then(|credentials| {
         let (scheme, token) = credentials.split_once(' ')?;
         scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
     });
@@ -120,10 +122,10 @@ fn parse_request(uri: &Uri, headers: &HeaderMap) -> Result<SsePollRequest, HttpP
     }
     // A reconnecting browser reuses the original URL and sends its current position in the header,
     // so the header takes precedence.
-    if let Some(after) = text(LAST_EVENT_ID).filter(|text| !text.is_empty()) {
+    if let Some(after) = header(LAST_EVENT_ID).filter(|header| !header.is_empty()) {
         subscription.after = Some(after.to_owned());
     }
-    subscription.origin = text(ORIGIN).map(str::to_owned);
+    subscription.origin = header(ORIGIN).map(str::to_owned);
     Ok(subscription)
 }
 
@@ -148,20 +150,20 @@ fn preflight(origin_allowed: bool) -> Response<Body> {
 
 /// Authorizes the client and starts the event stream.
 async fn open<N: Node>(
-    shared: Arc<IngressState<N>>,
+    state: Arc<IngressState<N>>,
     subscription: SsePollRequest,
-    busy: ConnectionBusyGuard,
+    busy_guard: ConnectionBusyGuard,
     stop: CancellationToken,
     origin_allowed: &mut bool,
 ) -> Result<Response<Body>, HttpProblem> {
     // I9: the number of clients is bounded.
-    let permit = shared.readers.clone().try_acquire_owned();
+    let permit = state.readers.clone().try_acquire_owned();
     let permit = permit.map_err(|_| subscriber::too_many_clients())?;
-    let reply = shared.node.listen(subscription.clone()).await;
+    let reply = state.node.listen(subscription.clone()).await;
     *origin_allowed = reply.is_origin_allowed();
     let batch = subscriber::initial_batch(reply)?;
-    let reader = SseSubscriber::new(shared, subscription, batch, (permit, busy, stop));
-    let mut response = build_response(StatusCode::OK, "text/event-stream", reader.into_body());
+    let subscriber = SseSubscriber::new(state, subscription, batch, (permit, busy_guard, stop));
+    let mut response = build_response(StatusCode::OK, "text/event-stream", subscriber.into_body());
     let response_headers = response.headers_mut();
     response_headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // Otherwise nginx buffers the events.
@@ -180,12 +182,12 @@ mod tests {
         let uri: Uri = uri.parse().unwrap();
         let mut headers = HeaderMap::new();
         let subscription = parse_request(&uri, &headers).unwrap();
-        let credentials = (
+        let actual = (
             &*subscription.stream,
             subscription.token.as_deref(),
             subscription.after.as_deref(),
         );
-        assert_eq!(credentials, ("a b", Some("s3cret"), Some("1")));
+        assert_eq!(actual, ("a b", Some("s3cret"), Some("1")));
         assert!(
             !format!("{subscription:?}").contains("s3cret"),
             "{subscription:?}"
@@ -193,10 +195,10 @@ mod tests {
         headers.insert(AUTHORIZATION, HeaderValue::from_static("bearer two"));
         headers.insert(LAST_EVENT_ID, HeaderValue::from_static("2"));
         let subscription = parse_request(&uri, &headers).unwrap();
-        let credentials = (subscription.token.as_deref(), subscription.after.as_deref());
-        assert_eq!(credentials, (Some("two"), Some("2")));
-        for bad in ["/streams/sse", "/streams/sse?stream="] {
-            let problem = parse_request(&bad.parse().unwrap(), &headers).unwrap_err();
+        let actual = (subscription.token.as_deref(), subscription.after.as_deref());
+        assert_eq!(actual, (Some("two"), Some("2")));
+        for invalid in ["/streams/sse", "/streams/sse?stream="] {
+            let problem = parse_request(&invalid.parse().unwrap(), &headers).unwrap_err();
             assert_eq!(problem.status(), StatusCode::BAD_REQUEST);
         }
     }

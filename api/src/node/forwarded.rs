@@ -142,7 +142,7 @@ impl ForwardedResponse {
         let (_, value) = self
             .headers
             .iter()
-            .find(|(other, _)| other == name.as_str())?;
+            .find(|(header_name, _)| header_name == name.as_str())?;
         HeaderValue::from_maybe_shared(value.clone()).ok()
     }
 
@@ -167,7 +167,7 @@ impl ForwardedResponse {
 
 /// Returns the headers to forward, omitting hop-by-hop headers.
 pub(crate) fn end_to_end_headers(headers: &HeaderMap) -> Vec<(String, Bytes)> {
-    let listed: Vec<&str> = headers
+    let connection_options: Vec<&str> = headers
         .get_all(CONNECTION)
         .iter()
         .filter_map(|value| value.to_str().ok())
@@ -175,9 +175,9 @@ pub(crate) fn end_to_end_headers(headers: &HeaderMap) -> Vec<(String, Bytes)> {
         .collect();
     let is_end_to_end = |name: &HeaderName| {
         !HOP_BY_HOP_HEADERS.contains(name)
-            && !listed
+            && !connection_options
                 .iter()
-                .any(|other| other.eq_ignore_ascii_case(name.as_str()))
+                .any(|option| option.eq_ignore_ascii_case(name.as_str()))
     };
     headers
         .iter()

@@ -62,7 +62,7 @@ impl SsePollResponse {
     /// Returns whether the client's origin is allowed to read the stream.
     pub(crate) fn is_origin_allowed(&self) -> bool {
         match self {
-            Self::News(news) => news.may_read,
+            Self::News(batch) => batch.may_read,
             Self::Refused { may_read } => *may_read,
             Self::Nowhere | Self::Stopped | Self::Unknown | Self::TooMany => false,
         }
@@ -86,21 +86,21 @@ pub struct SseEventBatch {
 
 /// Handles a poll for a stream that this node owns.
 pub async fn poll_local_stream(
-    reception: &BroadcastSubscription,
+    subscription: &BroadcastSubscription,
     request: &SsePollRequest,
 ) -> SsePollResponse {
     let origin = request.origin.as_deref();
-    let may_read = origin.is_some_and(|origin| reception.is_open_to(origin));
-    if !reception.admits(request.token.as_deref()) {
+    let may_read = origin.is_some_and(|origin| subscription.is_open_to(origin));
+    if !subscription.admits(request.token.as_deref()) {
         return SsePollResponse::Refused { may_read };
     }
     let mut wait = Duration::from_millis(request.wait_ms);
-    if !reception.is_offered() {
+    if !subscription.is_offered() {
         wait = wait.min(CLOSED_WAIT);
     }
     let after = request.after.as_deref();
     // Events that are already available are returned even with a zero timeout.
-    let received = tokio::time::timeout(wait, reception.next(after)).await;
+    let received = tokio::time::timeout(wait, subscription.next(after)).await;
     SsePollResponse::News(match received {
         Ok(received) => SseEventBatch {
             gap: received.gap.map(|id| id.to_string()),

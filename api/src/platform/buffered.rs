@@ -31,8 +31,8 @@ pub struct MessageQuery {
 pub struct BufferedMessageView {
     /// The node that stores the message.
     pub node: String,
-    /// Sequence number on that node. Within the same epoch, a sink whose `next` is higher has
-    /// either received or skipped the message.
+    /// Sequence number on that node. Within the same epoch, a sink whose cursor (`next` in its
+    /// status) is higher has either received or skipped the message.
     pub seq: u64,
     /// The epoch that the sequence number belongs to.
     pub epoch: u64,

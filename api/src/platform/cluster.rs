@@ -64,7 +64,7 @@ impl ClusterOverview {
                  can be made until it recovers."
             ),
             (voters, 1) => format!("Tolerates 1 more failure among {voters} voters."),
-            (voters, more) => format!("Tolerates {more} more failures among {voters} voters."),
+            (voters, failures) => format!("Tolerates {failures} more failures among {voters} voters."),
         }
     }
 
@@ -82,7 +82,7 @@ impl ClusterOverview {
             return None;
         }
         let learner = self.members.iter().find(|member| !member.voter);
-        let remedy = learner.map_or_else(
+        let suggestion = learner.map_or_else(
             || "add a node".to_owned(),
             |learner| {
                 format!(
@@ -92,13 +92,13 @@ impl ClusterOverview {
             },
         );
         Some(format!(
-            "{voters} voters tolerate no more failures than {} would: {remedy}, or remove a voter.",
+            "{voters} voters tolerate no more failures than {} would: {suggestion}, or remove a voter.",
             voters - 1
         ))
     }
 
     fn reachable_voters(&self) -> usize {
-        let is_recent = |ago: u64| Duration::from_millis(ago) < Self::HEARD_MAX;
+        let is_recent = |elapsed_ms: u64| Duration::from_millis(elapsed_ms) < Self::HEARD_MAX;
         let is_reachable = |member: &&ClusterMemberInfo| {
             member.voter && member.heard_ms_ago.is_some_and(is_recent)
         };
@@ -208,13 +208,13 @@ mod tests {
     fn distinguishes_lost_quorum_from_election() {
         let mut cluster = cluster(3, 1, 0);
         (cluster.term, cluster.writable) = (Some(2), false);
-        for (member, ago) in cluster.members.iter_mut().zip([0, 9_000, 9_000, 0]) {
-            member.heard_ms_ago = Some(ago);
+        for (member, elapsed_ms) in cluster.members.iter_mut().zip([0, 9_000, 9_000, 0]) {
+            member.heard_ms_ago = Some(elapsed_ms);
         }
-        let outlook = cluster.outlook();
+        let description = cluster.outlook();
         assert!(
-            outlook.starts_with("Quorum lost: this node can reach 1 of 3 voters"),
-            "{outlook}"
+            description.starts_with("Quorum lost: this node can reach 1 of 3 voters"),
+            "{description}"
         );
         assert!(cluster.advice().unwrap().contains("hermod cluster recover"));
         cluster.members[1].heard_ms_ago = Some(0);
@@ -223,7 +223,7 @@ mod tests {
 
     #[test]
     fn reports_fault_tolerance_and_advises_against_even_voter_count() {
-        for (voters, survives, outlook, has_advice) in [
+        for (voters, survives, expected, has_advice) in [
             (0, 0, "depends on that database", false),
             (1, 0, "No fault tolerance", false),
             (2, 0, "No remaining fault tolerance", true),
@@ -232,7 +232,11 @@ mod tests {
             (5, 2, "Tolerates 2 more failures among 5 voters.", false),
         ] {
             let cluster = cluster(voters, 0, survives);
-            assert!(cluster.outlook().contains(outlook), "{}", cluster.outlook());
+            assert!(
+                cluster.outlook().contains(expected),
+                "{}",
+                cluster.outlook()
+            );
             assert_eq!(cluster.advice().is_some(), has_advice, "{voters}");
         }
         let advice = cluster(2, 1, 0).advice().unwrap();

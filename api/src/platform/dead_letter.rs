@@ -21,7 +21,7 @@ pub struct DeadLetterQuery {
     /// Only dead letters that failed at this sink or step.
     #[serde(default)]
     pub origin: Option<String>,
-    /// Only dead letters with this normalized reason, as reported by a group.
+    /// Only dead letters with this normalized reason (the `reason` of a dead letter group).
     #[serde(default)]
     pub reason: Option<String>,
     /// Whether to include replayed and discarded dead letters.
@@ -38,8 +38,8 @@ pub struct DeadLetterQuery {
 )]
 #[schemars(rename = "LetterOrigin")]
 pub struct DeadLetterOriginView {
-    /// `sink`, `node` (a workflow step), or `log` (the message was lost to write-ahead log
-    /// corruption).
+    /// The kind of origin: `sink`, `node` (a workflow step, not a cluster node), or `log` (the
+    /// message was lost to write-ahead log corruption).
     pub at: String,
     /// ID of the sink or step, or the location of the corruption in the log.
     pub id: String,
@@ -182,7 +182,8 @@ pub struct DeadLetterSelection {
     /// With `all`, only dead letters that failed at this sink or step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
-    /// With `all`, only dead letters with this normalized reason, as reported by a group.
+    /// With `all`, only dead letters with this normalized reason (the `reason` of a dead letter
+    /// group).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }

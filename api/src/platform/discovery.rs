@@ -101,30 +101,33 @@ impl DatasetSampleRequest {
 }
 
 impl From<hermod_sdk::PreflightFinding> for ConnectorFindingView {
-    fn from(source: hermod_sdk::PreflightFinding) -> Self {
+    fn from(finding: hermod_sdk::PreflightFinding) -> Self {
         Self {
-            weight: json!(source.weight).as_str().unwrap_or_default().to_owned(),
-            text: source.text,
-            mend: source.mend,
+            weight: json!(finding.weight)
+                .as_str()
+                .unwrap_or_default()
+                .to_owned(),
+            text: finding.text,
+            mend: finding.mend,
         }
     }
 }
 
 impl From<hermod_sdk::Dataset> for DiscoveredDataset {
-    fn from(source: hermod_sdk::Dataset) -> Self {
-        let columns = source.shape.map(|shape| json!(shape.columns()));
+    fn from(dataset: hermod_sdk::Dataset) -> Self {
+        let columns = dataset.shape.map(|row_schema| json!(row_schema.columns()));
         let columns = match columns {
             Some(Value::Array(columns)) => columns,
             _ => Vec::new(),
         };
         Self {
-            schema: source.schema.to_string(),
-            name: source.name.to_string(),
-            kind: source.kind.to_string(),
-            rows: source.rows,
-            bytes: source.bytes,
+            schema: dataset.schema.to_string(),
+            name: dataset.name.to_string(),
+            kind: dataset.kind.to_string(),
+            rows: dataset.rows,
+            bytes: dataset.bytes,
             columns,
-            findings: source
+            findings: dataset
                 .findings
                 .into_iter()
                 .map(ConnectorFindingView::from)
@@ -146,14 +149,19 @@ mod tests {
 
     #[test]
     fn brief_keeps_columns_only_for_named_dataset() {
-        let all = DiscoveryResponse {
+        let response = DiscoveryResponse {
             datasets: vec![dataset("public", "orders"), dataset("crm", "people")],
             sample: Vec::new(),
         };
-        let names = all.clone().brief(None);
-        assert!(names.datasets.iter().all(|one| one.columns.is_empty()));
-        assert_eq!(names.datasets.len(), 2);
-        let one = all.brief(Some("crm.people"));
-        assert_eq!(one.datasets, [dataset("crm", "people")]);
+        let summary = response.clone().brief(None);
+        assert!(
+            summary
+                .datasets
+                .iter()
+                .all(|single| single.columns.is_empty())
+        );
+        assert_eq!(summary.datasets.len(), 2);
+        let single = response.brief(Some("crm.people"));
+        assert_eq!(single.datasets, [dataset("crm", "people")]);
     }
 }

@@ -76,9 +76,9 @@ impl<Released: JsonSchema, More: JsonSchema> JsonSchema for WithExtension<Releas
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let mut extended = Released::json_schema(generator);
-        let mut more = More::json_schema(generator);
-        for part in ["properties", "required"] {
-            match (extended.get_mut(part), more.remove(part)) {
+        let mut extension = More::json_schema(generator);
+        for keyword in ["properties", "required"] {
+            match (extended.get_mut(keyword), extension.remove(keyword)) {
                 (Some(Value::Object(existing)), Some(Value::Object(added))) => {
                     existing.extend(added);
                 }
@@ -94,7 +94,7 @@ impl<Released: JsonSchema, More: JsonSchema> JsonSchema for WithExtension<Releas
 pub type ExtendedConnectionTestResult =
     WithExtension<super::ConnectionTestResult, ConnectionTestExtension>;
 
-/// Extension fields for [`Probe`](super::Probe).
+/// Extension fields for [`ExtendedConnectionTestResult`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 #[schemars(rename = "ProbeMore")]
@@ -200,7 +200,7 @@ impl From<ExtendedDeadLetter> for super::DeadLetterView {
 pub type ExtendedReplayedDeadLetter =
     WithExtension<super::ReplayedDeadLetter, ReplayedDeadLetterExtension>;
 
-/// Extension fields for [`ReplayOf`](super::ReplayOf).
+/// Extension fields for [`ExtendedReplayedDeadLetter`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 #[schemars(rename = "ReplayMore")]
@@ -229,7 +229,7 @@ impl From<ExtendedDeadLetterGroups> for super::DeadLetterGroups {
 /// Open dead letters with the same workflow, origin, error kind and reason.
 pub type ExtendedDeadLetterGroup = WithExtension<super::DeadLetterGroup, DeadLetterGroupExtension>;
 
-/// Extension fields for [`LetterGroup`](super::LetterGroup).
+/// Extension fields for [`ExtendedDeadLetterGroup`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 #[schemars(rename = "GroupMore")]
@@ -250,14 +250,14 @@ impl From<super::DeadLetterJob> for ExtendedDeadLetterJob {
 
 impl From<ExtendedDeadLetterJob> for super::DeadLetterJob {
     fn from(extended: ExtendedDeadLetterJob) -> Self {
-        extended.map(|part| part.released)
+        extended.map(|progress| progress.released)
     }
 }
 
 /// A job's progress on one node.
 pub type ExtendedJobNodeProgress = WithExtension<super::JobNodeProgress, JobNodeProgressExtension>;
 
-/// Extension fields for [`JobPart`](super::JobPart).
+/// Extension fields for [`ExtendedJobNodeProgress`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 #[schemars(rename = "PartMore")]

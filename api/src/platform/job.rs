@@ -154,18 +154,18 @@ impl DeadLetterJob {
     pub fn new(
         id: String,
         workflow: &str,
-        draft: DeadLetterJobRequest,
-        by: &str,
+        request: DeadLetterJobRequest,
+        username: &str,
         node: &str,
         now_ms: u64,
     ) -> Self {
         Self {
             id,
             workflow: workflow.to_owned(),
-            action: draft.action,
-            which: draft.which,
-            rate_per_second: draft.rate_per_second,
-            dry_run: draft.dry_run,
+            action: request.action,
+            which: request.which,
+            rate_per_second: request.rate_per_second,
+            dry_run: request.dry_run,
             state: JobState::Running,
             matched: 0,
             changed: 0,
@@ -173,7 +173,7 @@ impl DeadLetterJob {
             failed: 0,
             sinks: Vec::new(),
             nodes: Vec::new(),
-            by: by.to_owned(),
+            by: username.to_owned(),
             started_ms: now_ms,
             ended_ms: None,
             node: node.to_owned(),
@@ -200,10 +200,10 @@ impl<Part> DeadLetterJob<Part> {
     /// Returns the job as it is reported: a running job that its node has stopped updating becomes
     /// interrupted.
     #[must_use]
-    pub fn seen(mut self, changed_ms: u64, now_ms: u64) -> Self {
-        if self.state == JobState::Running && changed_ms + ABANDONED_AFTER_MS < now_ms {
+    pub fn seen(mut self, updated_ms: u64, now_ms: u64) -> Self {
+        if self.state == JobState::Running && updated_ms + ABANDONED_AFTER_MS < now_ms {
             self.state = JobState::Interrupted;
-            self.ended_ms = Some(changed_ms);
+            self.ended_ms = Some(updated_ms);
             self.message = Some(format!(
                 "node `{}` has stopped or cannot reach the metadata store; more dead letters \
                  may have been processed than the counts show",
@@ -244,13 +244,13 @@ mod tests {
 
     #[test]
     fn abandoned_job_is_interrupted_and_keeps_its_counts() {
-        let draft = DeadLetterJobRequest {
+        let request = DeadLetterJobRequest {
             action: JobAction::Replay,
             which: DeadLetterSelection::default(),
             rate_per_second: None,
             dry_run: false,
         };
-        let mut job = DeadLetterJob::new("j".to_owned(), "w", draft, "ann", "n1", 1000);
+        let mut job = DeadLetterJob::new("j".to_owned(), "w", request, "ann", "n1", 1000);
         job.changed = 7;
         let fresh = job.clone().seen(1000, 1000 + ABANDONED_AFTER_MS);
         assert_eq!(fresh, job);

@@ -70,7 +70,7 @@ impl MessageView {
             truncated: (preview.left_out > 0).then_some(preview.left_out as u64),
             at_ms: u64::try_from(message.ingest_time_ms)
                 .ok()
-                .filter(|at| *at > 0),
+                .filter(|ingest_ms| *ingest_ms > 0),
         }
     }
 

@@ -9,15 +9,15 @@ const MAX_DEPTH: usize = 16;
 
 /// Returns pointers to the values in a document that its schema marks as `writeOnly`.
 pub fn pointers(schema: &Value, document: &Value) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut secret_pointers = Vec::new();
     SecretFinder {
         root: schema,
-        found: &mut found,
+        pointers: &mut secret_pointers,
     }
     .visit(schema, document, "", 0);
-    found.sort();
-    found.dedup();
-    found
+    secret_pointers.sort();
+    secret_pointers.dedup();
+    secret_pointers
 }
 
 /// Returns pointers to the secrets in a connector's configuration, or none if the connector is
@@ -28,15 +28,15 @@ pub(super) fn of_connector(
     kind: &str,
     config: &Value,
 ) -> Vec<String> {
-    let found = connectors
+    let descriptor = connectors
         .iter()
         .find(|connector| connector.direction == direction && connector.kind == kind);
-    found.map_or_else(Vec::new, |connector| pointers(&connector.schema, config))
+    descriptor.map_or_else(Vec::new, |connector| pointers(&connector.schema, config))
 }
 
 struct SecretFinder<'a> {
     root: &'a Value,
-    found: &'a mut Vec<String>,
+    pointers: &'a mut Vec<String>,
 }
 
 impl SecretFinder<'_> {
@@ -45,13 +45,13 @@ impl SecretFinder<'_> {
             return;
         }
         if schema.get("writeOnly") == Some(&Value::Bool(true)) {
-            self.found.push(pointer.to_owned());
+            self.pointers.push(pointer.to_owned());
             return;
         }
         if let Some(target) = schema.get("$ref").and_then(Value::as_str)
             && let Some(target) = target
                 .strip_prefix('#')
-                .and_then(|at| self.root.pointer(at))
+                .and_then(|location| self.root.pointer(location))
         {
             self.visit(target, value, pointer, depth + 1);
         }
@@ -64,7 +64,9 @@ impl SecretFinder<'_> {
         match value {
             Value::Object(fields) => {
                 for (name, field) in fields {
-                    let declared = schema.get("properties").and_then(|all| all.get(name));
+                    let declared = schema
+                        .get("properties")
+                        .and_then(|properties| properties.get(name));
                     let child_schema = declared.or_else(|| schema.get("additionalProperties"));
                     if let Some(child_schema) = child_schema {
                         self.visit(child_schema, field, &join_pointer(pointer, name), depth + 1);
@@ -73,8 +75,13 @@ impl SecretFinder<'_> {
             }
             Value::Array(items) => {
                 if let Some(child_schema) = schema.get("items") {
-                    for (at, item) in items.iter().enumerate() {
-                        self.visit(child_schema, item, &format!("{pointer}/{at}"), depth + 1);
+                    for (location, item) in items.iter().enumerate() {
+                        self.visit(
+                            child_schema,
+                            item,
+                            &format!("{pointer}/{location}"),
+                            depth + 1,
+                        );
                     }
                 }
             }

@@ -22,7 +22,7 @@ pub enum SinkControlCommand {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Skip")]
 pub struct SkipBacklogRequest {
-    /// The first sequence number to deliver. Use the workflow's `next` at the time of the decision
-    /// to skip.
+    /// The first sequence number to deliver. Use the `next` value that the workflow's status showed
+    /// when you decided to skip.
     pub until: u64,
 }

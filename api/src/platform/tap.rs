@@ -36,8 +36,8 @@ pub struct TapPollResponse {
 pub struct TappedMessage {
     /// Position among the messages seen since the tap started, counting from 1.
     pub seq: u64,
-    /// Sequence number in the workflow's buffer, comparable with `next` of the workflow and its
-    /// sinks.
+    /// Sequence number in the workflow's buffer. It can be compared with the `next` fields in the
+    /// workflow and sink statuses.
     pub number: u64,
     /// The epoch that `number` belongs to.
     pub epoch: u64,

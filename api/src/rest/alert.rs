@@ -42,10 +42,10 @@ pub(crate) struct NotificationTestResponse {
 }
 
 async fn load_all<T: DeserializeOwned>(
-    shared: &ApiContext,
+    context: &ApiContext,
     prefix: &str,
 ) -> Result<Vec<T>, HttpProblem> {
-    let objects = shared
+    let objects = context
         .registry
         .below(ObjectKind::Setting, prefix, ReadConsistency::Local);
     let objects = objects.await?.into_iter();
@@ -55,35 +55,35 @@ async fn load_all<T: DeserializeOwned>(
 }
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut data: Vec<Alert> = load_all(&shared, ALERT_KEY_PREFIX).await?;
+    let mut data: Vec<Alert> = load_all(&context, ALERT_KEY_PREFIX).await?;
     data.sort_by_key(|alert| {
         (
             !alert.is_firing(),
             std::cmp::Reverse(alert.solved_ms.unwrap_or(alert.since_ms)),
         )
     });
-    let data = redact_for_caller(&call, data);
+    let data = redact_for_caller(&request, data);
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
 pub(crate) async fn notices(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut data: Vec<AlertNotification> = load_all(&shared, NOTICE_KEY_PREFIX).await?;
+    let mut data: Vec<AlertNotification> = load_all(&context, NOTICE_KEY_PREFIX).await?;
     data.reverse();
-    let data = redact_for_caller(&call, data);
+    let data = redact_for_caller(&request, data);
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
 pub(crate) async fn rules(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let setting = shared
+    let setting = context
         .registry
         .find(ObjectKind::Setting, RULES_SETTING)
         .await?;
@@ -93,79 +93,79 @@ pub(crate) async fn rules(
 }
 
 pub(crate) async fn silence(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     const YEAR: Duration = Duration::from_hours(366 * 24);
-    let request: SilenceAlertRequest = call.body()?;
-    let duration = hermod_sdk::parse_duration(&request.r#for).filter(|duration| *duration <= YEAR);
+    let body: SilenceAlertRequest = call.body()?;
+    let duration = hermod_sdk::parse_duration(&body.r#for).filter(|duration| *duration <= YEAR);
     let duration = duration.ok_or_else(|| {
         invalid_at(
             "/for",
             "must be a duration such as `30m` or `4h`, at most one year",
         )
     })?;
-    let until = shared.registry.store().now_ms() + duration.as_millis() as u64;
-    set_silence(&shared, &call, "alert.silence", Some(until)).await
+    let until_ms = context.registry.store().now_ms() + duration.as_millis() as u64;
+    set_silence(&context, &call, "alert.silence", Some(until_ms)).await
 }
 
 pub(crate) async fn unsilence(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    set_silence(&shared, &call, "alert.unsilence", None).await
+    set_silence(&context, &request, "alert.unsilence", None).await
 }
 
 async fn set_silence(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     action: &'static str,
     until_ms: Option<u64>,
 ) -> Result<ApiResponse, HttpProblem> {
-    let id = format!("{ALERT_KEY_PREFIX}{}", call.id());
-    let audit = call.audit(action);
-    let changed = shared
+    let id = format!("{ALERT_KEY_PREFIX}{}", request.id());
+    let audit = request.audit(action);
+    let update = context
         .registry
         .change(ObjectKind::Setting, &id, &audit, |document| {
-            let before = match until_ms {
+            let previous = match until_ms {
                 Some(until) => document.insert("silenced_until_ms".to_owned(), until.into()),
                 None => document.remove("silenced_until_ms"),
             };
-            Ok(before != until_ms.map(Value::from))
+            Ok(previous != until_ms.map(Value::from))
         });
-    match changed.await {
+    match update.await {
         Ok(_) => {}
         Err(RegistryError::Missing(_)) => return Err(not_found("there is no such alert")),
         Err(error) => return Err(error.into()),
     }
-    let found = shared.registry.latest(ObjectKind::Setting, &id).await?;
-    let document = found.map(|found| Value::Object(found.document));
+    let setting = context.registry.latest(ObjectKind::Setting, &id).await?;
+    let document = setting.map(|setting| Value::Object(setting.document));
     let alert: Option<Alert> = document.and_then(|document| serde_json::from_value(document).ok());
     let alert = alert.ok_or_else(|| not_found("there is no such alert"))?;
     Ok(ApiResponse::json(&alert))
 }
 
 pub(crate) async fn test(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let setting = shared
+    let setting = context
         .registry
         .latest(ObjectKind::Setting, NOTIFICATION_SETTING)
         .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
     let key = ObjectKey::new(ObjectKind::Setting, NOTIFICATION_SETTING);
     let decrypted = match value {
-        Some(value) => shared.platform.secrets.decrypt(&key, &value)?,
+        Some(value) => context.platform.secrets.decrypt(&key, &value)?,
         None => Value::Null,
     };
-    let entry = call.audit("notification.test").draft(&key);
-    shared.registry.record(entry).await?;
+    let entry = request.audit("notification.test").draft(&key);
+    context.registry.record(entry).await?;
     let sender = NotificationSender::new().map_err(|error| {
         let status = hyper::StatusCode::SERVICE_UNAVAILABLE;
         HttpProblem::new(ErrorCode::NodeUnavailable, status, error)
     })?;
-    let now_ms = shared.registry.store().now_ms();
+    let now_ms = context.registry.store().now_ms();
     let results = sender
         .test(now_ms, &NotificationSettings::new(decrypted))
         .await;
@@ -181,7 +181,7 @@ pub(crate) fn is_secret(setting: &str, name: &str) -> bool {
 
 /// Validates a well-known setting before it is stored.
 pub(crate) async fn validate_setting(
-    shared: &ApiContext,
+    context: &ApiContext,
     name: &str,
     value: &Value,
 ) -> Result<(), HttpProblem> {
@@ -190,10 +190,12 @@ pub(crate) async fn validate_setting(
         NOTIFICATION_SETTING => NotificationSettings::check(value).err(),
         hermod_storage::registry::AUDIT_SINK => {
             let sink = value.as_str().unwrap_or_default();
-            let found: Option<RegistryEntity> =
-                shared.registry.find(ObjectKind::Sink, sink).await?;
+            let entity: Option<RegistryEntity> =
+                context.registry.find(ObjectKind::Sink, sink).await?;
             let message = "must be the ID of a sink";
-            return found.map(drop).ok_or_else(|| invalid_at("/value", message));
+            return entity
+                .map(drop)
+                .ok_or_else(|| invalid_at("/value", message));
         }
         super::oidc::SETTING => {
             let errors = super::oidc::check(value);

@@ -25,22 +25,22 @@ fn view(entry: &AuditEntry) -> AuditView {
 }
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let text = |name| call.query_param(name).map(Into::into);
-    let limit = call.query_number("limit", 100) as usize;
+    let param = |name| request.query_param(name).map(Into::into);
+    let limit = request.query_number("limit", 100) as usize;
     let query = AuditQuery {
-        before: call.query_number("before", u64::MAX),
-        from_ms: call.query_number("from_ms", 0),
-        until_ms: call.query_number("until_ms", u64::MAX),
-        user: text("user"),
-        action: text("action"),
-        entity_kind: text("entity_kind"),
-        entity_id: text("entity_id"),
+        before: request.query_number("before", u64::MAX),
+        from_ms: request.query_number("from_ms", 0),
+        until_ms: request.query_number("until_ms", u64::MAX),
+        user: param("user"),
+        action: param("action"),
+        entity_kind: param("entity_kind"),
+        entity_id: param("entity_id"),
         limit,
     };
-    let entries = shared.registry.entries(&query).await?;
+    let entries = context.registry.entries(&query).await?;
     let next = entries
         .last()
         .map(|entry| entry.sequence)
@@ -50,14 +50,11 @@ pub(crate) async fn list(
 }
 
 pub(crate) async fn trim(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: TrimAuditRequest = call.body()?;
+    let body: TrimAuditRequest = call.body()?;
     let audit = call.audit("audit.trim");
-    let first = shared
-        .registry
-        .trim_audit_log(request.first, &audit)
-        .await?;
+    let first = context.registry.trim_audit_log(body.first, &audit).await?;
     Ok(ApiResponse::json(&TrimAuditResponse { first }))
 }

@@ -30,22 +30,22 @@ pub(crate) const CONNECTION_LISTS: [(&str, ConnectorDirection); 2] = [
 ];
 
 pub(crate) async fn export(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut bundle = shared.registry.bundle(call.id()).await?;
-    authorize_export(&call, &bundle)?;
+    let mut bundle = context.registry.bundle(request.id()).await?;
+    authorize_export(&request, &bundle)?;
     for (name, direction) in CONNECTION_LISTS {
         let items = bundle.get_mut(name).and_then(Value::as_array_mut);
         for item in items.into_iter().flatten() {
             if let Value::Object(document) = item {
                 // Make defaults explicit: the importing installation treats the document as new,
                 // and it must behave the same there.
-                if let Some(schema) = config_schema(&shared, direction, document) {
+                if let Some(schema) = config_schema(&context, direction, document) {
                     hermod_sdk::pin_original_defaults(document, schema);
                 }
                 // I10: secrets are never exported, not even to the user who set them.
-                *item = secret::masked(&*shared.platform.connectors, direction, document).into();
+                *item = secret::masked(&*context.platform.connectors, direction, document).into();
             }
         }
     }
@@ -57,15 +57,15 @@ pub(crate) async fn export(
 
 /// I10: a token may export only objects within its scopes. A partial bundle would look complete, so
 /// the export is rejected instead.
-fn authorize_export(call: &ApiRequest, bundle: &Value) -> Result<(), HttpProblem> {
-    let scopes = &call.caller()?.scopes;
+fn authorize_export(request: &ApiRequest, bundle: &Value) -> Result<(), HttpProblem> {
+    let scopes = &request.caller()?.scopes;
     for (list, kind, id) in [
         ("sources", ObjectKind::Source, "id"),
         ("sinks", ObjectKind::Sink, "id"),
         ("schemas", ObjectKind::Schema, "name"),
     ] {
-        for part in bundle[list].as_array().into_iter().flatten() {
-            let id = part[id].as_str().unwrap_or_default();
+        for item in bundle[list].as_array().into_iter().flatten() {
+            let id = item[id].as_str().unwrap_or_default();
             scopes.authorize_object("export", &ObjectKey::new(kind, id))?;
         }
     }
@@ -73,10 +73,10 @@ fn authorize_export(call: &ApiRequest, bundle: &Value) -> Result<(), HttpProblem
 }
 
 pub(crate) async fn import(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut bundle = call.take_object();
+    let mut bundle = request.take_object();
     let workflow = match bundle.remove("workflow") {
         Some(Value::Object(workflow)) => workflow,
         _ => Map::new(),
@@ -84,116 +84,126 @@ pub(crate) async fn import(
     let mut workflow = strip_read_only(workflow);
     let id = new_id(&workflow)?;
     workflow.insert("id".to_owned(), id.as_str().into());
-    let existing = shared.registry.latest(ObjectKind::Workflow, &id).await?;
-    if existing.is_some() && !call.query_flag("replace") {
+    let existing = context.registry.latest(ObjectKind::Workflow, &id).await?;
+    if existing.is_some() && !request.query_flag("replace") {
         return Err(conflict(format!(
             "workflow `{id}` already exists; use `replace=true` to replace it"
         )));
     }
-    let expect = existing.map_or(ObjectPrecondition::Absent, |entity| {
+    let precondition = existing.map_or(ObjectPrecondition::Absent, |entity| {
         ObjectPrecondition::Version(entity.version)
     });
     let schemas = match bundle.remove("schemas") {
         Some(Value::Array(schemas)) => schemas,
         _ => Vec::new(),
     };
-    super::resources::authorize_workflow(&shared, &call, &workflow, "/workflow").await?;
-    let mut parts = prepare_parts(&shared, &call, bundle).await?;
+    super::resources::authorize_workflow(&context, &request, &workflow, "/workflow").await?;
+    let mut connections = prepare_connections(&context, &request, bundle).await?;
     let combined = json!({
         "workflow": workflow,
-        "sources": documents(&parts, ConnectorDirection::Source),
-        "sinks": documents(&parts, ConnectorDirection::Sink),
+        "sources": documents(&connections, ConnectorDirection::Source),
+        "sinks": documents(&connections, ConnectorDirection::Sink),
         "schemas": if schemas.is_empty() {
-            shared.registry.schemas_of(&workflow).await?
+            context.registry.schemas_of(&workflow).await?
         } else {
             schemas.clone()
         },
     });
-    let problems = errors_only(shared.platform.workflows.validate(&combined));
-    if !problems.is_empty() {
-        return Err(invalid(problems));
+    let errors = errors_only(context.platform.workflows.validate(&combined));
+    if !errors.is_empty() {
+        return Err(invalid(errors));
     }
-    check_replaced(&shared, &call, &parts, &id).await?;
-    let _claim = super::endpoints::claim(&shared, &combined, str::to_owned).await?;
+    check_replaced(&context, &request, &connections, &id).await?;
+    let _claim = super::endpoints::claim(&context, &combined, str::to_owned).await?;
     if !schemas.is_empty() {
-        ensure_cluster_support(&shared)?;
-        let audit = call.audit("schema.import");
-        import_schemas(&shared.registry, &mut workflow, &schemas, &audit).await?;
+        ensure_cluster_support(&context)?;
+        let audit = request.audit("schema.import");
+        import_schemas(&context.registry, &mut workflow, &schemas, &audit).await?;
     }
     // An imported workflow does not run until it is started.
     workflow.insert("active".to_owned(), false.into());
-    let draft = WorkflowWrite {
+    let write = WorkflowWrite {
         document: workflow,
-        expect,
+        expect: precondition,
         message: "imported".to_owned(),
         ends_draft: false,
-        audit: call.audit("workflow.import"),
+        audit: request.audit("workflow.import"),
     };
-    // Parts outside the token's scopes are unchanged, and were needed only for validation.
-    let scopes = &call.caller()?.scopes;
-    parts.retain(|part| scopes.authorize_object("change", &part.key).is_ok());
+    // Sources and sinks outside the token's scopes are unchanged, and were needed only for
+    // validation.
+    let scopes = &request.caller()?.scopes;
+    connections.retain(|part| scopes.authorize_object("change", &part.key).is_ok());
     // Save atomically, because a partial import is worse than none.
-    shared.registry.save_bundle(&id, draft, parts).await?;
-    call.path_params.insert("id".to_owned(), id);
-    let reply = workflow::read(shared, call).await?;
-    Ok(reply.mark_created())
+    context
+        .registry
+        .save_bundle(&id, write, connections)
+        .await?;
+    request.path_params.insert("id".to_owned(), id);
+    let response = workflow::read(context, request).await?;
+    Ok(response.mark_created())
 }
 
 /// Checks the other dependents of the sources and sinks that an import changes.
 async fn check_replaced(
-    shared: &ApiContext,
-    call: &ApiRequest,
-    parts: &[ConnectorWrite],
+    context: &ApiContext,
+    request: &ApiRequest,
+    connections: &[ConnectorWrite],
     workflow: &str,
 ) -> Result<(), HttpProblem> {
     let mut changed = Vec::new();
-    for part in parts {
-        let stored = shared.registry.find(part.key.kind, &part.key.id).await?;
-        if stored.is_some_and(|stored| stored.document != part.document) {
-            changed.push((&part.key, &part.document));
+    for connection in connections {
+        let stored = context
+            .registry
+            .find(connection.key.kind, &connection.key.id)
+            .await?;
+        if stored.is_some_and(|stored| stored.document != connection.document) {
+            changed.push((&connection.key, &connection.document));
         }
     }
-    super::dependents::check_change(shared, call, &changed, Some(workflow)).await
+    super::dependents::check_change(context, request, &changed, Some(workflow)).await
 }
 
-fn documents(parts: &[ConnectorWrite], direction: ConnectorDirection) -> Vec<&Map<String, Value>> {
-    let matching = parts
+fn documents(
+    connections: &[ConnectorWrite],
+    direction: ConnectorDirection,
+) -> Vec<&Map<String, Value>> {
+    let matching = connections
         .iter()
-        .filter(|part| part.key.kind == object_kind(direction));
-    matching.map(|part| &part.document).collect()
+        .filter(|connection| connection.key.kind == object_kind(direction));
+    matching.map(|connection| &connection.document).collect()
 }
 
 /// Returns whether an imported source or sink equals the stored one, once defaults are made
 /// explicit as in an export.
 fn is_unchanged(
-    shared: &ApiContext,
+    context: &ApiContext,
     direction: ConnectorDirection,
     imported: Option<&Map<String, Value>>,
     stored: Option<&Map<String, Value>>,
 ) -> bool {
-    let spelled_out = |document: &Map<String, Value>| {
+    let with_defaults = |document: &Map<String, Value>| {
         let mut document = document.clone();
-        if let Some(schema) = config_schema(shared, direction, &document) {
+        if let Some(schema) = config_schema(context, direction, &document) {
             hermod_sdk::pin_original_defaults(&mut document, schema);
         }
         document
     };
-    imported.is_some() && imported.map(spelled_out) == stored.map(spelled_out)
+    imported.is_some() && imported.map(with_defaults) == stored.map(with_defaults)
 }
 
 /// Parses and validates a bundle's sources and sinks, reporting all errors at once.
-async fn prepare_parts(
-    shared: &ApiContext,
-    call: &ApiRequest,
+async fn prepare_connections(
+    context: &ApiContext,
+    request: &ApiRequest,
     mut bundle: Map<String, Value>,
 ) -> Result<Vec<ConnectorWrite>, HttpProblem> {
-    let mut parts = Vec::new();
-    let mut problems: Vec<DocumentDiagnostic> = Vec::new();
+    let mut connections = Vec::new();
+    let mut errors: Vec<DocumentDiagnostic> = Vec::new();
     for (name, direction) in CONNECTION_LISTS {
         let Some(Value::Array(items)) = bundle.remove(name) else {
             continue;
         };
-        for (at, item) in items.into_iter().enumerate() {
+        for (position, item) in items.into_iter().enumerate() {
             let Value::Object(document) = item else {
                 continue;
             };
@@ -203,54 +213,55 @@ async fn prepare_parts(
                 .map(str::to_owned)
             else {
                 return Err(invalid_at(
-                    &format!("/{name}/{at}"),
+                    &format!("/{name}/{position}"),
                     "every source and sink in a bundle must have an `id`",
                 ));
             };
-            let before = shared.registry.latest(object_kind(direction), &id).await?;
-            if before.is_some() && !call.query_flag("replace") {
+            let stored = context.registry.latest(object_kind(direction), &id).await?;
+            if stored.is_some() && !request.query_flag("replace") {
                 let singular = name.trim_end_matches('s');
                 let detail =
                     format!("{singular} `{id}` already exists; use `replace=true` to replace it");
                 return Err(conflict(detail));
             }
-            let expect = before
+            let precondition = stored
                 .as_ref()
                 .map_or(ObjectPrecondition::Absent, |entity| {
                     ObjectPrecondition::Version(entity.version)
                 });
-            let previous = before.as_ref().map(|entity| &entity.document);
+            let previous = stored.as_ref().map(|entity| &entity.document);
             let key = ObjectKey::new(object_kind(direction), id.as_str());
-            let prepared = prepare(shared, call, direction, &id, document, previous).await;
+            let prepared = prepare(context, request, direction, &id, document, previous).await;
             // Checked here as well as at commit, because the bundle's schemas are registered before
             // the commit.
-            if !is_unchanged(shared, direction, prepared.as_ref().ok(), previous) {
-                call.caller()?.scopes.authorize_object("change", &key)?;
+            if !is_unchanged(context, direction, prepared.as_ref().ok(), previous) {
+                request.caller()?.scopes.authorize_object("change", &key)?;
             }
             match prepared {
                 Ok(document) => {
                     let audit = match direction {
-                        ConnectorDirection::Source => call.audit("source.import"),
-                        ConnectorDirection::Sink => call.audit("sink.import"),
+                        ConnectorDirection::Source => request.audit("source.import"),
+                        ConnectorDirection::Sink => request.audit("sink.import"),
                     };
-                    let masked = secret::masked(&*shared.platform.connectors, direction, &document);
-                    parts.push(ConnectorWrite {
+                    let masked =
+                        secret::masked(&*context.platform.connectors, direction, &document);
+                    connections.push(ConnectorWrite {
                         key,
                         document,
-                        expect,
+                        expect: precondition,
                         audit: audit.with("after", masked),
                     });
                 }
                 Err(problem) => {
-                    let at = format!("/{name}/{at}");
-                    problems.extend(problem.into_prefixed_errors(&at)?);
+                    let position = format!("/{name}/{position}");
+                    errors.extend(problem.into_prefixed_errors(&position)?);
                 }
             }
         }
     }
-    if problems.is_empty() {
-        Ok(parts)
+    if errors.is_empty() {
+        Ok(connections)
     } else {
-        Err(invalid(problems))
+        Err(invalid(errors))
     }
 }

@@ -47,12 +47,12 @@ fn direction_name(direction: ConnectorDirection) -> &'static str {
 
 /// Returns a source or sink with its secrets masked.
 pub(crate) fn view(
-    shared: &ApiContext,
+    context: &ApiContext,
     direction: ConnectorDirection,
     entity: &RegistryEntity,
 ) -> Map<String, Value> {
     // I10: every response that contains a source or sink goes through here.
-    let mut document = secret::masked(&*shared.platform.connectors, direction, &entity.document);
+    let mut document = secret::masked(&*context.platform.connectors, direction, &entity.document);
     document.insert("id".to_owned(), (*entity.id).into());
     add_metadata(&mut document, entity);
     document
@@ -60,75 +60,81 @@ pub(crate) fn view(
 
 /// Adds the `ETag` and timestamps.
 pub(crate) fn add_metadata(document: &mut Map<String, Value>, entity: &RegistryEntity) {
-    let times = [
+    let metadata = [
         ("etag", etag(entity.version)),
         ("created_at", rfc3339_ms(entity.created_ms as i64)),
         ("changed_at", rfc3339_ms(entity.changed_ms as i64)),
     ];
-    for (name, text) in times {
-        document.insert(name.to_owned(), text.into());
+    for (name, value) in metadata {
+        document.insert(name.to_owned(), value.into());
     }
 }
 
 /// Prepares a submitted source or sink for storage: validates it, encrypts its secrets, and keeps
 /// the previous values of omitted secrets.
 pub(crate) async fn prepare(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     direction: ConnectorDirection,
     id: &str,
     mut document: Map<String, Value>,
-    before: Option<&Map<String, Value>>,
+    previous: Option<&Map<String, Value>>,
 ) -> Result<Map<String, Value>, HttpProblem> {
     for name in READ_ONLY_FIELDS {
         document.remove(name);
     }
     document.insert("id".to_owned(), id.into());
     let owner = ObjectKey::new(object_kind(direction), id);
-    let (platform, given) = (&shared.platform, document.get("config").cloned());
-    secret::prepare(platform, direction, &owner, &mut document, before)?;
-    if let Some(schema) = config_schema(shared, direction, &document) {
-        hermod_sdk::apply_new_defaults(&mut document, schema, before);
+    let (platform, submitted_config) = (&context.platform, document.get("config").cloned());
+    secret::prepare(platform, direction, &owner, &mut document, previous)?;
+    if let Some(schema) = config_schema(context, direction, &document) {
+        hermod_sdk::apply_new_defaults(&mut document, schema, previous);
     }
     // `null` removes a key.
     if let Some(Value::Object(config)) = document.get_mut("config") {
         config.retain(|_, value| !value.is_null());
     }
-    if let Some(before) = before {
-        let given = given.unwrap_or_default();
-        secret::reject_redirected(platform, direction, &owner, (&given, &document), before)?;
+    if let Some(previous) = previous {
+        let submitted_config = submitted_config.unwrap_or_default();
+        secret::reject_redirected(
+            platform,
+            direction,
+            &owner,
+            (&submitted_config, &document),
+            previous,
+        )?;
     }
-    resources::authorize_connection(shared, call, direction, &document, before).await?;
-    let whole = Value::Object(document.clone());
-    let problems = errors_only(
-        shared
+    resources::authorize_connection(context, request, direction, &document, previous).await?;
+    let full_document = Value::Object(document.clone());
+    let errors = errors_only(
+        context
             .platform
             .connectors
-            .validate_connection(direction, &whole),
+            .validate_connection(direction, &full_document),
     );
-    if !problems.is_empty() {
-        return Err(invalid(problems));
+    if !errors.is_empty() {
+        return Err(invalid(errors));
     }
     Ok(document)
 }
 
 /// Returns the configuration schema of a source or sink, if its connector type exists.
 pub(crate) fn config_schema<'a>(
-    shared: &'a ApiContext,
+    context: &'a ApiContext,
     direction: ConnectorDirection,
     document: &Map<String, Value>,
 ) -> Option<&'a Value> {
     let kind = document.get("type")?.as_str()?;
-    let mut connectors = shared.platform.connectors.connectors().iter();
-    let found =
+    let mut connectors = context.platform.connectors.connectors().iter();
+    let descriptor =
         connectors.find(|connector| connector.direction == direction && connector.kind == kind);
-    found.map(|connector| &connector.schema)
+    descriptor.map(|connector| &connector.schema)
 }
 
 /// Filters out warnings.
-pub(crate) fn errors_only(mut problems: Vec<DocumentDiagnostic>) -> Vec<DocumentDiagnostic> {
-    problems.retain(|problem| !problem.warning);
-    problems
+pub(crate) fn errors_only(mut diagnostics: Vec<DocumentDiagnostic>) -> Vec<DocumentDiagnostic> {
+    diagnostics.retain(|diagnostic| !diagnostic.warning);
+    diagnostics
 }
 
 /// Returns the ID for a new object, generating one if the document has none.
@@ -143,158 +149,163 @@ pub(crate) fn new_id(document: &Map<String, Value>) -> Result<String, HttpProble
 }
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
-    let page = list_filtered(&shared, object_kind(direction), &call).await?;
+    let page = list_filtered(&context, object_kind(direction), &request).await?;
     Ok(ApiResponse::json(
-        &page.map(|entity| view(&shared, direction, &entity)),
+        &page.map(|entity| view(&context, direction, &entity)),
     ))
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
-    let entity = shared
+    let entity = context
         .registry
-        .get(object_kind(direction), call.id())
+        .get(object_kind(direction), request.id())
         .await?;
-    Ok(ApiResponse::json(&view(&shared, direction, &entity)).etag(entity.version))
+    Ok(ApiResponse::json(&view(&context, direction, &entity)).etag(entity.version))
 }
 
 /// Adds the new document to the audit entry, with secrets masked (I10).
 fn with_document(
-    shared: &ApiContext,
+    context: &ApiContext,
     direction: ConnectorDirection,
     audit: AuditAction,
     document: &Map<String, Value>,
 ) -> AuditAction {
     audit.with(
         "after",
-        secret::masked(&*shared.platform.connectors, direction, document),
+        secret::masked(&*context.platform.connectors, direction, document),
     )
 }
 
 pub(crate) async fn create(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
-    let document = call.take_object();
+    let document = request.take_object();
     let id = new_id(&document)?;
-    let document = prepare(&shared, &call, direction, &id, document, None).await?;
+    let document = prepare(&context, &request, direction, &id, document, None).await?;
     let audit = match direction {
-        ConnectorDirection::Source => call.audit("source.create"),
-        ConnectorDirection::Sink => call.audit("sink.create"),
+        ConnectorDirection::Source => request.audit("source.create"),
+        ConnectorDirection::Sink => request.audit("sink.create"),
     };
-    let audit = with_document(&shared, direction, audit, &document);
+    let audit = with_document(&context, direction, audit, &document);
     let kind = object_kind(direction);
-    shared
+    context
         .registry
         .save_connection(kind, &id, document, ObjectPrecondition::Absent, &audit)
         .await?;
-    let entity = shared.registry.get(kind, &id).await?;
-    Ok(ApiResponse::created(&view(&shared, direction, &entity)).etag(entity.version))
+    let entity = context.registry.get(kind, &id).await?;
+    Ok(ApiResponse::created(&view(&context, direction, &entity)).etag(entity.version))
 }
 
 pub(crate) async fn update(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (kind, id) = (object_kind(direction), call.id().to_owned());
-    let before = shared.registry.get(kind, &id).await?;
-    let document = call.take_object();
+    let (kind, id) = (object_kind(direction), request.id().to_owned());
+    let stored = context.registry.get(kind, &id).await?;
+    let document = request.take_object();
     ensure_same_id(&document, &id)?;
     let document = prepare(
-        &shared,
-        &call,
+        &context,
+        &request,
         direction,
         &id,
         document,
-        Some(&before.document),
+        Some(&stored.document),
     )
     .await?;
     let key = ObjectKey::new(kind, id.as_str());
-    dependents::check_change(&shared, &call, &[(&key, &document)], None).await?;
-    let list = format!("{}s", direction_name(direction));
-    let change = json!({ &list: [&document] });
-    let relocate = |pointer: &str| pointer.replacen(&format!("/{list}/0"), "", 1);
-    let _claim = endpoints::claim(&shared, &change, relocate).await?;
+    dependents::check_change(&context, &request, &[(&key, &document)], None).await?;
+    let list_name = format!("{}s", direction_name(direction));
+    let change = json!({ &list_name: [&document] });
+    let relocate = |pointer: &str| pointer.replacen(&format!("/{list_name}/0"), "", 1);
+    let _claim = endpoints::claim(&context, &change, relocate).await?;
     let audit = match direction {
-        ConnectorDirection::Source => call.audit("source.update"),
-        ConnectorDirection::Sink => call.audit("sink.update"),
+        ConnectorDirection::Source => request.audit("source.update"),
+        ConnectorDirection::Sink => request.audit("sink.update"),
     };
-    let masked = secret::masked(&*shared.platform.connectors, direction, &before.document);
-    let audit = with_document(&shared, direction, audit.with("before", masked), &document);
-    let saved = shared
+    let masked = secret::masked(&*context.platform.connectors, direction, &stored.document);
+    let audit = with_document(&context, direction, audit.with("before", masked), &document);
+    let saved = context
         .registry
-        .save_connection(kind, &id, document, call.precondition(), &audit)
+        .save_connection(kind, &id, document, request.precondition(), &audit)
         .await;
     saved.map_err(precondition_failed)?;
-    let entity = shared.registry.get(kind, &id).await?;
-    Ok(ApiResponse::json(&view(&shared, direction, &entity)).etag(entity.version))
+    let entity = context.registry.get(kind, &id).await?;
+    Ok(ApiResponse::json(&view(&context, direction, &entity)).etag(entity.version))
 }
 
 /// Rejects a document whose ID differs from the one in the path.
 pub(crate) fn ensure_same_id(document: &Map<String, Value>, id: &str) -> Result<(), HttpProblem> {
     match document.get("id").and_then(Value::as_str) {
-        Some(other) if other != id => Err(invalid_at("/id", "the ID cannot be changed")),
+        Some(document_id) if document_id != id => {
+            Err(invalid_at("/id", "the ID cannot be changed"))
+        }
         _ => Ok(()),
     }
 }
 
 pub(crate) async fn delete(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
     let audit = match direction {
-        ConnectorDirection::Source => call.audit("source.delete"),
-        ConnectorDirection::Sink => call.audit("sink.delete"),
+        ConnectorDirection::Source => request.audit("source.delete"),
+        ConnectorDirection::Sink => request.audit("sink.delete"),
     };
-    if dependents::is_audit_sink(&shared, &ObjectKey::new(object_kind(direction), call.id()))
-        .await?
+    if dependents::is_audit_sink(
+        &context,
+        &ObjectKey::new(object_kind(direction), request.id()),
+    )
+    .await?
     {
         return Err(conflict(
             "the sink receives the audit log; change the setting `audit_sink` first",
         ));
     }
-    let expect = call.precondition();
-    let deleted = shared
+    let precondition = request.precondition();
+    let deleted = context
         .registry
-        .delete_connection(object_kind(direction), call.id(), expect, &audit)
+        .delete_connection(object_kind(direction), request.id(), precondition, &audit)
         .await;
     deleted.map_err(precondition_failed)?;
     Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn users(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+pub(crate) async fn dependent_workflows(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
     let kind = object_kind(direction);
-    shared.registry.get(kind, call.id()).await?;
-    let key = ObjectKey::new(kind, call.id());
-    let workflows = shared.registry.users_of(&key).await?;
+    context.registry.get(kind, request.id()).await?;
+    let key = ObjectKey::new(kind, request.id());
+    let workflows = context.registry.users_of(&key).await?;
     Ok(ApiResponse::json(&DependentWorkflows { workflows }))
 }
 
 /// Tests an unsaved source or sink. If it has the ID of a saved one, omitted secrets are taken from
 /// that one.
 pub(crate) async fn test(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
-    let audit = test_audit(&call, direction);
-    let decrypted = prepare_for_test(&shared, &mut call, direction, audit).await?;
+    let audit = test_audit(&request, direction);
+    let decrypted = prepare_for_test(&context, &mut request, direction, audit).await?;
     Ok(ApiResponse::json(
-        &shared
+        &context
             .platform
             .connectors
             .test_connection(direction, decrypted)
@@ -305,70 +316,70 @@ pub(crate) async fn test(
 /// Lists the datasets that a source or sink can access. As in [`test`], it does not have to be
 /// saved.
 pub(crate) async fn discover(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (direction, audit) = match call.path_param("direction") {
-        "source" => (ConnectorDirection::Source, call.audit("source.discover")),
-        "sink" => (ConnectorDirection::Sink, call.audit("sink.discover")),
+    let (direction, audit) = match request.path_param("direction") {
+        "source" => (ConnectorDirection::Source, request.audit("source.discover")),
+        "sink" => (ConnectorDirection::Sink, request.audit("sink.discover")),
         _ => return Err(not_found("the direction must be `source` or `sink`")),
     };
-    let decrypted = prepare_for_test(&shared, &mut call, direction, audit).await?;
-    let sample = call
+    let decrypted = prepare_for_test(&context, &mut request, direction, audit).await?;
+    let sample = request
         .query_param("sample")
         .map(|dataset| DatasetSampleRequest {
             dataset: dataset.to_owned(),
-            messages: call.query_number("messages", 5).clamp(1, 100) as usize,
+            messages: request.query_number("messages", 5).clamp(1, 100) as usize,
         });
-    let found = shared
+    let discovery = context
         .platform
         .connectors
         .discover(direction, decrypted, sample)
         .await;
-    let mut found = found.map_err(|error| invalid_at("/config", error))?;
-    if call.query_flag("brief") {
-        found = found.brief(call.query_param("sample"));
+    let mut discovery = discovery.map_err(|error| invalid_at("/config", error))?;
+    if request.query_flag("brief") {
+        discovery = discovery.brief(request.query_param("sample"));
     }
-    Ok(ApiResponse::json(&found))
+    Ok(ApiResponse::json(&discovery))
 }
 
-fn test_audit(call: &ApiRequest, direction: ConnectorDirection) -> AuditAction {
+fn test_audit(request: &ApiRequest, direction: ConnectorDirection) -> AuditAction {
     match direction {
-        ConnectorDirection::Source => call.audit("source.test"),
-        ConnectorDirection::Sink => call.audit("sink.test"),
+        ConnectorDirection::Source => request.audit("source.test"),
+        ConnectorDirection::Sink => request.audit("sink.test"),
     }
 }
 
 /// Returns the submitted document with its secrets decrypted, and records the attempt in the audit
 /// log.
 async fn prepare_for_test(
-    shared: &ApiContext,
-    call: &mut ApiRequest,
+    context: &ApiContext,
+    request: &mut ApiRequest,
     direction: ConnectorDirection,
     audit: AuditAction,
 ) -> Result<Value, HttpProblem> {
-    let document = call.take_object();
+    let document = request.take_object();
     let id = document
         .get("id")
         .and_then(Value::as_str)
         .unwrap_or("test")
         .to_owned();
     let owner = ObjectKey::new(object_kind(direction), id.as_str());
-    let before = shared.registry.find(owner.kind, &id).await?;
-    let before = before.as_ref().map(|entity| &entity.document);
-    let prepared = prepare(shared, call, direction, &id, document, before).await;
+    let stored = context.registry.find(owner.kind, &id).await?;
+    let stored = stored.as_ref().map(|entity| &entity.document);
+    let prepared = prepare(context, request, direction, &id, document, stored).await;
     // Omit a rejected document, which may hold a secret under a misspelled key.
     let audit = match &prepared {
         Ok(document) => audit.with(
             "tested",
-            secret::masked(&*shared.platform.connectors, direction, document),
+            secret::masked(&*context.platform.connectors, direction, document),
         ),
         Err(_) => audit.with("refused", true),
     };
-    shared.registry.record(audit.draft(&owner)).await?;
+    context.registry.record(audit.draft(&owner)).await?;
     let document = prepared?;
     Ok(secret::decrypt_all(
-        &*shared.platform.secrets,
+        &*context.platform.secrets,
         &owner,
         &Value::Object(document),
     )?)
@@ -376,24 +387,24 @@ async fn prepare_for_test(
 
 /// Tests a saved source or sink.
 pub(crate) async fn test_saved(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
-    let entity = shared
+    let entity = context
         .registry
-        .get(object_kind(direction), call.id())
+        .get(object_kind(direction), request.id())
         .await?;
-    let owner = ObjectKey::new(object_kind(direction), call.id());
-    let audit = test_audit(&call, direction);
-    shared.registry.record(audit.draft(&owner)).await?;
+    let owner = ObjectKey::new(object_kind(direction), request.id());
+    let audit = test_audit(&request, direction);
+    context.registry.record(audit.draft(&owner)).await?;
     let decrypted = secret::decrypt_all(
-        &*shared.platform.secrets,
+        &*context.platform.secrets,
         &owner,
         &Value::Object(entity.document),
     )?;
     Ok(ApiResponse::json(
-        &shared
+        &context
             .platform
             .connectors
             .test_connection(direction, decrypted)

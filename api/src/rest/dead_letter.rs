@@ -17,54 +17,60 @@ use crate::{
 };
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let text = |name| call.query_param(name).map(str::to_owned);
-    let may_read = may_see_payloads(&call);
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let param = |name| request.query_param(name).map(str::to_owned);
+    let can_see_payloads = may_see_payloads(&request);
     let query = DeadLetterQuery {
-        node: text("node"),
-        sink: text("sink"),
-        kind: text("kind"),
-        message: text("message"),
-        origin: text("origin"),
+        node: param("node"),
+        sink: param("sink"),
+        kind: param("kind"),
+        message: param("message"),
+        origin: param("origin"),
         // I10: Viewers see groups by origin and kind only, and filtering by reason would let them
         // confirm guesses.
-        reason: text("reason").filter(|_| may_read),
-        closed: call.query_flag("closed"),
-        from: call.query_number("from", 0),
-        limit: call.query_number("limit", 50) as usize,
+        reason: param("reason").filter(|_| can_see_payloads),
+        closed: request.query_flag("closed"),
+        from: request.query_number("from", 0),
+        limit: request.query_number("limit", 50) as usize,
     };
-    let contains = call.query_param("contains");
-    if (contains.is_some() || query.message.is_some()) && !may_read {
+    let contains = request.query_param("contains");
+    if (contains.is_some() || query.message.is_some()) && !can_see_payloads {
         let message = "searching by message content or message ID requires the Editor role";
         return Err(forbidden(message));
     }
-    let service = &shared.platform.dead_letters;
-    let mut page = service.dead_letters(call.id(), &query, contains).await?;
-    let include_preview = may_read && call.query_flag("preview");
+    let service = &context.platform.dead_letters;
+    let mut page = service.dead_letters(request.id(), &query, contains).await?;
+    let include_preview = can_see_payloads && request.query_flag("preview");
     for dead_letter in &mut page.data {
         dead_letter.message = None;
         dead_letter.content = dead_letter.content.take().filter(|_| include_preview);
     }
-    page.data = redact_for_caller(&call, page.data);
+    page.data = redact_for_caller(&request, page.data);
     Ok(ApiResponse::json(&page))
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let seq = call.path_number("seq")?;
-    let found = shared
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let seq = request.path_number("seq")?;
+    let dead_letter = context
         .platform
         .dead_letters
-        .dead_letter(call.id(), call.path_param("node"), seq)
+        .dead_letter(request.id(), request.path_param("node"), seq)
         .await?;
-    match found {
-        Some(found) => Ok(ApiResponse::json(&found)),
+    match dead_letter {
+        Some(dead_letter) => Ok(ApiResponse::json(&dead_letter)),
         None => Err(not_found(
             "the dead letter does not exist or has been removed",
         )),
@@ -73,18 +79,21 @@ pub(crate) async fn read(
 
 /// Parses the selection and records it in the audit log before any action is taken.
 async fn audited_selection(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     action: &'static str,
 ) -> Result<DeadLetterSelection, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let selection: DeadLetterSelection = call.body()?;
-    validate_selection(&selection)?;
-    let audit = call.audit(action);
-    let audit = with_selection(audit, &selection);
-    shared
+    context
         .registry
-        .record(audit.draft_of("workflow", call.id()))
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let selection: DeadLetterSelection = request.body()?;
+    validate_selection(&selection)?;
+    let audit = request.audit(action);
+    let audit = with_selection(audit, &selection);
+    context
+        .registry
+        .record(audit.draft_of("workflow", request.id()))
         .await?;
     Ok(selection)
 }
@@ -115,82 +124,88 @@ pub(crate) fn with_selection(
 }
 
 pub(crate) async fn replay(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let selection = audited_selection(&shared, &call, "dead_letter.replay").await?;
+    let selection = audited_selection(&context, &request, "dead_letter.replay").await?;
     Ok(ApiResponse::json(
-        &shared
+        &context
             .platform
             .dead_letters
-            .replay(call.id(), &selection)
+            .replay(request.id(), &selection)
             .await?,
     ))
 }
 
 pub(crate) async fn discard(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let selection = audited_selection(&shared, &call, "dead_letter.discard").await?;
+    let selection = audited_selection(&context, &request, "dead_letter.discard").await?;
     Ok(ApiResponse::json(
-        &shared
+        &context
             .platform
             .dead_letters
-            .discard(call.id(), &selection)
+            .discard(request.id(), &selection)
             .await?,
     ))
 }
 
 pub(crate) async fn groups(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let workflow = Some(call.id());
-    let groups = shared
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let workflow = Some(request.id());
+    let groups = context
         .platform
         .dead_letters
         .dead_letter_groups(workflow)
         .await?;
-    Ok(ApiResponse::json(&redact_for_caller(&call, groups)))
+    Ok(ApiResponse::json(&redact_for_caller(&request, groups)))
 }
 
 /// Groups the dead letters of all workflows.
 pub(crate) async fn all_groups(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let groups = shared
+    let groups = context
         .platform
         .dead_letters
         .dead_letter_groups(None)
         .await?;
-    Ok(ApiResponse::json(&redact_for_caller(&call, groups)))
+    Ok(ApiResponse::json(&redact_for_caller(&request, groups)))
 }
 
 /// Replays one dead letter, optionally with a replacement payload.
 pub(crate) async fn replay_one(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let (node, seq) = (call.path_param("node"), call.path_number("seq")?);
-    let input: DeadLetterReplayRequest = call.body()?;
-    let payload = input.message.map(decode_payload).transpose()?;
-    let audit = call
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let (node, seq) = (request.path_param("node"), request.path_number("seq")?);
+    let body: DeadLetterReplayRequest = request.body()?;
+    let payload = body.message.map(decode_payload).transpose()?;
+    let audit = request
         .audit("dead_letter.replay")
         .with("node", node)
         .with("seqs", vec![seq])
         .with("payload_changed", payload.is_some());
-    let entry = audit.draft_of("workflow", call.id());
-    shared.registry.record(entry).await?;
-    let replayed = shared
+    let entry = audit.draft_of("workflow", request.id());
+    context.registry.record(entry).await?;
+    let result = context
         .platform
         .dead_letters
-        .replay_one(call.id(), node, seq, payload)
+        .replay_one(request.id(), node, seq, payload)
         .await;
-    replayed?;
+    result?;
     Ok(ApiResponse::no_content())
 }
 

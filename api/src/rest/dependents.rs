@@ -18,14 +18,14 @@ use super::{
 use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
 
 /// A source or sink that is about to be saved.
-pub(super) type ChangedPart<'a> = (&'a ObjectKey, &'a Map<String, Value>);
+pub(super) type ChangedConnection<'a> = (&'a ObjectKey, &'a Map<String, Value>);
 
 /// Returns whether the audit log is exported to this sink, directly or through a group.
 pub(super) async fn is_audit_sink(
-    shared: &ApiContext,
+    context: &ApiContext,
     key: &ObjectKey,
 ) -> Result<bool, HttpProblem> {
-    let setting = shared
+    let setting = context
         .registry
         .find(ObjectKind::Setting, AUDIT_SINK)
         .await?;
@@ -33,7 +33,7 @@ pub(super) async fn is_audit_sink(
     let Some(id) = id.filter(|_| key.kind == ObjectKind::Sink) else {
         return Ok(false);
     };
-    let sink = shared.registry.find(ObjectKind::Sink, id).await?;
+    let sink = context.registry.find(ObjectKind::Sink, id).await?;
     Ok(id == &*key.id || sink.is_some_and(|sink| members_of(&sink.document).contains(key)))
 }
 
@@ -41,26 +41,27 @@ pub(super) async fn is_audit_sink(
 ///
 /// `except` is a workflow that is saved along with the changes and has already been validated.
 pub(super) async fn check_change(
-    shared: &ApiContext,
-    call: &ApiRequest,
-    parts: &[ChangedPart<'_>],
+    context: &ApiContext,
+    request: &ApiRequest,
+    changes: &[ChangedConnection<'_>],
     except: Option<&str>,
 ) -> Result<(), HttpProblem> {
     let mut workflows = BTreeSet::new();
-    for (key, _) in parts {
+    for (key, _) in changes {
         // I10: anyone who can redirect this sink can read or suppress the audit log.
-        if call.caller()?.role < AccessRole::Administrator && is_audit_sink(shared, key).await? {
+        if request.caller()?.role < AccessRole::Administrator && is_audit_sink(context, key).await?
+        {
             return Err(forbidden(format!(
                 "sink `{}` receives the audit log, so only an administrator can change it",
                 key.id
             )));
         }
-        workflows.extend(shared.registry.users_of(key).await?);
+        workflows.extend(context.registry.users_of(key).await?);
     }
     for id in workflows.iter().filter(|id| Some(id.as_str()) != except) {
-        let problems = new_errors(shared, id, parts).await?;
-        if !problems.is_empty() {
-            return Err(invalid(problems));
+        let errors = new_errors(context, id, changes).await?;
+        if !errors.is_empty() {
+            return Err(invalid(errors));
         }
         // Validation does not yield, and a sink may be used by thousands of workflows.
         tokio::task::yield_now().await;
@@ -68,18 +69,22 @@ pub(super) async fn check_change(
     Ok(())
 }
 
-/// Lists the errors that the changed parts would introduce into a workflow.
+/// Lists the errors that the changed sources and sinks would introduce into a workflow.
 async fn new_errors(
-    shared: &ApiContext,
+    context: &ApiContext,
     workflow: &str,
-    parts: &[ChangedPart<'_>],
+    changes: &[ChangedConnection<'_>],
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
-    let Some(entity) = shared.registry.find(ObjectKind::Workflow, workflow).await? else {
+    let Some(entity) = context
+        .registry
+        .find(ObjectKind::Workflow, workflow)
+        .await?
+    else {
         return Ok(Vec::new());
     };
-    let before = shared.registry.bundle_of(&entity.document).await?;
+    let before = context.registry.bundle_of(&entity.document).await?;
     let mut after = before.clone();
-    for (key, document) in parts {
+    for (key, document) in changes {
         replace(&mut after, key, document, false);
     }
     // A group may reference members that the workflow did not use before.
@@ -89,30 +94,27 @@ async fn new_errors(
         .flat_map(members_of)
         .collect();
     for member in members {
-        if let Some((_, document)) = parts.iter().find(|(key, _)| **key == member) {
+        if let Some((_, document)) = changes.iter().find(|(key, _)| **key == member) {
             replace(&mut after, &member, document, true);
-        } else if let Some(stored) = shared.registry.find(ObjectKind::Sink, &member.id).await? {
+        } else if let Some(stored) = context.registry.find(ObjectKind::Sink, &member.id).await? {
             replace(&mut after, &member, &stored.document, true);
         }
     }
-    let mut problems = errors_only(shared.platform.workflows.validate(&after));
-    if !problems.is_empty() {
-        let existing = errors_only(shared.platform.workflows.validate(&before));
-        problems.retain(|problem| {
+    let mut errors = errors_only(context.platform.workflows.validate(&after));
+    if !errors.is_empty() {
+        let existing = errors_only(context.platform.workflows.validate(&before));
+        errors.retain(|error| {
             existing
                 .iter()
-                .all(|existing| existing.message != problem.message)
+                .all(|existing| existing.message != error.message)
         });
     }
-    let describe = |problem: DocumentDiagnostic| DocumentDiagnostic {
+    let describe = |error: DocumentDiagnostic| DocumentDiagnostic {
         pointer: String::new(),
-        message: format!(
-            "this would break workflow `{workflow}`: {}",
-            problem.message
-        ),
+        message: format!("this would break workflow `{workflow}`: {}", error.message),
         warning: false,
     };
-    Ok(problems.into_iter().map(describe).collect())
+    Ok(errors.into_iter().map(describe).collect())
 }
 
 fn replace(bundle: &mut Value, key: &ObjectKey, document: &Map<String, Value>, may_add: bool) {
@@ -121,12 +123,15 @@ fn replace(bundle: &mut Value, key: &ObjectKey, document: &Map<String, Value>, m
     } else {
         "sinks"
     };
-    let Some(parts) = bundle[list].as_array_mut() else {
+    let Some(connections) = bundle[list].as_array_mut() else {
         return;
     };
-    match parts.iter_mut().find(|part| part["id"] == *key.id) {
-        Some(part) => *part = document.clone().into(),
-        None if may_add => parts.push(document.clone().into()),
+    match connections
+        .iter_mut()
+        .find(|connection| connection["id"] == *key.id)
+    {
+        Some(connection) => *connection = document.clone().into(),
+        None if may_add => connections.push(document.clone().into()),
         None => {}
     }
 }

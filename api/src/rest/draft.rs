@@ -69,52 +69,54 @@ fn content(entity: &RegistryEntity) -> Map<String, Value> {
 }
 
 /// Returns the sources or sinks embedded in a draft, which has the layout of a bundle.
-fn parts<'a>(document: &'a Map<String, Value>, name: &str) -> &'a [Value] {
+fn embedded_connections<'a>(document: &'a Map<String, Value>, name: &str) -> &'a [Value] {
     let items = document.get(name).and_then(Value::as_array);
     items.map_or(&[], Vec::as_slice)
 }
 
 /// Encrypts the secrets of a draft's sources and sinks, just as saving them would (I10).
 fn encrypt_secrets(
-    shared: &ApiContext,
+    context: &ApiContext,
     owner: &ObjectKey,
     document: &mut Map<String, Value>,
-    before: &Map<String, Value>,
+    previous: &Map<String, Value>,
 ) -> Result<(), HttpProblem> {
-    let mut problems = Vec::new();
+    let mut errors = Vec::new();
     for (name, direction) in CONNECTION_LISTS {
         let Some(Value::Array(items)) = document.get_mut(name) else {
             continue;
         };
         for (index, item) in items.iter_mut().enumerate() {
-            let Value::Object(part) = item else { continue };
-            if !part.contains_key("config") {
+            let Value::Object(connection) = item else {
+                continue;
+            };
+            if !connection.contains_key("config") {
                 continue;
             }
-            let same_id = |old: &&Value| old.get("id") == part.get("id");
-            let stored = parts(before, name).iter().find(same_id);
+            let same_id = |old: &&Value| old.get("id") == connection.get("id");
+            let stored = embedded_connections(previous, name).iter().find(same_id);
             let stored = stored.and_then(Value::as_object);
-            let result = secret::prepare(&shared.platform, direction, owner, part, stored);
+            let result = secret::prepare(&context.platform, direction, owner, connection, stored);
             if let Err(error) = result {
                 let pointer = format!("/document/{name}/{index}");
-                problems.extend(HttpProblem::from(error).into_prefixed_errors(&pointer)?);
+                errors.extend(HttpProblem::from(error).into_prefixed_errors(&pointer)?);
             }
         }
     }
-    if problems.is_empty() {
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(invalid(problems))
+        Err(invalid(errors))
     }
 }
 
 /// Returns a draft's document with its secrets masked (I10).
-fn mask_secrets(shared: &ApiContext, mut document: Map<String, Value>) -> Map<String, Value> {
+fn mask_secrets(context: &ApiContext, mut document: Map<String, Value>) -> Map<String, Value> {
     for (name, direction) in CONNECTION_LISTS {
         let items = document.get_mut(name).and_then(Value::as_array_mut);
         for item in items.into_iter().flatten() {
-            if let Value::Object(part) = item {
-                *item = secret::masked(&*shared.platform.connectors, direction, part).into();
+            if let Value::Object(connection) = item {
+                *item = secret::masked(&*context.platform.connectors, direction, connection).into();
             }
         }
     }
@@ -123,60 +125,63 @@ fn mask_secrets(shared: &ApiContext, mut document: Map<String, Value>) -> Map<St
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let user = &call.caller()?.user;
-    let Some(entity) = shared.registry.draft(user, call.id()).await? else {
+    let user = &request.caller()?.user;
+    let Some(entity) = context.registry.draft(user, request.id()).await? else {
         return Err(not_found("you have no draft of this workflow"));
     };
     Ok(ApiResponse::json(&DraftView {
         base_version: base_version(&entity),
-        document: mask_secrets(&shared, content(&entity)),
+        document: mask_secrets(&context, content(&entity)),
         changed_ms: entity.changed_ms,
     }))
 }
 
 pub(crate) async fn save(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let DraftBody {
         base_version,
         mut document,
-    } = call.body()?;
-    let user = &call.caller()?.user;
-    let before = shared.registry.draft(user, call.id()).await?;
-    let before = before.as_ref().map(content).unwrap_or_default();
-    let owner = draft_key(user, call.id());
-    encrypt_secrets(&shared, &owner, &mut document, &before)?;
+    } = request.body()?;
+    let user = &request.caller()?.user;
+    let previous = context.registry.draft(user, request.id()).await?;
+    let previous = previous.as_ref().map(content).unwrap_or_default();
+    let owner = draft_key(user, request.id());
+    encrypt_secrets(&context, &owner, &mut document, &previous)?;
     let stored = json!({"base_version": base_version, "document": document});
     if let Value::Object(stored) = &stored {
-        shared.registry.save_draft(user, call.id(), stored).await?;
+        context
+            .registry
+            .save_draft(user, request.id(), stored)
+            .await?;
     }
-    read(shared, call).await
+    read(context, request).await
 }
 
 pub(crate) async fn delete(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let user = &call.caller()?.user;
-    shared.registry.delete_draft(user, call.id()).await?;
+    let user = &request.caller()?.user;
+    context.registry.delete_draft(user, request.id()).await?;
     Ok(ApiResponse::no_content())
 }
 
 /// Lists other users' drafts of a workflow.
 pub(crate) async fn others(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let user = &call.caller()?.user;
-    let drafts = shared.registry.drafts_for(call.id()).await?.into_iter();
+    let user = &request.caller()?.user;
+    let drafts = context.registry.drafts_for(request.id()).await?.into_iter();
     let others = drafts.filter(|(author, _)| author != user);
     let data = others
         .map(|(author, entity)| DraftSummary {
-            workflow: call.id().to_owned(),
+            workflow: request.id().to_owned(),
             user: author,
             base_version: base_version(&entity),
             changed_ms: entity.changed_ms,
@@ -187,12 +192,12 @@ pub(crate) async fn others(
 
 /// Lists the caller's drafts.
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let user = &call.caller()?.user;
+    let user = &request.caller()?.user;
     let mut data = Vec::new();
-    for object in shared
+    for object in context
         .registry
         .drafts_of(user, ReadConsistency::Local)
         .await?
@@ -206,6 +211,6 @@ pub(crate) async fn list(
             changed_ms: entity.changed_ms,
         });
     }
-    data.sort_by_key(|note| std::cmp::Reverse(note.changed_ms));
+    data.sort_by_key(|summary| std::cmp::Reverse(summary.changed_ms));
     Ok(ApiResponse::json(&UnpagedList { data }))
 }

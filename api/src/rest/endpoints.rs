@@ -9,11 +9,11 @@ use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform
 ///
 /// `relocate` maps a pointer into the bundle to a pointer into the request.
 pub(super) async fn claim(
-    shared: &ApiContext,
+    context: &ApiContext,
     bundle: &Value,
     relocate: impl Fn(&str) -> String,
 ) -> Result<EndpointClaim, HttpProblem> {
-    let claim = shared.platform.workflows.claim_endpoints(bundle).await;
+    let claim = context.platform.workflows.claim_endpoints(bundle).await;
     claim.map_err(|conflicts| {
         let relocated = conflicts.into_iter().map(|conflict| DocumentDiagnostic {
             pointer: relocate(&conflict.pointer),
@@ -24,16 +24,16 @@ pub(super) async fn claim(
 }
 
 /// Lists the endpoints of a bundle that belong to another workflow.
-pub(super) async fn conflicts(shared: &ApiContext, bundle: &Value) -> Vec<DocumentDiagnostic> {
-    let claim = shared.platform.workflows.claim_endpoints(bundle).await;
+pub(super) async fn conflicts(context: &ApiContext, bundle: &Value) -> Vec<DocumentDiagnostic> {
+    let claim = context.platform.workflows.claim_endpoints(bundle).await;
     claim.err().unwrap_or_default()
 }
 
 /// Maps a pointer into a bundle to the workflow step that uses that source or sink.
 pub(super) fn step_pointer(bundle: &Value, pointer: &str) -> String {
-    let part: Vec<&str> = pointer.splitn(4, '/').take(3).collect();
-    let id = bundle.pointer(&format!("{}/id", part.join("/")));
-    let kind = part.get(1).map(|list| list.trim_end_matches('s'));
+    let segments: Vec<&str> = pointer.splitn(4, '/').take(3).collect();
+    let id = bundle.pointer(&format!("{}/id", segments.join("/")));
+    let kind = segments.get(1).map(|list| list.trim_end_matches('s'));
     let mut steps = bundle["workflow"]["nodes"].as_array().into_iter().flatten();
     let index = steps.position(|step| step["type"].as_str() == kind && step.get("ref_id") == id);
     index.map_or_else(String::new, |index| format!("/nodes/{index}/ref_id"))

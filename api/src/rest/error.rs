@@ -66,14 +66,14 @@ pub(crate) fn precondition_failed(error: registry::RegistryError) -> HttpProblem
     match error {
         registry::RegistryError::Conflict {
             key,
-            found: Some(found),
+            found: Some(current_version),
         } => {
             let status = StatusCode::PRECONDITION_FAILED;
             let detail = format!(
                 "`{key}` has been modified; its current version is {}",
-                etag(found)
+                etag(current_version)
             );
-            HttpProblem::new(ErrorCode::Stale, status, detail).etag(etag(found))
+            HttpProblem::new(ErrorCode::Stale, status, detail).etag(etag(current_version))
         }
         registry::RegistryError::Conflict { key, found: None } => {
             registry::RegistryError::Missing(key).into()
@@ -89,7 +89,10 @@ impl From<registry::RegistryError> for HttpProblem {
         match error {
             RegistryError::Store(error) => error.into(),
             RegistryError::Missing(_) => not_found(detail),
-            RegistryError::Conflict { key, found } => conflict(match found {
+            RegistryError::Conflict {
+                key,
+                found: current_version,
+            } => conflict(match current_version {
                 Some(_) => format!("`{key}` already exists"),
                 None => format!("`{key}` no longer exists"),
             }),

@@ -32,16 +32,16 @@ struct StatusEventProducer {
 }
 
 pub(crate) async fn open(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let ring = shared.platform.cluster.logs();
-    let workflow = call.query_param("workflow");
+    let ring = context.platform.cluster.logs();
+    let workflow = request.query_param("workflow");
     let producer = StatusEventProducer {
-        level: level(&call),
-        workflow: workflow.map(|id| (id.to_owned(), shared.latest.entry(id))),
-        with_logs: call.query_flag("logs"),
-        may_see_payloads: may_see_payloads(&call),
+        level: level(&request),
+        workflow: workflow.map(|id| (id.to_owned(), context.status_cache.entry(id))),
+        with_logs: request.query_flag("logs"),
+        may_see_payloads: may_see_payloads(&request),
         next_line: ring.next(),
         ring,
         tracker: SentStatusTracker::default(),
@@ -52,18 +52,18 @@ pub(crate) async fn open(
     } else {
         AccessRole::Viewer
     };
-    stream::open(shared, call, role, producer)
+    stream::open(context, request, role, producer)
 }
 
 impl EventProducer for StatusEventProducer {
     async fn poll_events(
         &mut self,
-        shared: &ApiContext,
+        context: &ApiContext,
         events: &mut VecDeque<Bytes>,
     ) -> StreamControl {
         let statuses = match &self.workflow {
-            Some((id, cache)) => shared.latest.one(shared, id, cache).await,
-            None => shared.latest.all(shared).await,
+            Some((id, cache)) => context.status_cache.for_workflow(context, id, cache).await,
+            None => context.status_cache.all(context).await,
         };
         let delta = self.tracker.delta(&statuses, Instant::now());
         if delta.is_first || !delta.statuses.is_empty() {

@@ -29,7 +29,7 @@ const fn parameter(
 }
 
 const TAG: QueryParameter = parameter("tag", ParameterKind::Text, "Only objects with this tag");
-const FAVOURITE: QueryParameter = parameter(
+const FAVORITE: QueryParameter = parameter(
     "favourite",
     ParameterKind::Flag,
     "Only the caller's favorites (`true`), or only other objects (`false`)",
@@ -38,7 +38,7 @@ const FAVOURITE: QueryParameter = parameter(
 /// Parameters of workflow lists, in addition to [`PAGE`](super::page::PAGE).
 pub(crate) const WORKFLOW_FILTERS: &[QueryParameter] = &[
     TAG,
-    FAVOURITE,
+    FAVORITE,
     parameter(
         "active",
         ParameterKind::Flag,
@@ -49,7 +49,7 @@ pub(crate) const WORKFLOW_FILTERS: &[QueryParameter] = &[
 /// Parameters of source and sink lists, in addition to [`PAGE`](super::page::PAGE).
 pub(crate) const CONNECTION_FILTERS: &[QueryParameter] = &[
     TAG,
-    FAVOURITE,
+    FAVORITE,
     parameter("type", ParameterKind::Text, "Only connectors of this type"),
 ];
 
@@ -65,8 +65,8 @@ struct FilterableFields {
 
 /// Returns the strings in a `tags` field, ignoring other values.
 pub(crate) fn tags(value: &Value) -> impl Iterator<Item = &str> {
-    let all = value.as_array().into_iter().flatten();
-    all.filter_map(Value::as_str)
+    let items = value.as_array().into_iter().flatten();
+    items.filter_map(Value::as_str)
 }
 
 /// The filters of a list request.
@@ -81,26 +81,26 @@ struct ObjectListFilter<'a> {
 
 impl<'a> ObjectListFilter<'a> {
     async fn from_request(
-        shared: &ApiContext,
+        context: &ApiContext,
         kind: ObjectKind,
-        call: &'a ApiRequest,
+        request: &'a ApiRequest,
     ) -> Result<Self, HttpProblem> {
-        let favorites = match call.query_param("favourite") {
+        let favorites = match request.query_param("favourite") {
             Some(_) => {
-                let user = &call.caller()?.user;
-                let mut all = shared.registry.favourites(user).await?;
-                let ids = all.remove(kind.as_str()).unwrap_or_default();
-                Some((ids, call.query_flag("favourite")))
+                let user = &request.caller()?.user;
+                let mut favorites_by_kind = context.registry.favourites(user).await?;
+                let ids = favorites_by_kind.remove(kind.as_str()).unwrap_or_default();
+                Some((ids, request.query_flag("favourite")))
             }
             None => None,
         };
         Ok(Self {
-            search: call.query_param("search").map(str::to_lowercase),
-            tag: call.query_param("tag"),
-            connector_type: call.query_param("type"),
-            active: call
+            search: request.query_param("search").map(str::to_lowercase),
+            tag: request.query_param("tag"),
+            connector_type: request.query_param("type"),
+            active: request
                 .query_param("active")
-                .map(|_| call.query_flag("active")),
+                .map(|_| request.query_flag("active")),
             favorites,
         })
     }
@@ -118,11 +118,11 @@ impl<'a> ObjectListFilter<'a> {
             return true;
         }
         let fields: FilterableFields = serde_json::from_slice(&object.document).unwrap_or_default();
-        let found = self.search.as_ref().is_none_or(|search| {
+        let matches_search = self.search.as_ref().is_none_or(|search| {
             let name = fields.name.as_str().unwrap_or_default();
             id.to_lowercase().contains(search) || name.to_lowercase().contains(search)
         });
-        found
+        matches_search
             && self
                 .tag
                 .is_none_or(|tag| tags(&fields.tags).any(|candidate| candidate == tag))
@@ -137,14 +137,14 @@ impl<'a> ObjectListFilter<'a> {
 
 /// Lists the objects of a kind that match the request's filters.
 pub(crate) async fn list_filtered(
-    shared: &ApiContext,
+    context: &ApiContext,
     kind: ObjectKind,
-    call: &ApiRequest,
+    request: &ApiRequest,
 ) -> Result<PagedList<RegistryEntity>, HttpProblem> {
-    let list_filter = ObjectListFilter::from_request(shared, kind, call).await?;
-    let mut objects = shared.registry.all(kind).await?;
+    let list_filter = ObjectListFilter::from_request(context, kind, request).await?;
+    let mut objects = context.registry.all(kind).await?;
     objects.retain(|object| list_filter.matches(object));
-    let page = paginate(call, objects);
+    let page = paginate(request, objects);
     let data = page
         .data
         .iter()

@@ -22,7 +22,7 @@ use crate::{clock::rfc3339_ms, http::problem::HttpProblem};
 
 fn view(
     shared: &ApiContext,
-    context: &WorkflowViewContext,
+    view_context: &WorkflowViewContext,
     object: &StoreObject,
     worker: WorkerRecord,
 ) -> WorkerView {
@@ -31,7 +31,7 @@ fn view(
     let workflow_count = worker
         .node
         .as_deref()
-        .map_or(0, |node| context.lease_count(node));
+        .map_or(0, |node| view_context.lease_count(node));
     WorkerView {
         name: if worker.name.is_empty() {
             worker.id.clone()
@@ -41,7 +41,7 @@ fn view(
         id: worker.id,
         node: worker.node,
         alive,
-        seen_at: worker.seen_ms.map(|seen| rfc3339_ms(seen as i64)),
+        seen_at: worker.seen_ms.map(|seen_ms| rfc3339_ms(seen_ms as i64)),
         draining: worker.draining,
         workflows: workflow_count,
         details: worker.more,
@@ -53,10 +53,10 @@ pub(crate) async fn workers(
     shared: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let context = WorkflowViewContext::owners(&shared).await?;
+    let view_context = WorkflowViewContext::owners(&shared).await?;
     let workers = shared.registry.workers().await?.into_iter();
     let data = workers
-        .map(|(object, worker)| view(&shared, &context, &object, worker))
+        .map(|(object, worker)| view(&shared, &view_context, &object, worker))
         .collect();
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
@@ -66,92 +66,92 @@ async fn load_view(
     id: &str,
 ) -> Result<(WorkerView, RegistryEntity), HttpProblem> {
     let entity = shared.registry.get(ObjectKind::Worker, id).await?;
-    let context = WorkflowViewContext::owners(shared).await?;
+    let view_context = WorkflowViewContext::owners(shared).await?;
     let workers = shared.registry.workers().await?;
-    let found = workers.into_iter().find(|(_, worker)| worker.id == id);
-    let Some((object, worker)) = found else {
+    let entry = workers.into_iter().find(|(_, worker)| worker.id == id);
+    let Some((object, worker)) = entry else {
         return Err(super::error::not_found("there is no such worker"));
     };
-    Ok((view(shared, &context, &object, worker), entity))
+    Ok((view(shared, &view_context, &object, worker), entity))
 }
 
 pub(crate) async fn worker(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (view, entity) = load_view(&shared, call.id()).await?;
+    let (view, entity) = load_view(&context, request.id()).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
 }
 
 pub(crate) async fn register(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut request: RegisterWorkerRequest = call.body()?;
-    request.name.get_or_insert_with(|| request.id.clone());
-    let id = request.id.clone();
-    let fields = match serde_json::to_value(&request) {
+    let mut body: RegisterWorkerRequest = call.body()?;
+    body.name.get_or_insert_with(|| body.id.clone());
+    let id = body.id.clone();
+    let fields = match serde_json::to_value(&body) {
         Ok(Value::Object(fields)) => fields,
         _ => serde_json::Map::new(),
     };
     let audit = call.audit("worker.register");
-    shared
+    context
         .registry
         .report_worker(&id, &fields, Some(&audit))
         .await?;
-    let (view, entity) = load_view(&shared, &id).await?;
+    let (view, entity) = load_view(&context, &id).await?;
     Ok(ApiResponse::created(&view).etag(entity.version))
 }
 
 pub(crate) async fn drain(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    set_draining(shared, call, true).await
+    set_draining(context, request, true).await
 }
 
 pub(crate) async fn resume(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    set_draining(shared, call, false).await
+    set_draining(context, request, false).await
 }
 
 async fn set_draining(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
     draining: bool,
 ) -> Result<ApiResponse, HttpProblem> {
-    let audit = call.audit(if draining {
+    let audit = request.audit(if draining {
         "worker.drain"
     } else {
         "worker.resume"
     });
-    shared
+    context
         .registry
-        .drain_worker(call.id(), draining, &audit)
+        .drain_worker(request.id(), draining, &audit)
         .await?;
-    worker(shared, call).await
+    worker(context, request).await
 }
 
 pub(crate) async fn remove_worker(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let audit = call.audit("worker.delete");
-    let deleted = shared
+    let audit = request.audit("worker.delete");
+    let deleted = context
         .registry
-        .delete_worker(call.id(), call.precondition(), &audit)
+        .delete_worker(request.id(), request.precondition(), &audit)
         .await;
     deleted.map_err(precondition_failed)?;
     Ok(ApiResponse::no_content())
 }
 
 pub(crate) async fn cluster(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let cluster = shared.platform.cluster.overview().await?;
+    let cluster = context.platform.cluster.overview().await?;
     Ok(ApiResponse::json(&ClusterView {
         outlook: Some(cluster.fault_tolerance()),
         advice: cluster.advice(),
@@ -161,50 +161,52 @@ pub(crate) async fn cluster(
 }
 
 pub(crate) async fn remove_node(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let node = call.path_param("name");
+    let node = request.path_param("name");
     // Write the audit entry first, so that no action goes unrecorded.
-    let entry = call.audit("cluster.remove").draft_of("node", node);
-    shared.registry.record(entry).await?;
-    shared.platform.cluster.remove_node(node).await?;
+    let entry = request.audit("cluster.remove").draft_of("node", node);
+    context.registry.record(entry).await?;
+    context.platform.cluster.remove_node(node).await?;
     Ok(ApiResponse::no_content())
 }
 
 pub(crate) async fn transfer_leader(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let node = call.path_param("name");
-    let entry = call.audit("cluster.transfer_leader").draft_of("node", node);
-    shared.registry.record(entry).await?;
-    shared.platform.cluster.transfer_leader(node).await?;
+    let node = request.path_param("name");
+    let entry = request
+        .audit("cluster.transfer_leader")
+        .draft_of("node", node);
+    context.registry.record(entry).await?;
+    context.platform.cluster.transfer_leader(node).await?;
     Ok(ApiResponse::no_content())
 }
 
 pub(crate) async fn backlogs(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let data = shared.platform.cluster.backlogs().await?;
+    let data = context.platform.cluster.backlogs().await?;
     Ok(ApiResponse::json(&BacklogListResponse { data }))
 }
 
 pub(crate) async fn declare_lost(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: DeclareLostRequest = call.body()?;
+    let body: DeclareLostRequest = call.body()?;
     let audit = call
         .audit("backlog.declare_lost")
-        .with("workflow", request.workflow.as_str())
-        .with("reason", request.reason.as_str());
-    let entry = audit.draft_of("stream", &request.stream);
-    shared
+        .with("workflow", body.workflow.as_str())
+        .with("reason", body.reason.as_str());
+    let entry = audit.draft_of("stream", &body.stream);
+    context
         .platform
         .cluster
-        .declare_lost(&request.workflow, &request.stream, entry)
+        .declare_lost(&body.workflow, &body.stream, entry)
         .await?;
     Ok(ApiResponse::no_content())
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_alerts::{ALERT_KEY_PREFIX, Alert, AlertKind as About};
+use hermod_alerts::{ALERT_KEY_PREFIX, Alert, AlertKind};
 use hermod_history::{
     HistoryEvent, HistoryEventKind, HistoryScope, RETENTION_MS, group_across_workflows,
     merge_events,
@@ -37,28 +37,30 @@ const RELEVANT_ENTITY_KINDS: [&str; 7] = [
 ];
 
 /// Returns the requested time range.
-fn time_range(shared: &ApiContext, call: &ApiRequest) -> Result<(u64, u64), HttpProblem> {
-    let now_ms = shared.registry.store().now_ms();
-    let until = call.query_number("until_ms", now_ms).min(now_ms);
-    let from = call.query_number("from_ms", until.saturating_sub(DEFAULT_RANGE_MS));
-    if from >= until {
+fn time_range(context: &ApiContext, request: &ApiRequest) -> Result<(u64, u64), HttpProblem> {
+    let now_ms = context.registry.store().now_ms();
+    let until_ms = request.query_number("until_ms", now_ms).min(now_ms);
+    let from_ms = request.query_number("from_ms", until_ms.saturating_sub(DEFAULT_RANGE_MS));
+    if from_ms >= until_ms {
         return Err(invalid_at(
             "/from_ms",
             "must be earlier than both `until_ms` and the current time",
         ));
     }
     Ok((
-        from.max(now_ms.saturating_sub(RETENTION_MS)).min(until),
-        until,
+        from_ms
+            .max(now_ms.saturating_sub(RETENTION_MS))
+            .min(until_ms),
+        until_ms,
     ))
 }
 
 pub(crate) async fn metrics(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (from_ms, until_ms) = time_range(&shared, &call)?;
-    let param = |name| call.query_param(name).map(str::to_owned);
+    let (from_ms, until_ms) = time_range(&context, &request)?;
+    let param = |name| request.query_param(name).map(str::to_owned);
     let scope = match (param("workflow"), param("source"), param("sink")) {
         (None, None, None) => HistoryScope::All,
         (Some(id), None, None) => HistoryScope::Workflow(id),
@@ -76,29 +78,29 @@ pub(crate) async fn metrics(
         until_ms,
     };
     Ok(ApiResponse::compressed_json(
-        &call,
-        &shared.platform.cluster.metrics_history(&query).await?,
+        &request,
+        &context.platform.cluster.metrics_history(&query).await?,
     ))
 }
 
 pub(crate) async fn timeline(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (from_ms, until_ms) = time_range(&shared, &call)?;
-    let limit = call.query_number("limit", 200) as usize;
-    let workflow = call.query_param("workflow").map(str::to_owned);
+    let (from_ms, until_ms) = time_range(&context, &request)?;
+    let limit = request.query_number("limit", 200) as usize;
+    let workflow = request.query_param("workflow").map(str::to_owned);
     let query = EventQuery {
         workflow: workflow.clone(),
         from_ms,
         until_ms,
         limit,
     };
-    let mut timeline = shared.platform.cluster.events(&query).await?;
-    let mut events = redact_for_caller(&call, std::mem::take(&mut timeline.data));
-    events.extend(audit_events(&shared, workflow.as_deref(), (from_ms, until_ms)).await?);
-    let alerts = alerts(&shared, workflow.as_deref(), (from_ms, until_ms)).await?;
-    let alerts = redact_for_caller(&call, alerts);
+    let mut timeline = context.platform.cluster.events(&query).await?;
+    let mut events = redact_for_caller(&request, std::mem::take(&mut timeline.data));
+    events.extend(audit_events(&context, workflow.as_deref(), (from_ms, until_ms)).await?);
+    let alerts = alerts(&context, workflow.as_deref(), (from_ms, until_ms)).await?;
+    let alerts = redact_for_caller(&request, alerts);
     let alert_events = alerts
         .iter()
         .filter(|alert| !is_covered_by_event(alert, &events));
@@ -109,13 +111,13 @@ pub(crate) async fn timeline(
         timeline.data = group_across_workflows(std::mem::take(&mut timeline.data));
     }
     timeline.data.truncate(limit);
-    Ok(ApiResponse::compressed_json(&call, &timeline))
+    Ok(ApiResponse::compressed_json(&request, &timeline))
 }
 
 /// Returns user actions from the audit log: all of them, or those on one workflow and its sources
 /// and sinks.
 async fn audit_events(
-    shared: &ApiContext,
+    context: &ApiContext,
     workflow: Option<&str>,
     (from_ms, until_ms): (u64, u64),
 ) -> Result<Vec<HistoryEvent>, HttpProblem> {
@@ -133,21 +135,21 @@ async fn audit_events(
             .map(|kind| query(kind, None))
             .collect(),
         Some(id) => {
-            let parts = match shared.registry.get(ObjectKind::Workflow, id).await {
+            let connections = match context.registry.get(ObjectKind::Workflow, id).await {
                 Ok(entity) => ConnectorReferences::of(&entity.document).keys(),
                 Err(RegistryError::Missing(_)) => Vec::new(),
                 Err(error) => return Err(error.into()),
             };
-            let parts = parts.iter();
-            let parts = parts.map(|key| query(key.kind.as_str(), Some(&key.id)));
+            let connections = connections.iter();
+            let connections = connections.map(|key| query(key.kind.as_str(), Some(&key.id)));
             std::iter::once(query("workflow", Some(id)))
-                .chain(parts)
+                .chain(connections)
                 .collect()
         }
     };
     let mut events = Vec::new();
     for query in queries {
-        let entries = shared.registry.entries(&query).await?;
+        let entries = context.registry.entries(&query).await?;
         events.extend(entries.iter().map(event_from_entry));
     }
     Ok(events)
@@ -185,11 +187,11 @@ fn event_from_entry(entry: &AuditEntry) -> HistoryEvent {
 
 /// Returns the alerts that overlap the time range.
 async fn alerts(
-    shared: &ApiContext,
+    context: &ApiContext,
     workflow: Option<&str>,
     (from_ms, until_ms): (u64, u64),
 ) -> Result<Vec<Alert>, HttpProblem> {
-    let stored = shared.registry.below(
+    let stored = context.registry.below(
         ObjectKind::Setting,
         ALERT_KEY_PREFIX,
         ReadConsistency::Local,
@@ -197,8 +199,10 @@ async fn alerts(
     let stored = stored.await?.into_iter();
     let alerts = stored.filter_map(|object| serde_json::from_slice::<Alert>(&object.document).ok());
     let matching = alerts.filter(|alert| {
-        let overlaps =
-            alert.since_ms < until_ms && alert.solved_ms.is_none_or(|solved| solved >= from_ms);
+        let overlaps = alert.since_ms < until_ms
+            && alert
+                .solved_ms
+                .is_none_or(|resolved_ms| resolved_ms >= from_ms);
         overlaps && workflow.is_none_or(|id| !alert.is_workflow_alert() || alert.subject == id)
     });
     Ok(matching.collect())
@@ -208,8 +212,10 @@ async fn alerts(
 /// detail: the downtime and what was delayed.
 fn is_covered_by_event(alert: &Alert, events: &[HistoryEvent]) -> bool {
     let same_subject = |event: &HistoryEvent| match alert.kind {
-        About::NodeGone => event.kind == HistoryEventKind::NodeAway && event.node == alert.subject,
-        About::WorkflowStalled => {
+        AlertKind::NodeGone => {
+            event.kind == HistoryEventKind::NodeAway && event.node == alert.subject
+        }
+        AlertKind::WorkflowStalled => {
             let is_outage = matches!(
                 event.kind,
                 HistoryEventKind::SinkAway | HistoryEventKind::SourceAway
@@ -245,7 +251,7 @@ mod tests {
 
     use super::*;
 
-    fn entry(action: &str, kind: &str, document: &str) -> AuditEntry {
+    fn audit_entry(action: &str, kind: &str, document: &str) -> AuditEntry {
         AuditEntry {
             sequence: 1,
             at_ms: 7,
@@ -289,21 +295,25 @@ mod tests {
 
     #[test]
     fn audit_entries_become_change_events() {
-        let event = event_from_entry(&entry("workflow.update", "workflow", "{\"version\": 4}"));
+        let event = event_from_entry(&audit_entry(
+            "workflow.update",
+            "workflow",
+            "{\"version\": 4}",
+        ));
         assert_eq!(event.kind, HistoryEventKind::WorkflowPublished);
         assert_eq!(
             (event.version, &*event.by, &*event.workflow),
             (Some(4), "ann", "orders")
         );
-        let event = event_from_entry(&entry("workflow.drained", "workflow", ""));
+        let event = event_from_entry(&audit_entry("workflow.drained", "workflow", ""));
         assert_eq!(event.kind, HistoryEventKind::WorkflowSwitchedOff);
-        let event = event_from_entry(&entry("sink.update", "sink", "{}"));
+        let event = event_from_entry(&audit_entry("sink.update", "sink", "{}"));
         assert_eq!(
             (event.kind, &*event.part),
             (HistoryEventKind::ConnectionChanged, "orders")
         );
         assert_eq!((&*event.workflow, &*event.text), ("", "sink"));
-        let event = event_from_entry(&entry("worker.drain", "worker", ""));
+        let event = event_from_entry(&audit_entry("worker.drain", "worker", ""));
         assert_eq!(
             (event.kind, &*event.part),
             (HistoryEventKind::Administered, "orders")

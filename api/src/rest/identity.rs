@@ -49,23 +49,23 @@ impl ApiContext {
         if route.access == RouteAccess::Registration
             && let Some(presented) = headers.get(REGISTRATION_HEADER)
         {
-            return self.by_registration_token(presented.to_str().unwrap_or_default());
+            return self.authenticate_registration_token(presented.to_str().unwrap_or_default());
         }
         if let Some(presented) = headers.get(AUTHORIZATION) {
-            return self.by_token(bearer(presented)).await.map(Some);
+            return self.authenticate_token(bearer(presented)).await.map(Some);
         }
         match cookie(headers) {
-            Some((user, token)) => self.by_session(user, token).await.map(Some),
+            Some((user, token)) => self.authenticate_session(user, token).await.map(Some),
             None => Ok(None),
         }
     }
 
     /// Returns whether the client of a long-lived stream still has `role`. Assumes so while the
     /// store cannot be read.
-    pub(crate) async fn is_still_authorized(&self, call: &ApiRequest, role: AccessRole) -> bool {
-        let result = match (call.headers.get(AUTHORIZATION), cookie(&call.headers)) {
-            (Some(presented), _) => self.by_token(bearer(presented)).await,
-            (None, Some((user, token))) => self.by_session(user, token).await,
+    pub(crate) async fn is_still_authorized(&self, request: &ApiRequest, role: AccessRole) -> bool {
+        let result = match (request.headers.get(AUTHORIZATION), cookie(&request.headers)) {
+            (Some(presented), _) => self.authenticate_token(bearer(presented)).await,
+            (None, Some((user, token))) => self.authenticate_session(user, token).await,
             (None, None) => Err(unauthenticated()),
         };
         match result {
@@ -74,7 +74,10 @@ impl ApiContext {
         }
     }
 
-    fn by_registration_token(&self, presented: &str) -> Result<Option<ApiCaller>, HttpProblem> {
+    fn authenticate_registration_token(
+        &self,
+        presented: &str,
+    ) -> Result<Option<ApiCaller>, HttpProblem> {
         // If no token is configured, nothing matches, not even an empty string.
         let matches = self
             .registration_token
@@ -91,7 +94,7 @@ impl ApiContext {
         }))
     }
 
-    async fn by_token(&self, presented: &str) -> Result<ApiCaller, HttpProblem> {
+    async fn authenticate_token(&self, presented: &str) -> Result<ApiCaller, HttpProblem> {
         let Some(secret) = presented
             .strip_prefix(API_TOKEN_PREFIX)
             .filter(|text| is_token(text))
@@ -119,7 +122,11 @@ impl ApiContext {
         })
     }
 
-    async fn by_session(&self, user: &str, token: &str) -> Result<ApiCaller, HttpProblem> {
+    async fn authenticate_session(
+        &self,
+        user: &str,
+        token: &str,
+    ) -> Result<ApiCaller, HttpProblem> {
         let hash = hash_token(token);
         let Some((version, session)) = self.registry.session(user, &hash).await? else {
             return Err(unauthenticated());
@@ -175,8 +182,8 @@ pub(crate) fn token_id(hash: &str) -> &str {
 }
 
 /// Returns the bearer token from an `Authorization` header, or an empty string for other schemes.
-fn bearer(presented: &HeaderValue) -> &str {
-    let token = presented.to_str().ok().and_then(|text| {
+fn bearer(header: &HeaderValue) -> &str {
+    let token = header.to_str().ok().and_then(|text| {
         let (scheme, token) = text.split_once(' ')?;
         scheme
             .eq_ignore_ascii_case("bearer")

@@ -24,23 +24,23 @@ use crate::{
 };
 
 /// Decodes a job for display. Returns `None` for an unreadable job written by a newer version.
-fn decode(shared: &ApiContext, object: &StoreObject) -> Option<ExtendedDeadLetterJob> {
-    let now_ms = shared.registry.store().now_ms();
+fn decode(context: &ApiContext, object: &StoreObject) -> Option<ExtendedDeadLetterJob> {
+    let now_ms = context.registry.store().now_ms();
     let job: ExtendedDeadLetterJob = serde_json::from_slice(&object.document).ok()?;
     Some(job.seen(object.changed_ms, now_ms))
 }
 
 async fn load(
-    shared: &ApiContext,
+    context: &ApiContext,
     id: &str,
-    read: ReadConsistency,
+    consistency: ReadConsistency,
 ) -> Result<ExtendedDeadLetterJob, HttpProblem> {
     let key = ObjectKey::new(ObjectKind::Job, id);
-    let object = match read {
-        ReadConsistency::Local => shared.registry.object(&key).await?,
-        ReadConsistency::Latest => shared.registry.store().get(&key, read).await?,
+    let object = match consistency {
+        ReadConsistency::Local => context.registry.object(&key).await?,
+        ReadConsistency::Latest => context.registry.store().get(&key, consistency).await?,
     };
-    let job = object.and_then(|object| decode(shared, &object));
+    let job = object.and_then(|object| decode(context, &object));
     job.ok_or_else(|| not_found(format!("job `{id}` does not exist or has been removed")))
 }
 
@@ -72,30 +72,33 @@ pub(crate) struct JobRequest {
 }
 
 pub(crate) async fn start(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let request: JobRequest = call.body()?;
-    validate_selection(&request.which)?;
-    if request.correct.is_some() && request.action == JobAction::Discard {
+    context
+        .registry
+        .get(ObjectKind::Workflow, call.id())
+        .await?;
+    let body: JobRequest = call.body()?;
+    validate_selection(&body.which)?;
+    if body.correct.is_some() && body.action == JobAction::Discard {
         let message = "cannot be used when discarding dead letters";
         return Err(invalid_at("/correct", message));
     }
-    let options = DeadLetterJobOptions::new(request.correct, request.contains);
-    let draft = DeadLetterJobRequest {
-        action: request.action,
-        which: request.which,
-        rate_per_second: request.rate_per_second,
-        dry_run: request.dry_run,
+    let options = DeadLetterJobOptions::new(body.correct, body.contains);
+    let job_request = DeadLetterJobRequest {
+        action: body.action,
+        which: body.which,
+        rate_per_second: body.rate_per_second,
+        dry_run: body.dry_run,
     };
-    let (by, node) = (&call.caller()?.user, shared.platform.cluster.node().name);
-    let now_ms = shared.registry.store().now_ms();
+    let (username, node) = (&call.caller()?.user, context.platform.cluster.node().name);
+    let now_ms = context.registry.store().now_ms();
     let job = platform::DeadLetterJob::new(
         Uuid::now_v7().to_string(),
         call.id(),
-        draft,
-        by,
+        job_request,
+        username,
         &node,
         now_ms,
     );
@@ -108,7 +111,7 @@ pub(crate) async fn start(
         .with("contains", options.contains.clone())
         .with("correct", options.correct.clone());
     let entry = with_selection(audit, &job.which).draft_of("workflow", call.id());
-    shared
+    context
         .platform
         .dead_letters
         .start_job(&job, &options, entry)
@@ -117,39 +120,43 @@ pub(crate) async fn start(
 }
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let objects = shared.registry.all(ObjectKind::Job).await?;
-    let workflow = call.query_param("workflow");
-    let jobs = objects.iter().filter_map(|object| decode(&shared, object));
+    let objects = context.registry.all(ObjectKind::Job).await?;
+    let workflow = request.query_param("workflow");
+    let jobs = objects.iter().filter_map(|object| decode(&context, object));
     let mut data: Vec<_> = jobs
         .filter(|job| workflow.is_none_or(|workflow| job.workflow == workflow))
         .collect();
     data.sort_by(|a, b| b.id.cmp(&a.id));
-    let data = redact_for_caller(&call, data);
+    let data = redact_for_caller(&request, data);
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let job = load(&shared, call.id(), ReadConsistency::Local).await?;
-    Ok(ApiResponse::json(&redact_for_caller(&call, job)))
+    let job = load(&context, request.id(), ReadConsistency::Local).await?;
+    Ok(ApiResponse::json(&redact_for_caller(&request, job)))
 }
 
 pub(crate) async fn cancel(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let job = load(&shared, call.id(), ReadConsistency::Latest).await?;
+    let job = load(&context, request.id(), ReadConsistency::Latest).await?;
     if job.state != JobState::Running {
         return Ok(ApiResponse::json(&job));
     }
-    shared.platform.dead_letters.cancel_job(&job.into()).await?;
+    context
+        .platform
+        .dead_letters
+        .cancel_job(&job.into())
+        .await?;
     // The coordinating node has written the final state to the store.
     Ok(ApiResponse::json(
-        &load(&shared, call.id(), ReadConsistency::Latest).await?,
+        &load(&context, request.id(), ReadConsistency::Latest).await?,
     ))
 }

@@ -30,14 +30,14 @@ pub(crate) struct TagCounts {
 /// IDs of the caller's favorites.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Favourites")]
-pub(crate) struct FavouritesView {
+pub(crate) struct FavoritesView {
     workflows: BTreeSet<String>,
     sources: BTreeSet<String>,
     sinks: BTreeSet<String>,
 }
 
 async fn count_tags(
-    shared: &ApiContext,
+    context: &ApiContext,
     kind: ObjectKind,
 ) -> Result<BTreeMap<String, usize>, HttpProblem> {
     #[derive(Default, Deserialize)]
@@ -46,7 +46,7 @@ async fn count_tags(
         tags: Value,
     }
     let mut counts = BTreeMap::new();
-    for object in shared.registry.all(kind).await? {
+    for object in context.registry.all(kind).await? {
         let tagged: TaggedDocument = serde_json::from_slice(&object.document).unwrap_or_default();
         let distinct: BTreeSet<_> = tags(&tagged.tags).collect();
         for tag in distinct {
@@ -57,23 +57,24 @@ async fn count_tags(
 }
 
 pub(crate) async fn read_tags(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     Ok(ApiResponse::json(&TagCounts {
-        workflows: count_tags(&shared, ObjectKind::Workflow).await?,
-        sources: count_tags(&shared, ObjectKind::Source).await?,
-        sinks: count_tags(&shared, ObjectKind::Sink).await?,
+        workflows: count_tags(&context, ObjectKind::Workflow).await?,
+        sources: count_tags(&context, ObjectKind::Source).await?,
+        sinks: count_tags(&context, ObjectKind::Sink).await?,
     }))
 }
 
-pub(crate) async fn favourites(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+pub(crate) async fn favorites(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut all = shared.registry.favourites(&call.caller()?.user).await?;
-    let mut ids_for = |kind: ObjectKind| all.remove(kind.as_str()).unwrap_or_default();
-    Ok(ApiResponse::json(&FavouritesView {
+    let mut favorites_by_kind = context.registry.favourites(&request.caller()?.user).await?;
+    let mut ids_for =
+        |kind: ObjectKind| favorites_by_kind.remove(kind.as_str()).unwrap_or_default();
+    Ok(ApiResponse::json(&FavoritesView {
         workflows: ids_for(ObjectKind::Workflow),
         sources: ids_for(ObjectKind::Source),
         sinks: ids_for(ObjectKind::Sink),
@@ -81,8 +82,8 @@ pub(crate) async fn favourites(
 }
 
 /// Returns the key of the object named in the path.
-fn key_from_path(call: &ApiRequest) -> Result<ObjectKey, HttpProblem> {
-    let kind = match call.path_param("kind") {
+fn key_from_path(request: &ApiRequest) -> Result<ObjectKey, HttpProblem> {
+    let kind = match request.path_param("kind") {
         "workflows" => ObjectKind::Workflow,
         "sources" => ObjectKind::Source,
         "sinks" => ObjectKind::Sink,
@@ -92,26 +93,26 @@ fn key_from_path(call: &ApiRequest) -> Result<ObjectKey, HttpProblem> {
             ));
         }
     };
-    Ok(ObjectKey::new(kind, call.id()))
+    Ok(ObjectKey::new(kind, request.id()))
 }
 
-pub(crate) async fn mark(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+pub(crate) async fn add_favorite(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let key = key_from_path(&call)?;
-    shared.registry.get(key.kind, &key.id).await?;
-    let user = &call.caller()?.user;
-    shared.registry.mark(user, &key, true).await?;
+    let key = key_from_path(&request)?;
+    context.registry.get(key.kind, &key.id).await?;
+    let user = &request.caller()?.user;
+    context.registry.mark(user, &key, true).await?;
     Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn unmark(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+pub(crate) async fn remove_favorite(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let key = key_from_path(&call)?;
-    let user = &call.caller()?.user;
-    shared.registry.mark(user, &key, false).await?;
+    let key = key_from_path(&request)?;
+    let user = &request.caller()?.user;
+    context.registry.mark(user, &key, false).await?;
     Ok(ApiResponse::no_content())
 }

@@ -29,16 +29,16 @@ const WINDOW: Duration = Duration::from_hours(1);
 
 /// Maximum entries per window for one account and reason. Attempts that match no account count as
 /// one account.
-const PER_REASON_MAX: u32 = 20;
+const MAX_PER_REASON: u32 = 20;
 
 /// The corresponding limit for attempts during a lockout, which add little information.
-const LOCKED_OUT_MAX: u32 = 3;
+const MAX_LOCKED_OUT: u32 = 3;
 
 /// Maximum entries per window across all existing accounts.
-const ACCOUNTS_MAX: u32 = 200;
+const MAX_FOR_ACCOUNTS: u32 = 200;
 
 /// Maximum number of failed logins in the audit log: one tenth of its capacity.
-const STORED_MAX: usize = PAGE_MAX;
+const MAX_STORED: usize = PAGE_MAX;
 
 /// Capacity of the audit log that failed logins never use.
 const RESERVED_ENTRIES: u64 = ENTRIES_MAX / 10;
@@ -129,7 +129,7 @@ struct LoginAuditRateLimit {
     recorded_for_accounts: u32,
     /// Number of failures suppressed since the last entry.
     suppressed: u64,
-    last_write_time: Duration,
+    last_write_duration: Duration,
 }
 
 /// Permission to write one entry.
@@ -152,14 +152,14 @@ impl LoginAuditRateLimit {
             self.recorded.clear();
             self.recorded_for_accounts = 0;
         }
-        let limit = match reason {
-            LoginFailure::LockedOut => LOCKED_OUT_MAX,
-            _ => PER_REASON_MAX,
+        let max_entries = match reason {
+            LoginFailure::LockedOut => MAX_LOCKED_OUT,
+            _ => MAX_PER_REASON,
         };
         let key = (account.map(str::to_owned), reason);
-        let mut remaining = limit - self.recorded.get(&key).copied().unwrap_or_default();
+        let mut remaining = max_entries - self.recorded.get(&key).copied().unwrap_or_default();
         if account.is_some() {
-            remaining = remaining.min(ACCOUNTS_MAX - self.recorded_for_accounts);
+            remaining = remaining.min(MAX_FOR_ACCOUNTS - self.recorded_for_accounts);
         }
         if remaining == 0 {
             self.suppressed += 1;
@@ -175,27 +175,29 @@ impl LoginAuditRateLimit {
 }
 
 /// Logs a failed login and, within the limits, writes its audit entry. Errors do not change the response.
-pub(super) async fn record(shared: &ApiContext, call: &ApiRequest, failed: FailedLogin<'_>) {
-    let (started, limit) = (Instant::now(), &shared.login_audit);
-    let permit = limit.lock().admit(started, failed.account, failed.reason);
-    let (user, reason) = (failed.account.unwrap_or(UNKNOWN_USER), failed.reason);
+pub(super) async fn record(context: &ApiContext, request: &ApiRequest, failure: FailedLogin<'_>) {
+    let (started, limiter) = (Instant::now(), &context.login_audit);
+    let permit = limiter
+        .lock()
+        .admit(started, failure.account, failure.reason);
+    let (user, reason) = (failure.account.unwrap_or(UNKNOWN_USER), failure.reason);
     // Nothing else rate-limits these two reasons, so log them only when an entry is written.
     let is_unlimited = matches!(reason, LoginFailure::LockedOut | LoginFailure::InvalidState);
     if permit.is_some() || !is_unlimited {
-        tracing::warn!(address = %call.address, user, reason = reason.as_str(), "login failed");
+        tracing::warn!(address = %request.address, user, reason = reason.as_str(), "login failed");
     }
     let Some(permit) = permit else {
         // Take as long as a write, so that the response time does not reveal whether the account
         // exists.
-        let pause = limit.lock().last_write_time;
-        return sleep(pause).await;
+        let delay = limiter.lock().last_write_duration;
+        return sleep(delay).await;
     };
-    let mut audit = call
+    let mut audit = request
         .audit(ACTION)
-        .with("method", failed.method)
+        .with("method", failure.method)
         .with("reason", reason.as_str());
     audit.user = user.into();
-    if let Some(identity) = failed.identity {
+    if let Some(identity) = failure.identity {
         audit = audit
             .with("issuer", identity.issuer.as_str())
             .with("subject", identity.subject.as_str());
@@ -208,11 +210,11 @@ pub(super) async fn record(shared: &ApiContext, call: &ApiRequest, failed: Faile
     }
     let entry = audit.draft_of(
         ObjectKind::User.as_str(),
-        failed.account.unwrap_or_default(),
+        failure.account.unwrap_or_default(),
     );
-    let written = timeout(WRITE_TIMEOUT, write(&shared.registry, entry)).await;
-    limit.lock().last_write_time = started.elapsed();
-    match written {
+    let result = timeout(WRITE_TIMEOUT, write(&context.registry, entry)).await;
+    limiter.lock().last_write_duration = started.elapsed();
+    match result {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::error!(%error, "cannot audit a failed login"),
         Err(_) => tracing::error!("cannot audit a failed login: the metadata store timed out"),
@@ -226,11 +228,11 @@ async fn write(
     let total = registry.store().health().entries;
     let query = AuditQuery {
         action: Some(ACTION.into()),
-        limit: STORED_MAX,
+        limit: MAX_STORED,
         ..AuditQuery::default()
     };
     let is_exhausted = total >= ENTRIES_MAX - RESERVED_ENTRIES
-        || (total >= STORED_MAX as u64 && registry.entries(&query).await?.len() >= STORED_MAX);
+        || (total >= MAX_STORED as u64 && registry.entries(&query).await?.len() >= MAX_STORED);
     if is_exhausted {
         let reason = "the audit log has no capacity left for failed logins; trim it with `POST /api/audit/trim`";
         let reason = reason.to_owned();
@@ -249,20 +251,20 @@ mod tests {
 
     #[test]
     fn i9_flood_is_counted_and_does_not_hide_other_accounts() {
-        let (mut limit, now) = (LoginAuditRateLimit::default(), Instant::now());
+        let (mut limiter, now) = (LoginAuditRateLimit::default(), Instant::now());
         let permits: Vec<_> = (0..1_000)
-            .filter_map(|_| limit.admit(now, None, LoginFailure::UnknownUser))
+            .filter_map(|_| limiter.admit(now, None, LoginFailure::UnknownUser))
             .collect();
-        assert_eq!(permits.len(), PER_REASON_MAX as usize);
+        assert_eq!(permits.len(), MAX_PER_REASON as usize);
         assert!(permits.last().unwrap().is_last && !permits[0].is_last);
-        let ann = limit.admit(now, Some("ann"), LoginFailure::WrongPassword);
+        let ann = limiter.admit(now, Some("ann"), LoginFailure::WrongPassword);
         assert_eq!(ann.unwrap().suppressed_before, 980);
 
         for number in 0..1_000 {
-            limit.admit(now, Some(&number.to_string()), LoginFailure::WrongPassword);
+            limiter.admit(now, Some(&number.to_string()), LoginFailure::WrongPassword);
         }
-        assert_eq!(limit.recorded.len(), ACCOUNTS_MAX as usize + 1);
-        let later = limit.admit(now + WINDOW, None, LoginFailure::UnknownUser);
+        assert_eq!(limiter.recorded.len(), MAX_FOR_ACCOUNTS as usize + 1);
+        let later = limiter.admit(now + WINDOW, None, LoginFailure::UnknownUser);
         assert_eq!(later.unwrap().suppressed_before, 801);
     }
 
@@ -270,7 +272,7 @@ mod tests {
     async fn i9_failed_logins_never_fill_the_audit_log() {
         let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
         let entry = AuditAction::of_node(ACTION).draft_of("user", "");
-        for _ in 0..STORED_MAX / 100 {
+        for _ in 0..MAX_STORED / 100 {
             let entries = std::iter::repeat_n(entry.clone(), 100);
             let transaction = entries.fold(StoreTransaction::new(), StoreTransaction::record);
             registry.commit(transaction).await.unwrap();

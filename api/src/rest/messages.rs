@@ -15,73 +15,82 @@ use crate::{
 };
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let param = |name| call.query.get(name).and_then(|text| text.parse().ok());
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let number_param = |name| request.query.get(name).and_then(|text| text.parse().ok());
     let query = MessageQuery {
-        node: call.query_param("node").map(str::to_owned),
-        before: param("before"),
-        from_ms: param("from_ms"),
-        until_ms: param("until_ms"),
-        contains: call.query_param("contains").map(str::to_owned),
-        limit: call.query_number("limit", 50) as usize,
+        node: request.query_param("node").map(str::to_owned),
+        before: number_param("before"),
+        from_ms: number_param("from_ms"),
+        until_ms: number_param("until_ms"),
+        contains: request.query_param("contains").map(str::to_owned),
+        limit: request.query_number("limit", 50) as usize,
         is_whole: false,
     };
-    let page = shared
+    let page = context
         .platform
         .workflows
-        .messages(call.id(), &query)
+        .messages(request.id(), &query)
         .await?;
     Ok(ApiResponse::json(&page))
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let seq = call.path_number("seq")?;
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let seq = request.path_number("seq")?;
     let query = MessageQuery {
-        node: Some(call.path_param("node").to_owned()),
+        node: Some(request.path_param("node").to_owned()),
         before: Some(seq.saturating_add(1)),
         limit: 1,
         is_whole: true,
         ..MessageQuery::default()
     };
-    let page = shared
+    let page = context
         .platform
         .workflows
-        .messages(call.id(), &query)
+        .messages(request.id(), &query)
         .await?;
-    let found = page.data.into_iter().find(|message| message.seq == seq);
-    let found =
-        found.ok_or_else(|| not_found("the message does not exist or is no longer retained"))?;
-    Ok(ApiResponse::json(&found))
+    let buffered_message = page.data.into_iter().find(|message| message.seq == seq);
+    let buffered_message = buffered_message
+        .ok_or_else(|| not_found("the message does not exist or is no longer retained"))?;
+    Ok(ApiResponse::json(&buffered_message))
 }
 
 pub(crate) async fn resend(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let request: ResendMessagesRequest = call.body()?;
-    if request.from >= request.until {
+    context
+        .registry
+        .get(ObjectKind::Workflow, call.id())
+        .await?;
+    let body: ResendMessagesRequest = call.body()?;
+    if body.from >= body.until {
         return Err(invalid_at("/until", "must be greater than `from`"));
     }
     let audit = call
         .audit("message.send_again")
-        .with("from", request.from)
-        .with("until", request.until)
-        .with("contains", request.contains.clone())
-        .with("sinks", request.sinks.clone());
+        .with("from", body.from)
+        .with("until", body.until)
+        .with("contains", body.contains.clone())
+        .with("sinks", body.sinks.clone());
     let entry = audit.draft_of("workflow", call.id());
-    shared.registry.record(entry).await?;
-    let sent = shared
+    context.registry.record(entry).await?;
+    let response = context
         .platform
         .workflows
-        .resend_messages(call.id(), &request)
+        .resend_messages(call.id(), &body)
         .await?;
-    Ok(ApiResponse::json(&sent))
+    Ok(ApiResponse::json(&response))
 }

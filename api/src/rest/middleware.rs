@@ -55,39 +55,39 @@ const STALE_THRESHOLD: Duration = Duration::from_secs(2);
 const STORE_AGE_HEADER: HeaderName = HeaderName::from_static("hermod-store-age-ms");
 
 /// Builds a router with exactly the routes in the table, plus a fallback for everything else.
-pub(crate) fn router(shared: &Arc<ApiContext>, table: Vec<ApiRoute>) -> Router {
+pub(crate) fn router(context: &Arc<ApiContext>, table: Vec<ApiRoute>) -> Router {
     let mut paths: BTreeMap<&'static str, (MethodRouter, Vec<String>)> = BTreeMap::new();
     for route in table {
         let Ok(filter) = MethodFilter::try_from(route.method.clone()) else {
             continue;
         };
         let (path, method) = (route.path, route.method.to_string());
-        let (shared, route) = (shared.clone(), Arc::new(route));
-        let serve = move |request: Request| serve(shared.clone(), route.clone(), request);
+        let (context, route) = (context.clone(), Arc::new(route));
+        let serve = move |request: Request| serve(context.clone(), route.clone(), request);
         let (method_router, methods) = paths.entry(path).or_default();
         *method_router = std::mem::take(method_router).on(filter, serve);
         methods.push(method);
     }
     let mut router = Router::new();
     for (path, (method_router, methods)) in paths {
-        let (shared, allow) = (shared.clone(), methods.join(", "));
+        let (context, allow) = (context.clone(), methods.join(", "));
         let not_allowed = move |request: Request| {
-            std::future::ready(method_not_allowed(&shared, &allow, &request))
+            std::future::ready(method_not_allowed(&context, &allow, &request))
         };
         router = router.route(path, method_router.fallback(not_allowed));
     }
-    let shared = shared.clone();
+    let context = context.clone();
     router.fallback(move |request: Request| {
         let problem = not_found("no API endpoint exists at this path");
-        std::future::ready(unrouted_response(&shared, &request, problem))
+        std::future::ready(unrouted_response(&context, &request, problem))
     })
 }
 
-fn method_not_allowed(shared: &ApiContext, allow: &str, request: &Request) -> Response<Body> {
+fn method_not_allowed(context: &ApiContext, allow: &str, request: &Request) -> Response<Body> {
     let status = StatusCode::METHOD_NOT_ALLOWED;
     let detail = format!("this resource does not support `{}`", request.method());
     let problem = HttpProblem::new(ErrorCode::MethodNotAllowed, status, detail);
-    let mut response = unrouted_response(shared, request, problem);
+    let mut response = unrouted_response(context, request, problem);
     if response.status() == status
         && let Ok(allow) = HeaderValue::from_str(allow)
     {
@@ -97,11 +97,11 @@ fn method_not_allowed(shared: &ApiContext, allow: &str, request: &Request) -> Re
 }
 
 fn unrouted_response(
-    shared: &ApiContext,
+    context: &ApiContext,
     request: &Request,
     problem: HttpProblem,
 ) -> Response<Body> {
-    let preflight = shared
+    let preflight = context
         .origins
         .preflight(request.method(), request.headers());
     let problem = if has_body(request.headers()) {
@@ -111,16 +111,16 @@ fn unrouted_response(
     };
     let response = preflight.unwrap_or_else(|| problem.into_response());
     finalize_response(
-        shared,
+        context,
         peer(request.extensions()),
         request.headers(),
         response,
     )
 }
 
-async fn serve(shared: Arc<ApiContext>, route: Arc<ApiRoute>, request: Request) -> Response<Body> {
+async fn serve(context: Arc<ApiContext>, route: Arc<ApiRoute>, request: Request) -> Response<Body> {
     let (peer, headers) = (peer(request.extensions()), request.headers().clone());
-    let response = match process(&shared, &route, request).await {
+    let response = match process(&context, &route, request).await {
         Ok(response) => response,
         Err(problem) => {
             let status = problem.status();
@@ -132,7 +132,7 @@ async fn serve(shared: Arc<ApiContext>, route: Arc<ApiRoute>, request: Request) 
             problem.into_response()
         }
     };
-    finalize_response(&shared, peer, &headers, response)
+    finalize_response(&context, peer, &headers, response)
 }
 
 /// Returns the client, as resolved by the connection.
@@ -142,16 +142,16 @@ fn peer(extensions: &Extensions) -> RequestPeer {
 
 /// Adds the headers that are common to all responses.
 fn finalize_response(
-    shared: &ApiContext,
+    context: &ApiContext,
     peer: RequestPeer,
     headers: &HeaderMap,
     mut response: Response<Body>,
 ) -> Response<Body> {
-    let policy = (&*shared.options, shared.hsts);
+    let policy = (&*context.options, context.hsts);
     cors::add_security_headers(policy, peer.https, &mut response);
-    shared.origins.allow(headers, &mut response);
+    context.origins.allow(headers, &mut response);
     // Without a quorum, responses contain this node's last known state, so report its age.
-    let age = shared.registry.store().health().age;
+    let age = context.registry.store().health().age;
     if age >= STALE_THRESHOLD {
         let millis = HeaderValue::from(age.as_millis() as u64);
         response.headers_mut().insert(STORE_AGE_HEADER, millis);
@@ -164,7 +164,7 @@ fn finalize_response(
 }
 
 async fn process(
-    shared: &Arc<ApiContext>,
+    context: &Arc<ApiContext>,
     route: &ApiRoute,
     request: Request,
 ) -> Result<Response<Body>, HttpProblem> {
@@ -182,7 +182,7 @@ async fn process(
     // Public routes skip authentication.
     let caller = match route.access {
         RouteAccess::Public => None,
-        _ => shared
+        _ => context
             .authenticate(route, &head.headers)
             .await
             .map_err(close_if_unread)?,
@@ -191,33 +191,39 @@ async fn process(
     check_csrf(route, caller.as_ref(), &head.headers).map_err(close_if_unread)?;
     let query =
         parse_query(route, head.uri.query().unwrap_or_default()).map_err(close_if_unread)?;
-    let expected = parse_if_match(route, &head.headers).map_err(close_if_unread)?;
-    let names = parse_path_params(&mut head)
+    let if_match = parse_if_match(route, &head.headers).map_err(close_if_unread)?;
+    let path_params = parse_path_params(&mut head)
         .await
         .map_err(close_if_unread)?;
     let mut must_close = false;
     let body = if route.request.is_some() {
-        let limit = shared.options.body_bytes_max;
-        read_body(shared, route, &head.headers, body, limit).await?
+        let limit = context.options.body_bytes_max;
+        read_body(context, route, &head.headers, body, limit).await?
     } else {
         must_close = body_expected && !drain_body(body).await;
         Value::Null
     };
     let peer = peer(&head.extensions);
-    let call = ApiRequest {
+    let api_request = ApiRequest {
         caller,
-        path_params: names,
+        path_params,
         query,
-        if_match: expected,
+        if_match,
         body,
         address: peer.address,
         https: peer.https,
         busy: head.extensions.remove::<ConnectionBusyGuard>(),
         headers: head.headers,
     };
-    let reply = async { (route.handler)(scope::confine(shared, route, &call).await?, call).await };
-    let reply = reply.await;
-    let mut reply = reply.map_err(|problem| {
+    let response = async {
+        (route.handler)(
+            scope::scoped_context(context, route, &api_request).await?,
+            api_request,
+        )
+        .await
+    };
+    let response = response.await;
+    let mut response = response.map_err(|problem| {
         if must_close {
             problem.close_connection()
         } else {
@@ -226,16 +232,16 @@ async fn process(
     })?;
     if must_close {
         let close = HeaderValue::from_static("close");
-        reply.0.headers_mut().insert(CONNECTION, close);
+        response.0.headers_mut().insert(CONNECTION, close);
     }
-    Ok(reply.0)
+    Ok(response.0)
 }
 
 /// Drains an unused body, which would otherwise force the connection to close and fail the client's
 /// next request. Returns `false` if the body is too large or too slow.
 async fn drain_body(body: Body) -> bool {
-    let read = Limited::new(body, MAX_DRAINED_BYTES).collect();
-    matches!(tokio::time::timeout(BODY_TIMEOUT, read).await, Ok(Ok(_)))
+    let collect = Limited::new(body, MAX_DRAINED_BYTES).collect();
+    matches!(tokio::time::timeout(BODY_TIMEOUT, collect).await, Ok(Ok(_)))
 }
 
 /// Checks the caller's role. Anything that the route table does not allow is denied.
@@ -297,30 +303,34 @@ fn has_body(headers: &HeaderMap) -> bool {
 }
 
 async fn parse_path_params(head: &mut Parts) -> Result<BTreeMap<String, String>, HttpProblem> {
-    let no_such_name = || not_found("no object has this name");
-    let read = RawPathParams::from_request_parts(head, &())
+    let not_found_error = || not_found("no object has this name");
+    let raw_params = RawPathParams::from_request_parts(head, &())
         .await
-        .map_err(|_| no_such_name())?;
+        .map_err(|_| not_found_error())?;
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
-    let mut names = BTreeMap::new();
-    for (name, value) in &read {
+    let mut params = BTreeMap::new();
+    for (name, value) in &raw_params {
         if value.is_empty() || value.len() > MAX_PATH_PARAM_BYTES || !value.bytes().all(is_allowed)
         {
-            return Err(no_such_name());
+            return Err(not_found_error());
         }
-        names.insert(name.to_owned(), value.to_owned());
+        params.insert(name.to_owned(), value.to_owned());
     }
-    Ok(names)
+    Ok(params)
 }
 
 fn parse_query(route: &ApiRoute, query: &str) -> Result<BTreeMap<String, String>, HttpProblem> {
-    let mut found = BTreeMap::new();
+    let mut values = BTreeMap::new();
     if route.any_query {
         let pairs = url::form_urlencoded::parse(query.as_bytes()).into_owned();
         return Ok(pairs.collect());
     }
     for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
-        let Some(parameter) = route.parameters.iter().find(|known| known.name == name) else {
+        let Some(parameter) = route
+            .parameters
+            .iter()
+            .find(|declared| declared.name == name)
+        else {
             return Err(malformed("unknown query parameter"));
         };
         let name = parameter.name;
@@ -329,10 +339,10 @@ fn parse_query(route: &ApiRoute, query: &str) -> Result<BTreeMap<String, String>
                 value.chars().count() <= MAX_QUERY_VALUE_CHARS && !value.contains('\0')
             }
             ParameterKind::Flag => value == "true" || value == "false",
-            ParameterKind::Number(from, to) => {
-                let digits = value.bytes().all(|byte| byte.is_ascii_digit());
+            ParameterKind::Number(min, max) => {
+                let is_numeric = value.bytes().all(|byte| byte.is_ascii_digit());
                 let number = value.parse::<u64>();
-                digits && number.is_ok_and(|number| (from..=to).contains(&number))
+                is_numeric && number.is_ok_and(|number| (min..=max).contains(&number))
             }
         };
         if !is_valid {
@@ -340,18 +350,18 @@ fn parse_query(route: &ApiRoute, query: &str) -> Result<BTreeMap<String, String>
                 "the parameter `{name}` is invalid or out of range"
             )));
         }
-        if found.insert(name.to_owned(), value.into_owned()).is_some() {
+        if values.insert(name.to_owned(), value.into_owned()).is_some() {
             return Err(malformed(format!(
                 "the parameter `{name}` is specified more than once"
             )));
         }
     }
     let missing = route.parameters.iter().find(|parameter| {
-        let value = found.get(parameter.name).map(String::as_str);
+        let value = values.get(parameter.name).map(String::as_str);
         parameter.is_required && value.unwrap_or_default().is_empty()
     });
     match missing {
-        None => Ok(found),
+        None => Ok(values),
         Some(QueryParameter { name, .. }) => {
             Err(malformed(format!("the parameter `{name}` is missing")))
         }
@@ -399,7 +409,7 @@ fn parse_etag(tag: &str) -> Option<Revision> {
 }
 
 async fn read_body(
-    shared: &ApiContext,
+    context: &ApiContext,
     route: &ApiRoute,
     headers: &HeaderMap,
     body: Body,
@@ -416,9 +426,9 @@ async fn read_body(
         let detail = "the body must be uncompressed, without `Content-Encoding`";
         return Err(HttpProblem::new(ErrorCode::UnsupportedType, status, detail).close_connection());
     }
-    let read = Limited::new(body, limit).collect();
-    let bytes: Bytes = match tokio::time::timeout(BODY_TIMEOUT, read).await {
-        Ok(Ok(read)) => read.to_bytes(),
+    let collected = Limited::new(body, limit).collect();
+    let bytes: Bytes = match tokio::time::timeout(BODY_TIMEOUT, collected).await {
+        Ok(Ok(collected)) => collected.to_bytes(),
         Ok(Err(error)) if error.is::<LengthLimitError>() => {
             let status = StatusCode::PAYLOAD_TOO_LARGE;
             let detail = format!("the body exceeds the limit of {limit} bytes");
@@ -445,7 +455,7 @@ async fn read_body(
             "the body is not valid JSON: error at line {line}, column {column}"
         ))
     })?;
-    let errors = shared.validators.check(route.id, &value);
+    let errors = context.validators.check(route.id, &value);
     if errors.is_empty() {
         Ok(value)
     } else {
@@ -480,7 +490,7 @@ mod tests {
         ] {
             assert_eq!(parse_etag(tag), Some(Revision(7)), "{tag}");
         }
-        for not_allowed in [
+        for invalid in [
             "*",
             "7",
             "\"\"",
@@ -489,7 +499,7 @@ mod tests {
             "\"-gzip\"",
             "w/\"7\"",
         ] {
-            assert_eq!(parse_etag(not_allowed), None, "{not_allowed}");
+            assert_eq!(parse_etag(invalid), None, "{invalid}");
         }
     }
 }

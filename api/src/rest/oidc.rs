@@ -48,7 +48,7 @@ const COOKIE_NAME: &str = "hermod_oidc";
 const SIGN_IN_TTL_MS: u64 = 10 * 60 * 1_000;
 
 /// Maximum length of an error message that is shown or logged, in characters.
-const MESSAGE_MAX: usize = 300;
+const MAX_MESSAGE_CHARS: usize = 300;
 
 /// The state of a pending sign-in, stored in an encrypted cookie.
 #[derive(Serialize, Deserialize)]
@@ -75,7 +75,11 @@ impl SignInError {
     fn new(reason: LoginFailure, message: impl Display) -> Self {
         Self {
             reason,
-            message: message.to_string().chars().take(MESSAGE_MAX).collect(),
+            message: message
+                .to_string()
+                .chars()
+                .take(MAX_MESSAGE_CHARS)
+                .collect(),
             account: None,
             identity: None,
         }
@@ -101,97 +105,98 @@ fn key() -> ObjectKey {
     ObjectKey::new(ObjectKind::Setting, SETTING)
 }
 
-async fn settings(shared: &ApiContext) -> Result<Option<OidcSettings>, HttpProblem> {
-    let Some(setting) = shared.registry.find(ObjectKind::Setting, SETTING).await? else {
+async fn settings(context: &ApiContext) -> Result<Option<OidcSettings>, HttpProblem> {
+    let Some(setting) = context.registry.find(ObjectKind::Setting, SETTING).await? else {
         return Ok(None);
     };
     let value = setting.document.get("value").cloned().unwrap_or_default();
-    let decrypted = shared.platform.secrets.decrypt(&key(), &value)?;
+    let decrypted = context.platform.secrets.decrypt(&key(), &value)?;
     Ok(serde_json::from_value(decrypted).ok())
 }
 
 /// Returns the label for the sign-in button, or `None` if no provider is configured.
-pub(crate) async fn provider_name(shared: &ApiContext) -> Option<String> {
-    let settings = settings(shared).await.ok()??;
+pub(crate) async fn provider_name(context: &ApiContext) -> Option<String> {
+    let settings = settings(context).await.ok()??;
     let host = settings.issuer_url.host_str().map(str::to_owned);
     settings.name.or(host)
 }
 
 /// Redirects the browser to the provider.
 pub(crate) async fn begin(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let Some(settings) = settings(&shared).await? else {
+    let Some(settings) = settings(&context).await? else {
         return Err(super::error::not_found(
             "no identity provider is configured",
         ));
     };
-    let secret = || {
+    let random_token = || {
         generate_token()
             .map_err(|_| unavailable("the system random number generator is unavailable"))
     };
     let pending = PendingSignIn {
-        state: secret()?,
-        nonce: secret()?,
-        verifier: secret()?,
-        to: return_path::sanitize(call.query_param("to").unwrap_or_default()),
-        until_ms: shared.registry.store().now_ms() + SIGN_IN_TTL_MS,
+        state: random_token()?,
+        nonce: random_token()?,
+        verifier: random_token()?,
+        to: return_path::sanitize(request.query_param("to").unwrap_or_default()),
+        until_ms: context.registry.store().now_ms() + SIGN_IN_TTL_MS,
     };
     let http = web_client().map_err(|error| unavailable(&error))?;
     let provider = OidcProviderMetadata::discover(&http, &settings).await;
     let provider = provider.map_err(|error| unavailable(&error.message))?;
     let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(pending.verifier.as_bytes()));
     let url = provider.authorization_url(&settings, (&pending.state, &pending.nonce, &challenge));
-    let sealed = shared.platform.secrets.encrypt(&key(), &json!(pending))?;
-    let sealed = sealed
+    let encrypted = context.platform.secrets.encrypt(&key(), &json!(pending))?;
+    let encrypted = encrypted
         .get("$sealed")
         .and_then(Value::as_str)
         .unwrap_or_default();
-    let cookie = cookie(&shared, &call, sealed, SIGN_IN_TTL_MS / 1_000);
+    let cookie = cookie(&context, &request, encrypted, SIGN_IN_TTL_MS / 1_000);
     Ok(ApiResponse::redirect(url.as_str()).header(SET_COOKIE, &cookie))
 }
 
 /// Handles the provider's callback.
 pub(crate) async fn finish(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let reply = match settings(&shared).await {
-        Ok(Some(settings)) => match sign_in(&shared, &call, &settings).await {
-            Ok((user, to)) => {
+    let response = match settings(&context).await {
+        Ok(Some(settings)) => match sign_in(&context, &request, &settings).await {
+            Ok((user, redirect_to)) => {
                 let (cookie, _) = session::open(
-                    &shared,
-                    &call,
+                    &context,
+                    &request,
                     (&user, hermod_storage::ObjectPrecondition::Present),
                 )
                 .await?;
                 // Sanitize again, because a member running an older release may have started the
                 // sign-in.
-                ApiResponse::redirect(&return_path::sanitize(&to)).header(SET_COOKIE, &cookie)
+                ApiResponse::redirect(&return_path::sanitize(&redirect_to))
+                    .header(SET_COOKIE, &cookie)
             }
-            Err(error) => reject(&shared, &call, &error).await,
+            Err(error) => reject(&context, &request, &error).await,
         },
         Ok(None) => login_page("no identity provider is configured"),
         Err(_) => {
             let error = SignInError::internal("cannot read the `oidc` setting; try again");
-            reject(&shared, &call, &error).await
+            reject(&context, &request, &error).await
         }
     };
-    Ok(reply.header(SET_COOKIE, &cookie(&shared, &call, "", 0)))
+    Ok(response.header(SET_COOKIE, &cookie(&context, &request, "", 0)))
 }
 
-async fn reject(shared: &ApiContext, call: &ApiRequest, error: &SignInError) -> ApiResponse {
+async fn reject(context: &ApiContext, request: &ApiRequest, error: &SignInError) -> ApiResponse {
     if error.reason != LoginFailure::InvalidState {
-        tracing::warn!(address = %call.address, reason = error.message, "OIDC sign-in failed");
+        tracing::warn!(address = %request.address, reason = error.message, "OIDC sign-in failed");
     }
-    let failed = FailedLogin {
+    let failure = FailedLogin {
         method: "oidc",
         reason: error.reason,
         account: error.account.as_deref(),
         identity: error.identity.as_deref(),
     };
-    login_audit::record(shared, call, failed).await;
+    login_audit::record(context, request, failure).await;
     login_page(&error.message)
 }
 
@@ -203,23 +208,25 @@ fn login_page(message: &str) -> ApiResponse {
 
 /// Returns the name of the user who signed in, and the page that they requested.
 async fn sign_in(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     settings: &OidcSettings,
 ) -> Result<(String, String), SignInError> {
-    let state = call.query_param("state").unwrap_or_default();
+    let state = request.query_param("state").unwrap_or_default();
     let pending =
-        pending_sign_in(shared, call).filter(|pending| constant_time_eq(&pending.state, state));
+        pending_sign_in(context, request).filter(|pending| constant_time_eq(&pending.state, state));
     let pending = pending.ok_or_else(|| {
         let message = "this sign-in has expired or was started in another browser; try again";
         SignInError::new(LoginFailure::InvalidState, message)
     })?;
-    let Some(code) = call
+    let Some(code) = request
         .query_param("code")
-        .filter(|_| call.query_param("error").is_none())
+        .filter(|_| request.query_param("error").is_none())
     else {
-        let error = call.query_param("error").unwrap_or("no authorization code");
-        let description = call.query_param("error_description").unwrap_or_default();
+        let error = request
+            .query_param("error")
+            .unwrap_or("no authorization code");
+        let description = request.query_param("error_description").unwrap_or_default();
         let message = format!("the provider returned: {error} {description}");
         return Err(SignInError::new(LoginFailure::ProviderError, message));
     };
@@ -228,9 +235,9 @@ async fn sign_in(
     let claims = provider
         .exchange(&http, settings, (code, &pending.verifier))
         .await?;
-    let now_s = shared.registry.store().now_ms() / 1_000;
+    let now_s = context.registry.store().now_ms() / 1_000;
     claims.check(&provider.issuer, &settings.client_id, &pending.nonce, now_s)?;
-    let user = account::resolve(shared, call, settings, &claims).await;
+    let user = account::resolve(context, request, settings, &claims).await;
     let user = user.map_err(|error| SignInError {
         identity: Some(Box::new(claims.identity())),
         ..error
@@ -238,31 +245,31 @@ async fn sign_in(
     Ok((user, pending.to))
 }
 
-fn pending_sign_in(shared: &ApiContext, call: &ApiRequest) -> Option<PendingSignIn> {
-    let cookies = call.headers.get_all(COOKIE).into_iter();
+fn pending_sign_in(context: &ApiContext, request: &ApiRequest) -> Option<PendingSignIn> {
+    let cookies = request.headers.get_all(COOKIE).into_iter();
     let mut pairs = cookies
         .filter_map(|value| value.to_str().ok())
         .flat_map(|text| text.split(';'))
         .filter_map(|pair| pair.trim().split_once('='));
-    let (_, sealed) = pairs.find(|(name, _)| *name == COOKIE_NAME)?;
-    let decrypted = shared
+    let (_, encrypted) = pairs.find(|(name, _)| *name == COOKIE_NAME)?;
+    let decrypted = context
         .platform
         .secrets
-        .decrypt(&key(), &json!({"$sealed": sealed}));
+        .decrypt(&key(), &json!({"$sealed": encrypted}));
     let pending: PendingSignIn = serde_json::from_value(decrypted.ok()?).ok()?;
-    (shared.registry.store().now_ms() < pending.until_ms).then_some(pending)
+    (context.registry.store().now_ms() < pending.until_ms).then_some(pending)
 }
 
 /// Builds the cookie. It uses `SameSite=Lax` because it must be sent when the provider redirects
 /// back.
-fn cookie(shared: &ApiContext, call: &ApiRequest, value: &str, seconds: u64) -> String {
-    let secure = if session::needs_secure_cookie(shared, call) {
+fn cookie(context: &ApiContext, request: &ApiRequest, value: &str, max_age_s: u64) -> String {
+    let secure = if session::needs_secure_cookie(context, request) {
         "; Secure"
     } else {
         ""
     };
     format!(
-        "{COOKIE_NAME}={value}; Path=/api/auth; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"
+        "{COOKIE_NAME}={value}; Path=/api/auth; Max-Age={max_age_s}; HttpOnly; SameSite=Lax{secure}"
     )
 }
 

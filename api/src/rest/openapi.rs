@@ -34,7 +34,7 @@ pub(crate) fn request_schemas(routes: &[ApiRoute]) -> (Vec<(&'static str, Value)
 
 /// Builds the document.
 pub(crate) fn document(routes: &[ApiRoute]) -> Value {
-    let (requests, inputs) = request_schemas(routes);
+    let (requests, request_definitions) = request_schemas(routes);
     let mut response_schemas = generator(true);
     let mut paths: Map<String, Value> = Map::new();
     for route in routes {
@@ -49,8 +49,8 @@ pub(crate) fn document(routes: &[ApiRoute]) -> Value {
     let mut schemas = response_schemas.take_definitions(true);
     // If a type is used in both requests and responses, the request schema wins. The two differ
     // only in that responses always include every field.
-    if let Value::Object(inputs) = inputs {
-        for (name, schema) in inputs {
+    if let Value::Object(request_definitions) = request_definitions {
+        for (name, schema) in request_definitions {
             schemas.insert(name, schema);
         }
     }
@@ -138,9 +138,9 @@ fn parameters(route: &ApiRoute) -> Value {
         }
         query
     });
-    let mut all: Vec<Value> = path_params.chain(query).collect();
+    let mut parameters: Vec<Value> = path_params.chain(query).collect();
     if route.if_match {
-        all.push(json!({
+        parameters.push(json!({
             "name": "If-Match",
             "in": "header",
             "required": true,
@@ -149,22 +149,22 @@ fn parameters(route: &ApiRoute) -> Value {
         }));
     }
     if route.is_unsafe() && route.access != RouteAccess::Public {
-        all.push(json!({
+        parameters.push(json!({
             "name": "X-CSRF-Token",
             "in": "header",
             "description": "Required with a session: the `csrf_token` from `GET /api/me`",
             "schema": {"type": "string"},
         }));
     }
-    all.into()
+    parameters.into()
 }
 
 fn parameter_schema(parameter: &QueryParameter) -> Value {
     match parameter.kind {
         ParameterKind::Text => json!({"type": "string", "maxLength": 200}),
         ParameterKind::Flag => json!({"type": "boolean"}),
-        ParameterKind::Number(from, to) => {
-            json!({"type": "integer", "minimum": from, "maximum": to})
+        ParameterKind::Number(min, max) => {
+            json!({"type": "integer", "minimum": min, "maximum": max})
         }
     }
 }
@@ -184,11 +184,15 @@ fn responses(route: &ApiRoute, response_schemas: &mut SchemaGenerator) -> Value 
     }
     responses.insert(status.to_string(), success);
     for status in route.error_statuses() {
-        let text = "A problem document";
-        let problem =
+        let description = "A problem document";
+        let problem_schema =
             |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetailsSchema>();
-        let error_response =
-            response_object(text, "application/problem+json", problem, response_schemas);
+        let error_response = response_object(
+            description,
+            "application/problem+json",
+            problem_schema,
+            response_schemas,
+        );
         responses.insert(status.to_string(), error_response);
     }
     responses.into()
@@ -232,16 +236,16 @@ fn sse_path_item(response_schemas: &mut SchemaGenerator) -> Value {
         json!({"name": name, "in": "query", "required": required, "description": summary, "schema": schema})
     });
     let mut responses = Map::new();
-    let text = "Server-sent events: one per message, `binary` for non-text messages, and `gap` if messages were missed";
-    let stream = json!({"description": text, "content": {"text/event-stream": {"schema": {"type": "string"}}}});
+    let description = "Server-sent events: one per message, `binary` for non-text messages, and `gap` if messages were missed";
+    let stream = json!({"description": description, "content": {"text/event-stream": {"schema": {"type": "string"}}}});
     responses.insert("200".to_owned(), stream);
     for status in [400, 401, 404, 429, 503] {
-        let problem =
+        let problem_schema =
             |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetailsSchema>();
         let error_response = response_object(
             "A problem document",
             "application/problem+json",
-            problem,
+            problem_schema,
             response_schemas,
         );
         responses.insert(status.to_string(), error_response);
@@ -258,11 +262,11 @@ fn sse_path_item(response_schemas: &mut SchemaGenerator) -> Value {
 }
 
 fn response_object(
-    text: &str,
-    kind: &str,
+    description: &str,
+    content_type: &str,
     make_schema: MakeSchema,
     response_schemas: &mut SchemaGenerator,
 ) -> Value {
     let schema = make_schema(response_schemas).to_value();
-    json!({"description": text, "content": {kind: {"schema": schema}}})
+    json!({"description": description, "content": {content_type: {"schema": schema}}})
 }

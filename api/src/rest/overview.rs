@@ -26,27 +26,28 @@ struct OverviewFields {
 
 // I9: the registry bounds the number of workflows.
 pub(crate) async fn overview(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let overview = OverviewResponse {
-        data: if call.query_flag("names") {
+        data: if request.query_flag("names") {
             Vec::new()
         } else {
-            summaries(&shared, &call).await?
+            summaries(&context, &request).await?
         },
-        sources: names(&shared, ObjectKind::Source).await?,
-        sinks: names(&shared, ObjectKind::Sink).await?,
+        sources: names(&context, ObjectKind::Source).await?,
+        sinks: names(&context, ObjectKind::Sink).await?,
     };
-    Ok(ApiResponse::compressed_json(&call, &overview))
+    Ok(ApiResponse::compressed_json(&request, &overview))
 }
 
 async fn summaries(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
 ) -> Result<Vec<WorkflowOverviewEntry>, HttpProblem> {
-    let workflows = shared.registry.all(ObjectKind::Workflow).await?;
-    let statuses = redact_for_caller(call, shared.platform.workflows.statuses().await).into_iter();
+    let workflows = context.registry.all(ObjectKind::Workflow).await?;
+    let statuses =
+        redact_for_caller(request, context.platform.workflows.statuses().await).into_iter();
     let mut statuses: HashMap<_, _> = statuses
         .map(|status| (status.workflow.clone(), status))
         .collect();
@@ -66,11 +67,11 @@ async fn summaries(
 
 /// Returns the display names of all objects of a kind, by ID.
 async fn names(
-    shared: &ApiContext,
+    context: &ApiContext,
     kind: ObjectKind,
 ) -> Result<BTreeMap<String, String>, HttpProblem> {
-    let all = shared.registry.all(kind).await?.into_iter();
-    let named = all.filter_map(|object| {
+    let objects = context.registry.all(kind).await?.into_iter();
+    let named = objects.filter_map(|object| {
         let OverviewFields { name, .. } =
             serde_json::from_slice(&object.document).unwrap_or_default();
         let name = name.filter(|name| !name.is_empty())?;

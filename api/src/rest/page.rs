@@ -34,16 +34,16 @@ pub(crate) const PAGE_PARAMETERS: &[QueryParameter] = &[
     },
 ];
 
-/// Returns the requested page of `all`.
-pub(crate) fn paginate<T>(call: &ApiRequest, all: Vec<T>) -> PagedList<T> {
+/// Returns the requested page of a list.
+pub(crate) fn paginate<T>(request: &ApiRequest, items: Vec<T>) -> PagedList<T> {
     let (page, limit) = (
-        call.query_number("page", 1),
-        call.query_number("limit", DEFAULT_LIMIT) as usize,
+        request.query_number("page", 1),
+        request.query_number("limit", DEFAULT_LIMIT) as usize,
     );
     let skip = (page.max(1) - 1) as usize * limit;
-    let total = all.len();
+    let total = items.len();
     PagedList {
-        data: all.into_iter().skip(skip).take(limit).collect(),
+        data: items.into_iter().skip(skip).take(limit).collect(),
         total,
     }
 }

@@ -68,10 +68,10 @@ pub(crate) struct PublishedMessage {
 
 /// Returns a push source's protocol and path.
 async fn push_endpoint(
-    shared: &ApiContext,
+    context: &ApiContext,
     id: &str,
 ) -> Result<(PushProtocol, String), HttpProblem> {
-    let source = shared.registry.get(ObjectKind::Source, id).await?.document;
+    let source = context.registry.get(ObjectKind::Source, id).await?.document;
     let protocol = match source.get("type").and_then(|kind| kind.as_str()) {
         Some("webhook") => PushProtocol::Webhook,
         Some("graphql") => PushProtocol::Graphql,
@@ -82,21 +82,21 @@ async fn push_endpoint(
             ));
         }
     };
-    let configured = source
+    let configured_path = source
         .get("config")
         .and_then(|config| config["path"].as_str());
     Ok((
         protocol,
-        path::normalize_configured(protocol, configured.unwrap_or_default()),
+        path::normalize_configured(protocol, configured_path.unwrap_or_default()),
     ))
 }
 
 pub(crate) async fn address(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let addresses = shared.ingress_address.get().copied().unwrap_or_default();
-    let address = match push_endpoint(&shared, call.id()).await?.0 {
+    let addresses = context.ingress_address.get().copied().unwrap_or_default();
+    let address = match push_endpoint(&context, request.id()).await?.0 {
         PushProtocol::Webhook | PushProtocol::Graphql => addresses.http,
         PushProtocol::Grpc => addresses.grpc,
     };
@@ -111,15 +111,15 @@ pub(crate) async fn address(
 }
 
 pub(crate) async fn publish(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (protocol, path) = push_endpoint(&shared, call.id()).await?;
-    let request = build_request(protocol, path, call.body()?)?;
+    let (protocol, path) = push_endpoint(&context, call.id()).await?;
+    let forwarded = build_request(protocol, path, call.body()?)?;
     let entry = call.audit("source.publish").draft_of("source", call.id());
-    shared.registry.record(entry).await?;
+    context.registry.record(entry).await?;
     // I1: this is the same response that a real client gets.
-    match shared.platform.workflows.push(request).await?.outcome() {
+    match context.platform.workflows.push(forwarded).await?.outcome() {
         Ok(id) => Ok(ApiResponse::json(&PublishedMessage { id })),
         // A 401 would suggest that the caller's own session has expired.
         Err(rejection) if rejection.code() == ErrorCode::Unauthenticated => {
@@ -144,12 +144,12 @@ fn build_request(
 ) -> Result<ForwardedRequest, HttpProblem> {
     let mut headers = Vec::from_iter(auth_header(protocol, &message)?);
     let body = if protocol == PushProtocol::Grpc {
-        let published = PublishRequest {
+        let publish_request = PublishRequest {
             path: path.clone(),
             payload: message.payload.into(),
             ..PublishRequest::default()
         };
-        published.encode_to_vec().into()
+        publish_request.encode_to_vec().into()
     } else {
         headers.push(("content-type".to_owned(), "application/json".into()));
         message.payload.into()
@@ -175,8 +175,8 @@ fn auth_header(
         let mac = non_empty(&message.secret)
             .and_then(|secret| Hmac::<Sha256>::new_from_slice(secret.as_bytes()).ok());
         return Ok(mac.map(|mac| {
-            let signed = mac.chain_update(&message.payload).finalize().into_bytes();
-            let signature = format!("sha256={}", hex_encode(&signed));
+            let digest = mac.chain_update(&message.payload).finalize().into_bytes();
+            let signature = format!("sha256={}", hex_encode(&digest));
             ("x-hub-signature-256".to_owned(), signature.into())
         }));
     }

@@ -162,10 +162,10 @@ impl ApiResponse {
     /// Responds with a potentially large JSON body, compressed if the client supports it. Do not
     /// use it for bodies that mix secrets with attacker-controlled data, because the compressed
     /// length would leak the secret.
-    pub(crate) fn compressed_json(call: &ApiRequest, body: &impl Serialize) -> Self {
+    pub(crate) fn compressed_json(request: &ApiRequest, body: &impl Serialize) -> Self {
         let text = serde_json::to_string(body).unwrap_or_default();
         let should_compress =
-            text.len() >= MIN_COMPRESSED_BYTES && accepts_encoding(&call.headers, "gzip");
+            text.len() >= MIN_COMPRESSED_BYTES && accepts_encoding(&request.headers, "gzip");
         let Some(compressed) = should_compress.then(|| gzip(&text)).flatten() else {
             let uncompressed = build_response(StatusCode::OK, "application/json", text);
             return Self(no_store(uncompressed)).header(VARY, "accept-encoding");
@@ -232,7 +232,7 @@ fn normalize_integers(value: &mut Value) {
             let text = number.to_string();
             let integer = text
                 .split_once('.')
-                .filter(|(_, rest)| rest.bytes().all(|b| b == b'0'));
+                .filter(|(_, fraction)| fraction.bytes().all(|b| b == b'0'));
             if let Some(Ok(integer)) = integer.map(|(integer, _)| integer.parse::<u64>()) {
                 *value = integer.into();
             }

@@ -192,7 +192,7 @@ impl ApiRoute {
     pub(crate) fn path_params(&self) -> impl Iterator<Item = &'static str> {
         self.path
             .split('/')
-            .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'))
+            .filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'))
     }
 
     /// Returns whether the route can modify state.

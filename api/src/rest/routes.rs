@@ -26,7 +26,7 @@ use super::{
     filter::{CONNECTION_FILTERS, WORKFLOW_FILTERS},
     fleet, history,
     job::{self, JobRequest},
-    label::{self, FavouritesView, TagCounts},
+    label::{self, FavoritesView, TagCounts},
     messages, oidc, overview,
     page::PAGE_PARAMETERS,
     pushed::{self, PublishedMessage, SourceAddress, TestMessage},
@@ -100,8 +100,8 @@ const fn flag(name: &'static str, summary: &'static str) -> QueryParameter {
     }
 }
 
-const fn number(name: &'static str, from: u64, to: u64, summary: &'static str) -> QueryParameter {
-    let kind = ParameterKind::Number(from, to);
+const fn number(name: &'static str, min: u64, max: u64, summary: &'static str) -> QueryParameter {
+    let kind = ParameterKind::Number(min, max);
     QueryParameter {
         name,
         kind,
@@ -156,9 +156,9 @@ fn account() -> Vec<ApiRoute> {
         route(get("/api/me"), "getMe", RouteAccess::Own, "Returns the current user and their permissions", json::<CurrentUserView>(), by!(session::me)),
         route(put("/api/me/password"), "changePassword", RouteAccess::Own, "Changes the caller's password and ends their other sessions", NO_CONTENT, by!(session::change_password))
             .body::<PasswordChange>().errors(&[404, 412, 429]),
-        route(get("/api/me/favourites"), "readFavourites", RouteAccess::Own, "Lists the caller's favorites", json::<FavouritesView>(), by!(label::favourites)),
-        route(put("/api/me/favourites/{kind}/{id}"), "setFavourite", RouteAccess::Own, "Adds a workflow, source or sink to the caller's favorites; `kind` is `workflows`, `sources` or `sinks`", NO_CONTENT, by!(label::mark)).errors(&[409]),
-        route(delete("/api/me/favourites/{kind}/{id}"), "unsetFavourite", RouteAccess::Own, "Removes a favorite", NO_CONTENT, by!(label::unmark)).errors(&[409]),
+        route(get("/api/me/favourites"), "readFavourites", RouteAccess::Own, "Lists the caller's favorites", json::<FavoritesView>(), by!(label::favorites)),
+        route(put("/api/me/favourites/{kind}/{id}"), "setFavourite", RouteAccess::Own, "Adds a workflow, source or sink to the caller's favorites; `kind` is `workflows`, `sources` or `sinks`", NO_CONTENT, by!(label::add_favorite)).errors(&[409]),
+        route(delete("/api/me/favourites/{kind}/{id}"), "unsetFavourite", RouteAccess::Own, "Removes a favorite", NO_CONTENT, by!(label::remove_favorite)).errors(&[409]),
         route(get("/api/auth/oidc"), "signInElsewhere", RouteAccess::Public, "Redirects to the identity provider configured in the `oidc` setting; `to` is the page to return to", SuccessResponse::Empty(302), by!(oidc::begin))
             .any_query().errors(&[404]),
         route(get("/api/auth/callback"), "comeBack", RouteAccess::Public, "Completes a sign-in when the identity provider redirects back", SuccessResponse::Empty(302), by!(oidc::finish)).any_query(),
@@ -214,7 +214,7 @@ fn sources() -> Vec<ApiRoute> {
             .errors(&[409]),
         route(post("/api/sources/{id}/publish"), "publishToSource", EDITOR, "Sends a test message to a push source, and responds once the workflow has acknowledged it", json::<PublishedMessage>(), by!(pushed::publish))
             .body::<TestMessage>().errors(&[409]),
-        route(get("/api/sources/{id}/workflows"), "listSourceWorkflows", VIEWER, "Lists the workflows that use a source", json::<DependentWorkflows>(), by!(connection::users, ConnectorDirection::Source)),
+        route(get("/api/sources/{id}/workflows"), "listSourceWorkflows", VIEWER, "Lists the workflows that use a source", json::<DependentWorkflows>(), by!(connection::dependent_workflows, ConnectorDirection::Source)),
     ]
 }
 
@@ -232,7 +232,7 @@ fn sinks() -> Vec<ApiRoute> {
         route(delete("/api/sinks/{id}"), "deleteSink", EDITOR, "Deletes a sink that no workflow uses", NO_CONTENT, by!(connection::delete, ConnectorDirection::Sink))
             .if_match().errors(&[409]),
         route(post("/api/sinks/{id}/test"), "testSavedSink", EDITOR, "Tests a saved sink", json::<ExtendedConnectionTestResult>(), by!(connection::test_saved, ConnectorDirection::Sink)),
-        route(get("/api/sinks/{id}/workflows"), "listSinkWorkflows", VIEWER, "Lists the workflows that use a sink", json::<DependentWorkflows>(), by!(connection::users, ConnectorDirection::Sink)),
+        route(get("/api/sinks/{id}/workflows"), "listSinkWorkflows", VIEWER, "Lists the workflows that use a sink", json::<DependentWorkflows>(), by!(connection::dependent_workflows, ConnectorDirection::Sink)),
     ]
 }
 
@@ -252,7 +252,7 @@ fn schemas() -> Vec<ApiRoute> {
         route(get("/api/schemas/{id}/versions"), "listSchemaVersions", VIEWER, "Lists the versions of a schema, newest first", json::<UnpagedList<SchemaVersionView>>(), by!(schemas::versions)),
         route(get("/api/schemas/{id}/history"), "listSchemaHistory", VIEWER, "Lists the versions of a schema; an alias for compatibility with the Go version of Hermod", json::<UnpagedList<SchemaVersionView>>(), by!(schemas::versions)),
         route(get("/api/schemas/{id}/versions/{version}"), "getSchemaVersion", VIEWER, "Returns a version of a schema", json::<SchemaVersionView>(), by!(schemas::version)),
-        route(get("/api/schemas/{id}/workflows"), "listSchemaWorkflows", VIEWER, "Lists the workflows that use a schema", json::<DependentWorkflows>(), by!(schemas::users)),
+        route(get("/api/schemas/{id}/workflows"), "listSchemaWorkflows", VIEWER, "Lists the workflows that use a schema", json::<DependentWorkflows>(), by!(schemas::dependent_workflows)),
     ]
 }
 

@@ -160,15 +160,15 @@ fn view(entity: &RegistryEntity) -> Map<String, Value> {
 
 /// Returns a schema with the definition of its latest version.
 async fn with_latest_version(
-    shared: &ApiContext,
+    context: &ApiContext,
     name: &str,
 ) -> Result<(Map<String, Value>, RegistryEntity), HttpProblem> {
-    let entity = shared.registry.get(ObjectKind::Schema, name).await?;
+    let entity = context.registry.get(ObjectKind::Schema, name).await?;
     let mut document = view(&entity);
-    let number = entity.document.get("version").and_then(Value::as_u64);
-    let latest = shared
+    let version = entity.document.get("version").and_then(Value::as_u64);
+    let latest = context
         .registry
-        .schema_version(name, number.unwrap_or_default());
+        .schema_version(name, version.unwrap_or_default());
     for (key, value) in latest.await?.document {
         if matches!(&*key, "type" | "schema" | "references" | "message") {
             document.insert(key, value);
@@ -178,59 +178,59 @@ async fn with_latest_version(
 }
 
 /// Fails while any member has not been upgraded to a release that supports schemas.
-pub(crate) fn ensure_cluster_support(shared: &ApiContext) -> Result<(), HttpProblem> {
-    let blocker = shared.platform.cluster.schemas_blocker();
+pub(crate) fn ensure_cluster_support(context: &ApiContext) -> Result<(), HttpProblem> {
+    let blocker = context.platform.cluster.schemas_blocker();
     blocker.map_or(Ok(()), |reason| Err(conflict(reason)))
 }
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let page = list_filtered(&shared, ObjectKind::Schema, &call).await?;
+    let page = list_filtered(&context, ObjectKind::Schema, &request).await?;
     Ok(ApiResponse::json(&page.map(|entity| view(&entity))))
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (document, entity) = with_latest_version(&shared, call.id()).await?;
+    let (document, entity) = with_latest_version(&context, request.id()).await?;
     Ok(ApiResponse::json(&document).etag(entity.version))
 }
 
 pub(crate) async fn register(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    ensure_cluster_support(&shared)?;
-    let new = NewSchema::read(&call.take_object()).map_err(SchemaError::from)?;
-    let audit = call.audit("schema.register");
-    let registered = register_schema(&shared.registry, &new, &audit).await?;
-    let (document, entity) = with_latest_version(&shared, &new.name).await?;
-    let reply = ApiResponse::json(&document).etag(entity.version);
-    Ok(if registered.was_there {
-        reply
+    ensure_cluster_support(&context)?;
+    let new_schema = NewSchema::read(&request.take_object()).map_err(SchemaError::from)?;
+    let audit = request.audit("schema.register");
+    let registration = register_schema(&context.registry, &new_schema, &audit).await?;
+    let (document, entity) = with_latest_version(&context, &new_schema.name).await?;
+    let response = ApiResponse::json(&document).etag(entity.version);
+    Ok(if registration.was_there {
+        response
     } else {
-        reply.mark_created()
+        response.mark_created()
     })
 }
 
 pub(crate) async fn check(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let new = NewSchema::read(&call.take_object()).map_err(SchemaError::from);
-    let checked = match &new {
-        Ok(new) => check_schema(&shared.registry, new).await,
-        Err(_) => new.map(drop),
+    let new_schema = NewSchema::read(&request.take_object()).map_err(SchemaError::from);
+    let result = match &new_schema {
+        Ok(new_schema) => check_schema(&context.registry, new_schema).await,
+        Err(_) => new_schema.map(drop),
     };
     let problem = |message: String| DocumentDiagnostic {
         pointer: "/schema".to_owned(),
         message,
         warning: false,
     };
-    let problems = match checked {
+    let problems = match result {
         Ok(()) => Vec::new(),
         Err(SchemaError::Incompatible { lines, .. }) => lines.into_iter().map(problem).collect(),
         Err(SchemaError::Flaw(defect)) => vec![problem(defect.message)],
@@ -241,75 +241,86 @@ pub(crate) async fn check(
 }
 
 pub(crate) async fn update(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let name = call.id().to_owned();
-    let document = call.take_object();
+    let name = request.id().to_owned();
+    let document = request.take_object();
     ensure_same_id(&document, &name)?;
     if let Some(mode) = document.get("compatibility").filter(|mode| !mode.is_null()) {
         let parsed = CompatibilityLevel::deserialize(mode);
         parsed.map_err(|error| invalid_at("/compatibility", error.to_string()))?;
     }
-    let mut settings = shared
+    let mut settings = context
         .registry
         .get(ObjectKind::Schema, &name)
         .await?
         .document;
     settings.extend(document);
     settings.retain(|_, value| !value.is_null());
-    let (expect, audit) = (call.precondition(), call.audit("schema.update"));
-    let saved = shared
+    let (precondition, audit) = (request.precondition(), request.audit("schema.update"));
+    let saved = context
         .registry
-        .save_schema(&name, settings, None, expect, &audit);
+        .save_schema(&name, settings, None, precondition, &audit);
     saved.await.map_err(precondition_failed)?;
-    read(shared, call).await
+    read(context, request).await
 }
 
 pub(crate) async fn delete(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (expect, audit) = (call.precondition(), call.audit("schema.delete"));
-    let deleted = shared.registry.delete_schema(call.id(), expect, &audit);
+    let (precondition, audit) = (request.precondition(), request.audit("schema.delete"));
+    let deleted = context
+        .registry
+        .delete_schema(request.id(), precondition, &audit);
     deleted.await.map_err(precondition_failed)?;
     Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn users(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+pub(crate) async fn dependent_workflows(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Schema, call.id()).await?;
-    let workflows = shared.registry.users_of_schema(call.id()).await?;
+    context
+        .registry
+        .get(ObjectKind::Schema, request.id())
+        .await?;
+    let workflows = context.registry.users_of_schema(request.id()).await?;
     Ok(ApiResponse::json(&DependentWorkflows { workflows }))
 }
 
 fn version_view(entity: RegistryEntity) -> Map<String, Value> {
-    let at = rfc3339_ms(entity.created_ms as i64);
+    let registered_at = rfc3339_ms(entity.created_ms as i64);
     let mut document = entity.document;
-    document.insert("registered_at".to_owned(), at.into());
+    document.insert("registered_at".to_owned(), registered_at.into());
     document
 }
 
 pub(crate) async fn versions(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Schema, call.id()).await?;
-    let versions = shared
+    context
         .registry
-        .schema_versions(call.id(), ReadConsistency::Local)
+        .get(ObjectKind::Schema, request.id())
+        .await?;
+    let versions = context
+        .registry
+        .schema_versions(request.id(), ReadConsistency::Local)
         .await?;
     let data = versions.into_iter().rev().map(version_view).collect();
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
 pub(crate) async fn version(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let number = call.path_number("version")?;
-    let version = shared.registry.schema_version(call.id(), number).await?;
+    let version_number = request.path_number("version")?;
+    let version = context
+        .registry
+        .schema_version(request.id(), version_number)
+        .await?;
     Ok(ApiResponse::json(&version_view(version)))
 }

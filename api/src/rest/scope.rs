@@ -49,15 +49,17 @@ impl TokenScopes {
     }
 
     fn check_object(&self, action: &str, key: &ObjectKey) -> Result<(), String> {
-        let accepted = scopes_of(key);
-        match accepted.first() {
-            Some(required) if !accepted.iter().any(|scope| self.contains(scope)) => Err(format!(
-                "this token cannot {action} {} `{}`: that requires the scope `{required}`, but \
+        let accepted_scopes = scopes_of(key);
+        match accepted_scopes.first() {
+            Some(required) if !accepted_scopes.iter().any(|scope| self.contains(scope)) => {
+                Err(format!(
+                    "this token cannot {action} {} `{}`: that requires the scope `{required}`, but \
                  the token has `{}`",
-                key.kind,
-                key.id,
-                self.0.join("`, `")
-            )),
+                    key.kind,
+                    key.id,
+                    self.0.join("`, `")
+                ))
+            }
             _ => Ok(()),
         }
     }
@@ -102,45 +104,45 @@ fn scopes_of(key: &ObjectKey) -> &'static [&'static str] {
 ///
 /// I10: for a scoped token, the registry rejects every transaction that changes an object outside
 /// its scopes, whichever handler commits it.
-pub(crate) async fn confine(
-    shared: &Arc<ApiContext>,
+pub(crate) async fn scoped_context(
+    context: &Arc<ApiContext>,
     route: &ApiRoute,
-    call: &ApiRequest,
+    request: &ApiRequest,
 ) -> Result<Arc<ApiContext>, HttpProblem> {
-    let scopes = call.caller.as_ref().map(|caller| &caller.scopes);
+    let scopes = request.caller.as_ref().map(|caller| &caller.scopes);
     let Some(scopes) = scopes.filter(|scopes| !scopes.0.is_empty()).cloned() else {
-        return Ok(shared.clone());
+        return Ok(context.clone());
     };
-    if let Some(key) = discovered_connection(route, call)
-        && shared.registry.object(&key).await?.is_some()
+    if let Some(key) = discovered_connection(route, request)
+        && context.registry.object(&key).await?.is_some()
     {
         scopes.authorize_object("use", &key)?;
     }
     let check = move |key: &ObjectKey| scopes.check_object("change", key);
     Ok(Arc::new(ApiContext {
-        registry: shared.registry.with_write_check(check),
-        services: shared.services.clone(),
+        registry: context.registry.with_write_check(check),
+        services: context.services.clone(),
     }))
 }
 
 /// Returns the source or sink whose stored secrets a discovery request would connect with.
-fn discovered_connection(route: &ApiRoute, call: &ApiRequest) -> Option<ObjectKey> {
-    let kind = match (route.area(), call.path_param("direction")) {
+fn discovered_connection(route: &ApiRoute, request: &ApiRequest) -> Option<ObjectKey> {
+    let kind = match (route.area(), request.path_param("direction")) {
         ("connectors", "source") => ObjectKind::Source,
         ("connectors", "sink") => ObjectKind::Sink,
         _ => return None,
     };
-    Some(ObjectKey::new(kind, call.body.get("id")?.as_str()?))
+    Some(ObjectKey::new(kind, request.body.get("id")?.as_str()?))
 }
 
 /// Returns the schema of a new token's scopes: the areas that have role-protected routes. Account
 /// routes are available only to sessions and unscoped tokens.
 pub(crate) fn schema(_: &mut SchemaGenerator) -> Schema {
     let routes = routes::routes();
-    let is_for_roles = |route: &&ApiRoute| matches!(route.access, RouteAccess::Role(_));
+    let requires_role = |route: &&ApiRoute| matches!(route.access, RouteAccess::Role(_));
     let areas: BTreeSet<_> = routes
         .iter()
-        .filter(is_for_roles)
+        .filter(requires_role)
         .map(ApiRoute::area)
         .collect();
     json_schema!({

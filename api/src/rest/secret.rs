@@ -33,10 +33,11 @@ fn single_field<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
 /// Returns whether a value is a reference, which is not itself a secret.
 fn is_reference(value: &Value) -> bool {
     let text = value.as_str().unwrap_or_default();
-    let inside = text
+    let reference = text
         .strip_prefix("${")
         .and_then(|text| text.strip_suffix('}'));
-    inside.is_some_and(|inside| inside.starts_with("env:") || inside.starts_with("file:"))
+    reference
+        .is_some_and(|reference| reference.starts_with("env:") || reference.starts_with("file:"))
 }
 
 /// Returns whether a value contains an encrypted value at any depth.
@@ -72,15 +73,15 @@ pub(crate) fn prepare(
     direction: ConnectorDirection,
     owner: &ObjectKey,
     document: &mut Map<String, Value>,
-    before: Option<&Map<String, Value>>,
+    previous: Option<&Map<String, Value>>,
 ) -> Result<(), PrepareSecretsError> {
-    let kind = text(document, "type").to_owned();
+    let kind = string_field(document, "type").to_owned();
     let mut config = document.remove("config").unwrap_or_else(|| json!({}));
     expand_pairs(&*platform.connectors, direction, &kind, &mut config);
-    let mut problems = Vec::new();
-    let mut problem = |at: &str, message: &str| {
-        problems.push(DocumentDiagnostic {
-            pointer: format!("/config{at}"),
+    let mut errors = Vec::new();
+    let mut report = |location: &str, message: &str| {
+        errors.push(DocumentDiagnostic {
+            pointer: format!("/config{location}"),
             message: message.to_owned(),
             warning: false,
         });
@@ -88,37 +89,44 @@ pub(crate) fn prepare(
     // Only the node may create encrypted values. A submitted one could be another secret, moved to
     // a place where it would be revealed.
     if contains_sealed(&config) {
-        problem(
+        report(
             "",
             "contains the reserved key `$sealed`, which cannot be used in documents",
         );
         document.insert("config".to_owned(), config);
-        return Err(PrepareSecretsError::Invalid(problems));
+        return Err(PrepareSecretsError::Invalid(errors));
     }
     // Stored secrets are not carried over to a different connector type.
-    let old = before.filter(|before| text(before, "type") == kind);
-    let mut old = old.and_then(|before| before.get("config")).cloned();
-    if let Some(old) = &mut old {
-        expand_pairs(&*platform.connectors, direction, &kind, old);
+    let previous_config = previous.filter(|previous| string_field(previous, "type") == kind);
+    let mut previous_config = previous_config
+        .and_then(|previous| previous.get("config"))
+        .cloned();
+    if let Some(previous_config) = &mut previous_config {
+        expand_pairs(&*platform.connectors, direction, &kind, previous_config);
     }
-    let old = old.as_ref();
-    if let Some(old) = old {
-        let secrets = platform.connectors.secret_pointers(direction, &kind, old);
-        carry_over_all(&mut config, old, &secrets);
+    let previous_config = previous_config.as_ref();
+    if let Some(previous_config) = previous_config {
+        let secret_pointers =
+            platform
+                .connectors
+                .secret_pointers(direction, &kind, previous_config);
+        carry_over_all(&mut config, previous_config, &secret_pointers);
     }
-    let secrets = platform
+    let secret_pointers = platform
         .connectors
         .secret_pointers(direction, &kind, &config);
     let submitted = config.clone();
-    for pointer in &secrets {
+    for pointer in &secret_pointers {
         let Some(value) = config.pointer_mut(pointer) else {
             continue;
         };
         if single_field(value, PLACEHOLDER).is_some() {
-            let old = old.filter(|old| is_same_item(&submitted, old, pointer, &secrets));
-            match old.and_then(|old| old.pointer(pointer)) {
-                Some(kept) => *value = kept.clone(),
-                None => problem(
+            let previous_config = previous_config.filter(|previous_config| {
+                is_same_item(&submitted, previous_config, pointer, &secret_pointers)
+            });
+            match previous_config.and_then(|previous_config| previous_config.pointer(pointer)) {
+                Some(stored_secret) => *value = stored_secret.clone(),
+                None => report(
                     pointer,
                     "the secret must be provided, because there is no stored value to keep",
                 ),
@@ -129,31 +137,31 @@ pub(crate) fn prepare(
         }
     }
     // `null` removes a secret at any depth.
-    for pointer in &secrets {
+    for pointer in &secret_pointers {
         if config.pointer(pointer).is_some_and(Value::is_null) {
             remove(&mut config, pointer);
         }
     }
-    if problems.is_empty() && contains_placeholder(&config) {
-        problems.push(DocumentDiagnostic {
+    if errors.is_empty() && contains_placeholder(&config) {
+        errors.push(DocumentDiagnostic {
             pointer: "/config".to_owned(),
             message: "`{\"$secret\": …}` is used for a value that is not a secret".to_owned(),
             warning: false,
         });
     }
     document.insert("config".to_owned(), config);
-    if problems.is_empty() {
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(PrepareSecretsError::Invalid(problems))
+        Err(PrepareSecretsError::Invalid(errors))
     }
 }
 
-/// Fills in the omitted `secrets` from the previous configuration.
-fn carry_over_all(config: &mut Value, old: &Value, secrets: &[String]) {
-    for pointer in secrets {
-        if is_same_item(config, old, pointer, secrets) {
-            carry_over(config, old, pointer);
+/// Fills in the omitted secrets from the previous configuration.
+fn carry_over_all(config: &mut Value, previous: &Value, secret_pointers: &[String]) {
+    for pointer in secret_pointers {
+        if is_same_item(config, previous, pointer, secret_pointers) {
+            carry_over(config, previous, pointer);
         }
     }
 }
@@ -161,7 +169,7 @@ fn carry_over_all(config: &mut Value, old: &Value, secrets: &[String]) {
 /// Rejects a document into which [`prepare`] copied a stored secret even though its destination has
 /// changed.
 ///
-/// `given` is the configuration as submitted in the request.
+/// `submitted` is the configuration as it appeared in the request.
 pub(crate) fn reject_redirected(
     platform: &PlatformServices,
     direction: ConnectorDirection,
@@ -169,19 +177,19 @@ pub(crate) fn reject_redirected(
     (submitted, prepared): (&Value, &Map<String, Value>),
     stored: &Map<String, Value>,
 ) -> Result<(), PrepareSecretsError> {
-    let kind = text(prepared, "type");
+    let kind = string_field(prepared, "type");
     let (Some(config), Some(stored)) = (prepared.get("config"), stored.get("config")) else {
         return Ok(());
     };
     let mut submitted = submitted.clone();
     expand_pairs(&*platform.connectors, direction, kind, &mut submitted);
-    let mut kept = platform.connectors.secret_pointers(direction, kind, config);
-    kept.retain(|pointer| {
+    let mut carried_over = platform.connectors.secret_pointers(direction, kind, config);
+    carried_over.retain(|pointer| {
         let entered = submitted.pointer(pointer);
         entered.is_none_or(|value| single_field(value, PLACEHOLDER).is_some())
             && !config.pointer(pointer).is_none_or(is_reference)
     });
-    if kept.is_empty() {
+    if carried_over.is_empty() {
         return Ok(());
     }
     let schema = schema(&*platform.connectors, direction, kind);
@@ -191,9 +199,9 @@ pub(crate) fn reject_redirected(
             schema,
         ))
     };
-    let (new, old) = (destination(config)?, destination(stored)?);
-    let problems = kept.iter().filter_map(|pointer| {
-        let key = new.changed_key(&old, pointer)?;
+    let (new_destination, old_destination) = (destination(config)?, destination(stored)?);
+    let errors = carried_over.iter().filter_map(|pointer| {
+        let key = new_destination.changed_key(&old_destination, pointer)?;
         Some(DocumentDiagnostic {
             pointer: format!("/config{pointer}"),
             message: format!(
@@ -203,11 +211,11 @@ pub(crate) fn reject_redirected(
             warning: false,
         })
     });
-    let problems: Vec<_> = problems.collect();
-    if problems.is_empty() {
+    let errors: Vec<_> = errors.collect();
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(PrepareSecretsError::Invalid(problems))
+        Err(PrepareSecretsError::Invalid(errors))
     }
 }
 
@@ -216,9 +224,9 @@ fn schema<'a>(
     direction: ConnectorDirection,
     kind: &str,
 ) -> Option<&'a Value> {
-    let mut all = connectors.connectors().iter();
-    let found = all.find(|known| known.direction == direction && known.kind == kind);
-    found.map(|connector| &connector.schema)
+    let mut descriptors = connectors.connectors().iter();
+    let descriptor = descriptors.find(|known| known.direction == direction && known.kind == kind);
+    descriptor.map(|connector| &connector.schema)
 }
 
 /// Expands `"NAME:VALUE,…"` into the equivalent object, so that its values are recognized as
@@ -257,27 +265,33 @@ fn contains_placeholder(value: &Value) -> bool {
 
 /// Returns whether a pointer refers to the same item in both configurations. In an array, the item
 /// must be otherwise unchanged, so that reordering cannot move a secret to another item.
-fn is_same_item(config: &Value, old: &Value, pointer: &str, secrets: &[String]) -> bool {
-    let parts: Vec<_> = pointer.split('/').collect();
-    (1..parts.len()).all(|end| {
-        let list = parts[..end].join("/");
-        let (Some(Value::Array(items)), Some(Value::Array(before))) =
-            (config.pointer(&list), old.pointer(&list))
-        else {
+fn is_same_item(
+    config: &Value,
+    previous: &Value,
+    pointer: &str,
+    secret_pointers: &[String],
+) -> bool {
+    let segments: Vec<_> = pointer.split('/').collect();
+    (1..segments.len()).all(|end| {
+        let list_pointer = segments[..end].join("/");
+        let (Some(Value::Array(items)), Some(Value::Array(previous_items))) = (
+            config.pointer(&list_pointer),
+            previous.pointer(&list_pointer),
+        ) else {
             return true;
         };
-        let item = parts[..=end].join("/");
-        let bare = |root: &Value| {
-            let mut value = root.pointer(&item)?.clone();
-            let inside = secrets
+        let item_pointer = segments[..=end].join("/");
+        let without_secrets = |root: &Value| {
+            let mut value = root.pointer(&item_pointer)?.clone();
+            let item_secrets = secret_pointers
                 .iter()
-                .filter_map(|secret| secret.strip_prefix(&item));
-            for secret in inside {
+                .filter_map(|secret| secret.strip_prefix(&item_pointer));
+            for secret in item_secrets {
                 remove(&mut value, secret);
             }
             Some(value)
         };
-        items.len() == before.len() && bare(config) == bare(old)
+        items.len() == previous_items.len() && without_secrets(config) == without_secrets(previous)
     })
 }
 
@@ -292,14 +306,14 @@ fn remove(value: &mut Value, pointer: &str) {
     }
 }
 
-/// Copies an omitted value from `old`, if its parent object still exists.
-fn carry_over(config: &mut Value, old: &Value, pointer: &str) {
+/// Copies an omitted value from the previous configuration, if its parent object still exists.
+fn carry_over(config: &mut Value, previous: &Value, pointer: &str) {
     let Some((parent, name)) = pointer.rsplit_once('/') else {
         return;
     };
     let name = name.replace("~1", "/").replace("~0", "~");
     if let (Some(Value::Object(fields)), Some(value)) =
-        (config.pointer_mut(parent), old.pointer(pointer))
+        (config.pointer_mut(parent), previous.pointer(pointer))
     {
         fields.entry(name).or_insert_with(|| value.clone());
     }
@@ -312,7 +326,7 @@ pub(crate) fn masked(
     document: &Map<String, Value>,
 ) -> Map<String, Value> {
     let mut document = document.clone();
-    let kind = text(&document, "type").to_owned();
+    let kind = string_field(&document, "type").to_owned();
     if let Some(config) = document.get_mut("config") {
         expand_pairs(connectors, direction, &kind, config);
         for pointer in connectors.secret_pointers(direction, &kind, config) {
@@ -365,7 +379,7 @@ pub(crate) fn decrypt_all(
     })
 }
 
-fn text<'a>(document: &'a Map<String, Value>, name: &str) -> &'a str {
+fn string_field<'a>(document: &'a Map<String, Value>, name: &str) -> &'a str {
     document
         .get(name)
         .and_then(Value::as_str)

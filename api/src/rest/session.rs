@@ -33,11 +33,11 @@ use crate::{
 const SETUP_NAME: &str = "SETUP";
 
 pub(crate) async fn state(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let required = !shared.registry.is_set_up().await?;
-    let sign_in_with = oidc::provider_name(&shared).await;
+    let required = !context.registry.is_set_up().await?;
+    let sign_in_with = oidc::provider_name(&context).await;
     Ok(ApiResponse::json(&SetupState {
         needed: required,
         sign_in_with,
@@ -45,80 +45,77 @@ pub(crate) async fn state(
 }
 
 pub(crate) async fn setup(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: InitialSetupRequest = call.body()?;
-    if shared.registry.is_set_up().await? {
+    let body: InitialSetupRequest = call.body()?;
+    if context.registry.is_set_up().await? {
         return Err(registry::RegistryError::SetUp.into());
     }
-    count_attempt(&shared, &call, SETUP_NAME)?;
-    let now_ms = shared.registry.store().now_ms();
-    let stored = shared.registry.setup_token().await?;
+    count_attempt(&context, &call, SETUP_NAME)?;
+    let now_ms = context.registry.store().now_ms();
+    let stored = context.registry.setup_token().await?;
     let matches = stored.is_some_and(|stored| {
-        constant_time_eq(&stored.hash, &hash_token(&request.token)) && now_ms < stored.expires_ms
+        constant_time_eq(&stored.hash, &hash_token(&body.token)) && now_ms < stored.expires_ms
     });
     if !matches {
         return Err(registry::RegistryError::SetupToken.into());
     }
-    if !is_username(&request.username) {
+    if !is_username(&body.username) {
         return Err(invalid_at(
             "/username",
             "the username must contain a letter or digit",
         ));
     }
-    let hashed = shared
-        .passwords
-        .hash(&request.username, &request.password)
-        .await;
-    let hashed = hashed.map_err(|error| password_problem(error, "/password"))?;
-    let user = administrator(&request.username, &request.full_name, hashed, now_ms);
+    let password_hash = context.passwords.hash(&body.username, &body.password).await;
+    let password_hash = password_hash.map_err(|error| password_problem(error, "/password"))?;
+    let user = administrator(&body.username, &body.full_name, password_hash, now_ms);
     let audit = call.audit("platform.setup");
-    shared
+    context
         .registry
         .create_first_administrator(&user, &audit)
         .await?;
-    shared.login_limiter.succeeded(call.address, SETUP_NAME);
+    context.login_limiter.succeeded(call.address, SETUP_NAME);
     respond_with_session(
-        &shared,
+        &context,
         &call,
-        (&request.username, ObjectPrecondition::Present),
+        (&body.username, ObjectPrecondition::Present),
         StatusCode::CREATED,
     )
     .await
 }
 
 pub(crate) async fn login(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: LoginRequest = call.body()?;
-    let name = request.username.to_ascii_lowercase();
-    if let Err(locked) = count_attempt(&shared, &call, &name) {
-        retry_locked_out(&shared, &call, &name, locked).await?;
+    let body: LoginRequest = call.body()?;
+    let name = body.username.to_ascii_lowercase();
+    if let Err(lockout_error) = count_attempt(&context, &call, &name) {
+        retry_locked_out(&context, &call, &name, lockout_error).await?;
     }
-    let found = if is_username(&name) {
-        shared.registry.user(&name).await?
+    let existing = if is_username(&name) {
+        context.registry.user(&name).await?
     } else {
         None
     };
-    let account = found
+    let account = existing
         .as_ref()
         .map_or(ObjectPrecondition::Present, |(version, _)| {
             ObjectPrecondition::Version(*version)
         });
-    let found = found.map(|(_, user)| user);
-    let enabled = found.as_ref().filter(|user| !user.disabled);
-    let stored = enabled.map(|user| &user.password);
-    let matches = shared.passwords.verify(&request.password, stored).await;
+    let existing = existing.map(|(_, user)| user);
+    let enabled_user = existing.as_ref().filter(|user| !user.disabled);
+    let stored_hash = enabled_user.map(|user| &user.password);
+    let matches = context.passwords.verify(&body.password, stored_hash).await;
     if !matches.map_err(|error| password_problem(error, "/password"))? {
-        let reason = match &found {
+        let reason = match &existing {
             None => LoginFailure::UnknownUser,
             Some(user) if user.disabled => LoginFailure::AccountDisabled,
             Some(_) => LoginFailure::WrongPassword,
         };
-        let account = found.as_ref().map(|user| user.username.as_str());
-        login_audit::record(&shared, &call, FailedLogin::password(reason, account)).await;
+        let account = existing.as_ref().map(|user| user.username.as_str());
+        login_audit::record(&context, &call, FailedLogin::password(reason, account)).await;
         let detail = "incorrect username or password";
         return Err(HttpProblem::new(
             ErrorCode::SignIn,
@@ -126,31 +123,28 @@ pub(crate) async fn login(
             detail,
         ));
     }
-    let code = request
-        .code
-        .as_deref()
-        .filter(|code| !code.trim().is_empty());
-    if let Err(problem) = two_factor::verify_login(&shared, &name, code).await {
+    let code = body.code.as_deref().filter(|code| !code.trim().is_empty());
+    if let Err(problem) = two_factor::verify_login(&context, &name, code).await {
         // Prompting for the code is the normal first step of a login, not a failure.
         if code.is_some() && problem.status() == StatusCode::UNAUTHORIZED {
-            let failed = FailedLogin::password(LoginFailure::WrongSecondFactor, Some(&name));
-            login_audit::record(&shared, &call, failed).await;
+            let failure = FailedLogin::password(LoginFailure::WrongSecondFactor, Some(&name));
+            login_audit::record(&context, &call, failure).await;
         }
         return Err(problem);
     }
-    shared.login_limiter.succeeded(call.address, &name);
-    respond_with_session(&shared, &call, (&name, account), StatusCode::OK).await
+    context.login_limiter.succeeded(call.address, &name);
+    respond_with_session(&context, &call, (&name, account), StatusCode::OK).await
 }
 
 /// Lifts a lockout that predates the account's current password, so that a reset takes effect
-/// immediately on every node. Otherwise audits the attempt and returns `locked`.
+/// immediately on every node. Otherwise audits the attempt and returns the lockout error.
 async fn retry_locked_out(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     name: &str,
-    locked: HttpProblem,
+    lockout_error: HttpProblem,
 ) -> Result<(), HttpProblem> {
-    let store = shared.registry.store();
+    let store = context.registry.store();
     // Read locally, because attempts during a lockout are unlimited and must stay cheap.
     let object = store
         .get(
@@ -164,25 +158,25 @@ async fn retry_locked_out(
         && let Some(age_ms) = store.now_ms().checked_sub(user.password_changed_ms)
     {
         let age = Duration::from_millis(age_ms);
-        shared.login_limiter.password_replaced(name, age);
-        if count_attempt(shared, call, name).is_ok() {
+        context.login_limiter.password_replaced(name, age);
+        if count_attempt(context, request, name).is_ok() {
             return Ok(());
         }
     }
-    let failed = FailedLogin::password(LoginFailure::LockedOut, user.map(|_| name));
-    login_audit::record(shared, call, failed).await;
-    Err(locked)
+    let failure = FailedLogin::password(LoginFailure::LockedOut, user.map(|_| name));
+    login_audit::record(context, request, failure).await;
+    Err(lockout_error)
 }
 
 /// I9: counts a login attempt in a bounded table, and fails if the limit has been reached.
 pub(super) fn count_attempt(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     name: &str,
 ) -> Result<(), HttpProblem> {
-    shared
+    context
         .login_limiter
-        .begin(call.address, name)
+        .begin(request.address, name)
         .map_err(|wait| {
             let status = StatusCode::TOO_MANY_REQUESTS;
             HttpProblem::new(
@@ -196,9 +190,9 @@ pub(super) fn count_attempt(
 
 /// Creates a session if the account is still at the expected version. Returns its cookie and token.
 pub(super) async fn open(
-    shared: &ApiContext,
-    call: &ApiRequest,
-    (user, account): (&str, ObjectPrecondition),
+    context: &ApiContext,
+    request: &ApiRequest,
+    (user, precondition): (&str, ObjectPrecondition),
 ) -> Result<(String, String), HttpProblem> {
     let token = generate_token().map_err(|_| {
         let detail = "the system random number generator is unavailable";
@@ -209,104 +203,104 @@ pub(super) async fn open(
         )
         .retry_after(Some(Duration::from_secs(1)))
     })?;
-    let now_ms = shared.registry.store().now_ms();
+    let now_ms = context.registry.store().now_ms();
     let session = UserSession {
         created_ms: now_ms,
         seen_ms: now_ms,
-        address: call.address.to_string(),
+        address: request.address.to_string(),
     };
-    let mut audit = call.audit("user.login");
+    let mut audit = request.audit("user.login");
     audit.user = user.into();
-    let (registry, hash) = (&shared.registry, hash_token(&token));
+    let (registry, hash) = (&context.registry, hash_token(&token));
     match registry
-        .open_session_if((user, account), &hash, &session, &audit)
+        .open_session_if((user, precondition), &hash, &session, &audit)
         .await
     {
         // I10: the password was changed while it was being verified.
         Err(registry::RegistryError::Conflict { .. }) => return Err(unauthenticated()),
-        opened => opened?,
+        result => result?,
     };
     let cookie = cookie(
         &format!("{user}:{token}"),
         SESSION_LIFETIME_MS / 1000,
-        needs_secure_cookie(shared, call),
+        needs_secure_cookie(context, request),
     );
     Ok((cookie, token))
 }
 
 /// Creates a session and responds with its cookie.
 async fn respond_with_session(
-    shared: &ApiContext,
-    call: &ApiRequest,
-    (user, account): (&str, ObjectPrecondition),
+    context: &ApiContext,
+    request: &ApiRequest,
+    (user, precondition): (&str, ObjectPrecondition),
     status: StatusCode,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (cookie, token) = open(shared, call, (user, account)).await?;
-    let Some((_, found)) = shared.registry.user(user).await? else {
+    let (cookie, token) = open(context, request, (user, precondition)).await?;
+    let Some((_, record)) = context.registry.user(user).await? else {
         return Err(unauthenticated());
     };
     let me = describe_caller(
-        &found.username,
-        &found.full_name,
-        found.role,
+        &record.username,
+        &record.full_name,
+        record.role,
         &TokenScopes::default(),
         Some(derive_csrf_token(&token)),
     );
-    let reply = match status {
+    let response = match status {
         StatusCode::CREATED => ApiResponse::created(&me),
         _ => ApiResponse::json(&me),
     };
-    Ok(reply.header(SET_COOKIE, &cookie))
+    Ok(response.header(SET_COOKIE, &cookie))
 }
 
-pub(super) fn needs_secure_cookie(shared: &ApiContext, call: &ApiRequest) -> bool {
-    call.https || shared.options.hsts
+pub(super) fn needs_secure_cookie(context: &ApiContext, request: &ApiRequest) -> bool {
+    request.https || context.options.hsts
 }
 
 /// Builds the session cookie. `SameSite=Strict` omits it from all cross-site requests. Links from
 /// other sites still work, because the UI pages are public and their API calls are same-site.
-fn cookie(value: &str, seconds: u64, secure: bool) -> String {
+fn cookie(value: &str, max_age_s: u64, secure: bool) -> String {
     let secure = if secure { "; Secure" } else { "" };
     format!(
-        "{COOKIE_NAME}={value}; Path=/api; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}"
+        "{COOKIE_NAME}={value}; Path=/api; Max-Age={max_age_s}; HttpOnly; SameSite=Strict{secure}"
     )
 }
 
 pub(crate) async fn logout(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let caller = call.caller()?;
+    let caller = request.caller()?;
     if let CallerCredential::Session { hash, .. } = &caller.credential {
-        let audit = call.audit("user.logout");
-        shared
+        let audit = request.audit("user.logout");
+        context
             .registry
             .close_session(&caller.user, hash, &audit)
             .await?;
     }
-    let expired_cookie = cookie("", 0, needs_secure_cookie(&shared, &call));
+    let expired_cookie = cookie("", 0, needs_secure_cookie(&context, &request));
     Ok(ApiResponse::no_content().header(SET_COOKIE, &expired_cookie))
 }
 
 pub(crate) async fn logout_everywhere(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let audit = call.audit("user.logout_everywhere");
-    shared
+    let audit = request.audit("user.logout_everywhere");
+    context
         .registry
-        .close_sessions(&call.caller()?.user, &audit)
+        .close_sessions(&request.caller()?.user, &audit)
         .await?;
-    let expired_cookie = cookie("", 0, needs_secure_cookie(&shared, &call));
+    let expired_cookie = cookie("", 0, needs_secure_cookie(&context, &request));
     Ok(ApiResponse::no_content().header(SET_COOKIE, &expired_cookie))
 }
 
 pub(crate) async fn me(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let caller = call.caller()?;
-    let Some((_, user)) = shared.registry.user(&caller.user).await? else {
+    let caller = request.caller()?;
+    let Some((_, user)) = context.registry.user(&caller.user).await? else {
         return Err(unauthenticated());
     };
     let csrf = match &caller.credential {
@@ -329,14 +323,14 @@ fn describe_caller(
     scopes: &TokenScopes,
     csrf: Option<String>,
 ) -> CurrentUserView {
-    let allowed = |access| match access {
+    let role_allows = |access| match access {
         RouteAccess::Public | RouteAccess::Own => true,
         RouteAccess::Role(required) => role >= required,
         RouteAccess::Registration => role >= AccessRole::Administrator,
     };
     let routes = routes::routes();
     let permitted = routes.iter().filter(|route| {
-        allowed(route.access) && (route.access == RouteAccess::Public || scopes.covers(route))
+        role_allows(route.access) && (route.access == RouteAccess::Public || scopes.covers(route))
     });
     CurrentUserView {
         username: username.to_owned(),
@@ -348,10 +342,10 @@ fn describe_caller(
 }
 
 pub(crate) async fn change_password(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: PasswordChange = call.body()?;
+    let body: PasswordChange = call.body()?;
     let caller = call.caller()?;
     // A stolen token must not be able to take over the account.
     let CallerCredential::Session { hash, .. } = &caller.credential else {
@@ -359,23 +353,23 @@ pub(crate) async fn change_password(
             "the password can be changed only in a browser session, not with a token",
         ));
     };
-    count_attempt(&shared, &call, &caller.user)?;
-    let Some((version, mut user)) = shared.registry.user(&caller.user).await? else {
+    count_attempt(&context, &call, &caller.user)?;
+    let Some((version, mut user)) = context.registry.user(&caller.user).await? else {
         return Err(unauthenticated());
     };
-    let matches = shared
+    let matches = context
         .passwords
-        .verify(&request.current, Some(&user.password))
+        .verify(&body.current, Some(&user.password))
         .await;
     if !matches.map_err(|error| password_problem(error, "/current"))? {
         return Err(invalid_at("/current", "the current password is incorrect"));
     }
-    shared.login_limiter.succeeded(call.address, &caller.user);
-    let hashed = shared.passwords.hash(&user.username, &request.new).await;
-    user.password = hashed.map_err(|error| password_problem(error, "/new"))?;
-    user.password_changed_ms = shared.registry.store().now_ms();
+    context.login_limiter.succeeded(call.address, &caller.user);
+    let password_hash = context.passwords.hash(&user.username, &body.new).await;
+    user.password = password_hash.map_err(|error| password_problem(error, "/new"))?;
+    user.password_changed_ms = context.registry.store().now_ms();
     let audit = call.audit("user.password");
-    let saved = shared
+    let saved = context
         .registry
         .save_user(&user, version, Some(hash), &audit)
         .await;

@@ -14,11 +14,11 @@ use super::{
 use crate::{clock::rfc3339_ms, http::problem::HttpProblem};
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let caller = call.caller()?;
-    let mut sessions = visible_sessions(&shared, caller).await?;
+    let caller = request.caller()?;
+    let mut sessions = visible_sessions(&context, caller).await?;
     sessions.sort_by_key(|(_, _, session)| std::cmp::Reverse(session.seen_ms));
     let view = |(user, hash, session): (String, String, UserSession)| SessionView {
         id: token_id(&hash).to_owned(),
@@ -26,36 +26,36 @@ pub(crate) async fn list(
         address: session.address,
         opened_at: rfc3339_ms(session.created_ms as i64),
         seen_at: rfc3339_ms(session.seen_ms as i64),
-        current: matches!(&caller.credential, CallerCredential::Session { hash: own, .. } if *own == hash),
+        current: matches!(&caller.credential, CallerCredential::Session { hash: current_hash, .. } if *current_hash == hash),
     };
     let data = sessions.into_iter().map(view).collect();
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
 pub(crate) async fn revoke(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let sessions = visible_sessions(&shared, call.caller()?).await?;
-    let found = sessions
+    let sessions = visible_sessions(&context, request.caller()?).await?;
+    let session = sessions
         .into_iter()
-        .find(|(_, hash, _)| token_id(hash) == call.id());
-    let Some((user, hash, _)) = found else {
+        .find(|(_, hash, _)| token_id(hash) == request.id());
+    let Some((user, hash, _)) = session else {
         return Err(not_found("there is no such session"));
     };
-    let audit = call.audit("user.end_session");
-    shared.registry.close_session(&user, &hash, &audit).await?;
+    let audit = request.audit("user.end_session");
+    context.registry.close_session(&user, &hash, &audit).await?;
     Ok(ApiResponse::no_content())
 }
 
 /// Returns the active sessions that the caller may see: their own, or all of them for an
 /// administrator.
 async fn visible_sessions(
-    shared: &ApiContext,
+    context: &ApiContext,
     caller: &ApiCaller,
 ) -> Result<Vec<(String, String, UserSession)>, HttpProblem> {
-    let now_ms = shared.registry.store().now_ms();
-    let mut sessions = shared.registry.sessions().await?;
+    let now_ms = context.registry.store().now_ms();
+    let mut sessions = context.registry.sessions().await?;
     sessions.retain(|(user, _, session)| {
         let is_visible = *user == caller.user || caller.role == AccessRole::Administrator;
         is_visible && !is_expired(session, now_ms)

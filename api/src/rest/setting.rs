@@ -28,30 +28,30 @@ fn view(entity: &RegistryEntity) -> SettingView {
 }
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let settings = shared.registry.settings().await?;
+    let settings = context.registry.settings().await?;
     let data = settings.iter().map(view).collect();
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
 /// Returns a setting. Internal records, whose names start with a dot, are hidden.
 async fn find_public(
-    shared: &ApiContext,
+    context: &ApiContext,
     name: &str,
 ) -> Result<Option<RegistryEntity>, HttpProblem> {
     if name.starts_with('.') {
         return Ok(None);
     }
-    Ok(shared.registry.find(ObjectKind::Setting, name).await?)
+    Ok(context.registry.find(ObjectKind::Setting, name).await?)
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let Some(entity) = find_public(&shared, call.path_param("name")).await? else {
+    let Some(entity) = find_public(&context, request.path_param("name")).await? else {
         return Err(super::error::not_found(
             "the setting is not set, so its default applies",
         ));
@@ -62,76 +62,82 @@ pub(crate) async fn read(
 /// Encrypts the values whose names look like credentials. Masked placeholders keep their stored
 /// value.
 fn encrypt_secrets(
-    shared: &ApiContext,
+    context: &ApiContext,
     owner: &ObjectKey,
     name: &str,
     value: Value,
-    old: Option<&Value>,
+    previous: Option<&Value>,
 ) -> Result<Value, HttpProblem> {
     match value {
         Value::Object(fields) if fields.contains_key("$sealed") => Err(invalid_at(
             "/value",
             "`$sealed` is reserved and cannot be used in documents",
         )),
-        Value::Object(fields) if fields.contains_key("$secret") => old.cloned().ok_or_else(|| {
-            invalid_at(
-                "/value",
-                "the secret must be provided, because there is no stored value to keep",
-            )
-        }),
+        Value::Object(fields) if fields.contains_key("$secret") => {
+            previous.cloned().ok_or_else(|| {
+                invalid_at(
+                    "/value",
+                    "the secret must be provided, because there is no stored value to keep",
+                )
+            })
+        }
         Value::Object(fields) => {
-            let seal = |(inner, value): (String, Value)| {
-                let old = old.and_then(|old| old.get(&inner));
-                let effective_name = if is_credential(name) { name } else { &inner };
-                let value = if alert::is_secret(&owner.id, effective_name) {
-                    encrypt_as_secret(shared, owner, value, old)?
+            let encrypt = |(field_name, value): (String, Value)| {
+                let previous = previous.and_then(|previous| previous.get(&field_name));
+                let effective_name = if is_credential(name) {
+                    name
                 } else {
-                    encrypt_secrets(shared, owner, effective_name, value, old)?
+                    &field_name
                 };
-                Ok((inner, value))
+                let value = if alert::is_secret(&owner.id, effective_name) {
+                    encrypt_as_secret(context, owner, value, previous)?
+                } else {
+                    encrypt_secrets(context, owner, effective_name, value, previous)?
+                };
+                Ok((field_name, value))
             };
             let fields = fields
                 .into_iter()
-                .map(seal)
+                .map(encrypt)
                 .collect::<Result<_, HttpProblem>>()?;
             Ok(Value::Object(fields))
         }
         Value::Array(items) => {
-            let seal = |item| encrypt_secrets(shared, owner, name, item, None);
+            let encrypt = |item| encrypt_secrets(context, owner, name, item, None);
             Ok(Value::Array(
-                items.into_iter().map(seal).collect::<Result<_, _>>()?,
+                items.into_iter().map(encrypt).collect::<Result<_, _>>()?,
             ))
         }
         Value::Null => Ok(Value::Null),
-        plain if is_credential(name) => Ok(shared.platform.secrets.encrypt(owner, &plain)?),
-        plain => Ok(plain),
+        scalar if is_credential(name) => Ok(context.platform.secrets.encrypt(owner, &scalar)?),
+        scalar => Ok(scalar),
     }
 }
 
 /// Encrypts a value as a secret regardless of its name. Empty strings are left as they are.
 fn encrypt_as_secret(
-    shared: &ApiContext,
+    context: &ApiContext,
     owner: &ObjectKey,
     value: Value,
-    old: Option<&Value>,
+    previous: Option<&Value>,
 ) -> Result<Value, HttpProblem> {
     match &value {
         Value::String(text) if text.is_empty() => Ok(value),
-        _ => encrypt_secrets(shared, owner, "secret", value, old),
+        _ => encrypt_secrets(context, owner, "secret", value, previous),
     }
 }
 
 /// Rejects near-misses of well-known names. Any name is allowed, but a misspelled restriction must
 /// not appear to be in effect.
 fn reject_misspelled(name: &str) -> Result<(), HttpProblem> {
-    let known = [
+    let known_names = [
         AccessPolicy::SETTING,
         hermod_alerts::NOTIFICATION_SETTING,
         hermod_alerts::RULES_SETTING,
         hermod_storage::registry::AUDIT_SINK,
         super::oidc::SETTING,
     ];
-    match hermod_sdk::nearest(&name.to_ascii_lowercase(), known) {
+    match hermod_sdk::nearest(&name.to_ascii_lowercase(), known_names) {
         Some(suggestion) if suggestion != name => Err(invalid_at(
             "",
             format!("the setting `{name}` would have no effect; did you mean `{suggestion}`?"),
@@ -141,31 +147,33 @@ fn reject_misspelled(name: &str) -> Result<(), HttpProblem> {
 }
 
 pub(crate) async fn save(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: SaveSettingRequest = call.body()?;
+    let body: SaveSettingRequest = call.body()?;
     let name = call.path_param("name");
     if name.starts_with('.') {
         return Err(super::error::not_found("there is no such setting"));
     }
-    let old = find_public(&shared, name).await?;
-    if old.is_none() {
+    let existing = find_public(&context, name).await?;
+    if existing.is_none() {
         reject_misspelled(name)?;
     }
-    let stored = old.as_ref().and_then(|entity| entity.document.get("value"));
+    let stored = existing
+        .as_ref()
+        .and_then(|entity| entity.document.get("value"));
     let owner = ObjectKey::new(ObjectKind::Setting, name);
-    let requested = request.value.clone();
+    let requested = body.value.clone();
     let value = if name == AccessPolicy::SETTING {
-        let policy = AccessPolicy::parse(&request.value);
+        let policy = AccessPolicy::parse(&body.value);
         policy
             .map_err(|reason| invalid_at("/value", reason))?
             .to_value()
     } else {
-        encrypt_secrets(&shared, &owner, name, request.value, stored)?
+        encrypt_secrets(&context, &owner, name, body.value, stored)?
     };
-    alert::validate_setting(&shared, name, &requested).await?;
-    if let Some(rejection) = shared.platform.cluster.setting_blocker(name, &requested) {
+    alert::validate_setting(&context, name, &requested).await?;
+    if let Some(rejection) = context.platform.cluster.setting_blocker(name, &requested) {
         return Err(invalid_at("/value", rejection));
     }
     if let Some(stored) = stored {
@@ -175,41 +183,43 @@ pub(crate) async fn save(
     mask_sealed(&mut masked);
     let audit = call.audit("setting.update").with("after", masked);
     // Version 0 denotes a setting that is at its default.
-    let expect = match call.if_match {
+    let precondition = match call.if_match {
         Some(version) if version.0 == 0 => ObjectPrecondition::Absent,
         _ => call.precondition(),
     };
-    let saved = shared
+    let saved = context
         .registry
-        .save_setting(name, &value, expect, &audit)
+        .save_setting(name, &value, precondition, &audit)
         .await;
     saved.map_err(precondition_failed)?;
-    read(shared, call).await
+    read(context, call).await
 }
 
 pub(crate) async fn delete(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let name = call.path_param("name");
+    let name = request.path_param("name");
     if name.starts_with('.') {
         return Err(super::error::not_found("there is no such setting"));
     }
-    let audit = call.audit("setting.delete");
+    let audit = request.audit("setting.delete");
     if name == AccessPolicy::SETTING {
         // Without the setting, Editors would be unrestricted, as on an upgraded installation.
-        let (default, registry) = (AccessPolicy::default().to_value(), &shared.registry);
-        let expect = call
+        let (default, registry) = (AccessPolicy::default().to_value(), &context.registry);
+        let precondition = request
             .if_match
             .map_or(ObjectPrecondition::Any, ObjectPrecondition::Version);
-        let reset = registry.save_setting(name, &default, expect, &audit).await;
+        let reset = registry
+            .save_setting(name, &default, precondition, &audit)
+            .await;
         return reset
             .map(|_| ApiResponse::no_content())
             .map_err(precondition_failed);
     }
-    let deleted = shared
+    let deleted = context
         .registry
-        .delete_setting(name, call.precondition(), &audit)
+        .delete_setting(name, request.precondition(), &audit)
         .await;
     deleted.map_err(precondition_failed)?;
     Ok(ApiResponse::no_content())

@@ -22,9 +22,12 @@ use crate::{
 const MAX_ATTEMPTS: usize = 5;
 
 /// Checks that the workflow has the sink.
-async fn ensure_sink_exists(shared: &ApiContext, call: &ApiRequest) -> Result<(), HttpProblem> {
-    let entity = shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let sink = call.path_param("sink");
+async fn ensure_sink_exists(context: &ApiContext, request: &ApiRequest) -> Result<(), HttpProblem> {
+    let entity = context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let sink = request.path_param("sink");
     let keys = ConnectorReferences::of(&entity.document).keys();
     let mut sinks = keys.iter().filter(|key| key.kind == ObjectKind::Sink);
     if sinks.any(|key| *key.id == *sink) {
@@ -34,30 +37,30 @@ async fn ensure_sink_exists(shared: &ApiContext, call: &ApiRequest) -> Result<()
 }
 
 pub(crate) async fn pause(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    set_paused(&shared, &call, true).await
+    set_paused(&context, &request, true).await
 }
 
 pub(crate) async fn resume(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    set_paused(&shared, &call, false).await
+    set_paused(&context, &request, false).await
 }
 
 /// Stores a sink's paused state, so that it applies on any node that runs the workflow and survives
 /// restarts.
 async fn set_paused(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     is_paused: bool,
 ) -> Result<ApiResponse, HttpProblem> {
-    ensure_sink_exists(shared, call).await?;
+    ensure_sink_exists(context, request).await?;
     let (name, sink) = (
-        format!("{PAUSED_SINKS_KEY_PREFIX}{}", call.id()),
-        call.path_param("sink"),
+        format!("{PAUSED_SINKS_KEY_PREFIX}{}", request.id()),
+        request.path_param("sink"),
     );
     let action = if is_paused {
         "sink.pause"
@@ -65,7 +68,7 @@ async fn set_paused(
         "sink.resume"
     };
     for _ in 0..MAX_ATTEMPTS {
-        let current = shared.registry.latest(ObjectKind::Setting, &name).await?;
+        let current = context.registry.latest(ObjectKind::Setting, &name).await?;
         let value = current
             .as_ref()
             .and_then(|entity| entity.document.get("value"));
@@ -77,21 +80,23 @@ async fn set_paused(
             return Ok(ApiResponse::no_content());
         }
         if is_paused {
-            let now_ms = shared.registry.store().now_ms();
-            let by = &call.caller()?.user;
-            sinks.insert(sink.to_owned(), json!({"by": by, "since_ms": now_ms}));
+            let now_ms = context.registry.store().now_ms();
+            let username = &request.caller()?.user;
+            sinks.insert(sink.to_owned(), json!({"by": username, "since_ms": now_ms}));
         } else {
             sinks.remove(sink);
         }
-        let expect = current.map_or(ObjectPrecondition::Absent, |entity| {
+        let precondition = current.map_or(ObjectPrecondition::Absent, |entity| {
             ObjectPrecondition::Version(entity.version)
         });
-        let audit = call
+        let audit = request
             .audit(action)
             .with("sink", sink)
-            .with("workflow", call.id());
+            .with("workflow", request.id());
         let sinks = Value::Object(sinks);
-        let saved = shared.registry.save_setting(&name, &sinks, expect, &audit);
+        let saved = context
+            .registry
+            .save_setting(&name, &sinks, precondition, &audit);
         match saved.await {
             Err(RegistryError::Conflict { .. }) => {}
             saved => return saved.map(|_| ApiResponse::no_content()).map_err(Into::into),
@@ -102,9 +107,9 @@ async fn set_paused(
 }
 
 /// Clears the paused sinks of a deleted workflow.
-pub(super) async fn clear_paused(shared: &ApiContext, workflow: &str, audit: &AuditAction) {
+pub(super) async fn clear_paused(context: &ApiContext, workflow: &str, audit: &AuditAction) {
     let name = format!("{PAUSED_SINKS_KEY_PREFIX}{workflow}");
-    let deleted = shared
+    let deleted = context
         .registry
         .delete_setting(&name, ObjectPrecondition::Any, audit);
     match deleted.await {
@@ -116,43 +121,43 @@ pub(super) async fn clear_paused(shared: &ApiContext, workflow: &str, audit: &Au
 }
 
 async fn send_command(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     action: &'static str,
     command: &SinkControlCommand,
 ) -> Result<ApiResponse, HttpProblem> {
-    ensure_sink_exists(shared, call).await?;
-    let sink = call.path_param("sink");
-    let audit = call.audit(action).with("sink", sink);
+    ensure_sink_exists(context, request).await?;
+    let sink = request.path_param("sink");
+    let audit = request.audit(action).with("sink", sink);
     let audit = match command {
         SinkControlCommand::Skip(until) => audit.with("until", *until),
         SinkControlCommand::Try => audit,
     };
-    let entry = audit.draft_of("workflow", call.id());
-    shared.registry.record(entry).await?;
-    shared
+    let entry = audit.draft_of("workflow", request.id());
+    context.registry.record(entry).await?;
+    context
         .platform
         .workflows
-        .control_sink(call.id(), sink, command)
+        .control_sink(request.id(), sink, command)
         .await?;
     Ok(ApiResponse::no_content())
 }
 
 pub(crate) async fn retry_now(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    send_command(&shared, &call, "sink.try", &SinkControlCommand::Try).await
+    send_command(&context, &request, "sink.try", &SinkControlCommand::Try).await
 }
 
 pub(crate) async fn skip(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let SkipBacklogRequest { until } = call.body()?;
+    let SkipBacklogRequest { until } = request.body()?;
     send_command(
-        &shared,
-        &call,
+        &context,
+        &request,
         "sink.skip",
         &SinkControlCommand::Skip(until),
     )

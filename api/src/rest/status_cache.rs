@@ -38,11 +38,8 @@ impl TrackedWorkflowStatus {
             status.at_ms = at_ms;
             is_same
         });
-        let since = unchanged.map_or(now, |previous| previous.changed_at);
-        Self {
-            status,
-            changed_at: since,
-        }
+        let changed_at = unchanged.map_or(now, |previous| previous.changed_at);
+        Self { status, changed_at }
     }
 }
 
@@ -50,18 +47,18 @@ impl TrackedWorkflowStatus {
 pub(crate) type WorkflowStatusMap = Arc<HashMap<String, TrackedWorkflowStatus>>;
 
 fn track_changes(
-    found: Vec<ExtendedWorkflowStatus>,
+    statuses: Vec<ExtendedWorkflowStatus>,
     previous: Option<&WorkflowStatusMap>,
     now: Instant,
 ) -> WorkflowStatusMap {
-    let found = found.into_iter().map(|status| {
+    let statuses = statuses.into_iter().map(|status| {
         let previous = previous.and_then(|previous| previous.get(&status.workflow));
         (
             status.workflow.clone(),
             TrackedWorkflowStatus::new(status, previous, now),
         )
     });
-    Arc::new(found.collect())
+    Arc::new(statuses.collect())
 }
 
 /// The most recently fetched statuses, so that additional clients cause no additional queries.
@@ -74,15 +71,15 @@ impl StatusCacheEntry {
         fetch: impl Future<Output = Vec<ExtendedWorkflowStatus>>,
     ) -> WorkflowStatusMap {
         let mut cache = self.0.lock().await;
-        if let Some((at, statuses)) = cache.as_ref()
-            && at.elapsed() < POLL_INTERVAL / 2
+        if let Some((fetched_at, statuses)) = cache.as_ref()
+            && fetched_at.elapsed() < POLL_INTERVAL / 2
         {
             return statuses.clone();
         }
-        let found = fetch.await;
+        let fetched = fetch.await;
         let now = Instant::now();
         let previous = cache.as_ref().map(|(_, statuses)| statuses);
-        let statuses = track_changes(found, previous, now);
+        let statuses = track_changes(fetched, previous, now);
         *cache = Some((now, statuses.clone()));
         statuses
     }
@@ -93,30 +90,32 @@ impl StatusCacheEntry {
 pub(crate) struct WorkflowStatusCache {
     all: StatusCacheEntry,
     /// Entries for individual workflows, kept while they have subscribers.
-    single: std::sync::Mutex<HashMap<String, Weak<StatusCacheEntry>>>,
+    by_workflow: std::sync::Mutex<HashMap<String, Weak<StatusCacheEntry>>>,
 }
 
 impl WorkflowStatusCache {
-    pub(crate) async fn all(&self, shared: &ApiContext) -> WorkflowStatusMap {
+    pub(crate) async fn all(&self, context: &ApiContext) -> WorkflowStatusMap {
         self.all
-            .get_or_fetch(shared.platform.workflows.statuses())
+            .get_or_fetch(context.platform.workflows.statuses())
             .await
     }
 
     /// Returns one workflow's status from its owner, the only node that has its per-step counts.
-    pub(crate) async fn one(
+    pub(crate) async fn for_workflow(
         &self,
-        shared: &ApiContext,
+        context: &ApiContext,
         workflow: &str,
         cache: &StatusCacheEntry,
     ) -> WorkflowStatusMap {
         let fetch = async {
-            let request = shared.platform.workflows.status(workflow);
-            if let Ok(Ok(found)) = tokio::time::timeout(OWNER_TIMEOUT, request).await {
-                return found.into_iter().collect();
+            let request = context.platform.workflows.status(workflow);
+            if let Ok(Ok(status)) = tokio::time::timeout(OWNER_TIMEOUT, request).await {
+                return status.into_iter().collect();
             }
-            let all = self.all(shared).await;
-            let tracked = all.get(workflow).map(|tracked| tracked.status.clone());
+            let all_statuses = self.all(context).await;
+            let tracked = all_statuses
+                .get(workflow)
+                .map(|tracked| tracked.status.clone());
             tracked.into_iter().collect()
         };
         cache.get_or_fetch(fetch).await
@@ -124,13 +123,16 @@ impl WorkflowStatusCache {
 
     /// Returns the cache entry shared by the subscribers of one workflow.
     pub(crate) fn entry(&self, workflow: &str) -> Arc<StatusCacheEntry> {
-        let mut single = self.single.lock().unwrap_or_else(PoisonError::into_inner);
-        single.retain(|_, cache| cache.strong_count() > 0);
-        if let Some(cache) = single.get(workflow).and_then(Weak::upgrade) {
+        let mut by_workflow = self
+            .by_workflow
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        by_workflow.retain(|_, cache| cache.strong_count() > 0);
+        if let Some(cache) = by_workflow.get(workflow).and_then(Weak::upgrade) {
             return cache;
         }
         let cache = Arc::new(StatusCacheEntry::default());
-        single.insert(workflow.to_owned(), Arc::downgrade(&cache));
+        by_workflow.insert(workflow.to_owned(), Arc::downgrade(&cache));
         cache
     }
 }
@@ -139,7 +141,7 @@ impl WorkflowStatusCache {
 #[derive(Default)]
 pub(crate) struct SentStatusTracker {
     /// The time and statuses of the last poll.
-    last: Option<(Instant, WorkflowStatusMap)>,
+    last_poll: Option<(Instant, WorkflowStatusMap)>,
     /// The time and statuses of the last full refresh.
     last_refresh: Option<(Instant, WorkflowStatusMap)>,
 }
@@ -161,37 +163,37 @@ impl SentStatusTracker {
         statuses: &'a WorkflowStatusMap,
         now: Instant,
     ) -> WorkflowStatusDelta<'a> {
-        let last = self.last.replace((now, statuses.clone()));
+        let last_poll = self.last_poll.replace((now, statuses.clone()));
         let is_due = self
             .last_refresh
             .as_ref()
-            .is_none_or(|(at, _)| now - *at >= REFRESH_INTERVAL);
-        let all = if is_due {
+            .is_none_or(|(sent_at, _)| now - *sent_at >= REFRESH_INTERVAL);
+        let previous_refresh = if is_due {
             self.last_refresh.replace((now, statuses.clone()))
         } else {
             None
         };
         let is_refreshed = |tracked: &TrackedWorkflowStatus| {
-            let sent = all
+            let sent = previous_refresh
                 .as_ref()
-                .and_then(|(_, all)| all.get(&tracked.status.workflow));
+                .and_then(|(_, previous_refresh)| previous_refresh.get(&tracked.status.workflow));
             sent.is_some_and(|sent| sent.status.at_ms != tracked.status.at_ms)
         };
         let should_send = |tracked: &&TrackedWorkflowStatus| {
-            let is_recent = last
+            let is_recent = last_poll
                 .as_ref()
-                .is_none_or(|(at, _)| tracked.changed_at + SETTLING_PERIOD > *at);
+                .is_none_or(|(sent_at, _)| tracked.changed_at + SETTLING_PERIOD > *sent_at);
             is_recent || is_refreshed(tracked)
         };
         let sent = statuses.values().filter(should_send);
-        let previous = last.iter().flat_map(|(_, previous)| previous.keys());
+        let previous = last_poll.iter().flat_map(|(_, previous)| previous.keys());
         WorkflowStatusDelta {
             statuses: sent.map(|tracked| &tracked.status).collect(),
             removed: previous
                 .filter(|id| !statuses.contains_key(*id))
                 .cloned()
                 .collect(),
-            is_first: last.is_none(),
+            is_first: last_poll.is_none(),
         }
     }
 }
@@ -205,37 +207,42 @@ mod tests {
         platform::WorkflowStatus::new("w", WorkflowState::Running, at_ms).into()
     }
 
-    /// Polls one workflow twice a second, with `next` changing to 1 at `from`, and returns the
-    /// times at which its status was sent.
-    fn send_times(from: Duration) -> Vec<u128> {
+    /// Polls one workflow twice a second, with `next` changing to 1 after the given delay, and
+    /// returns the times at which its status was sent.
+    fn send_times(change_after: Duration) -> Vec<u128> {
         let (started, mut tracker, mut previous) =
             (Instant::now(), SentStatusTracker::default(), None);
-        let mut at = Vec::new();
+        let mut times = Vec::new();
         for tick in 0..60 {
             let elapsed = tick * POLL_INTERVAL;
             let mut status = running(elapsed.as_millis() as u64);
-            status.next = Some(u64::from(elapsed >= from));
+            status.next = Some(u64::from(elapsed >= change_after));
             let statuses = track_changes(vec![status], previous.as_ref(), started + elapsed);
             if !tracker
                 .delta(&statuses, started + elapsed)
                 .statuses
                 .is_empty()
             {
-                at.push(elapsed.as_millis());
+                times.push(elapsed.as_millis());
             }
             previous = Some(statuses);
         }
-        at
+        times
     }
 
     #[test]
     fn changes_are_sent_immediately_and_idle_statuses_periodically() {
-        let at = send_times(Duration::from_secs(12));
-        let between = |from, to| at.iter().filter(|at| (from..to).contains(*at)).count();
+        let times = send_times(Duration::from_secs(12));
+        let between = |from, to| {
+            times
+                .iter()
+                .filter(|times| (from..to).contains(*times))
+                .count()
+        };
         assert_eq!(between(0, 6_000), 12, "until rates have settled");
-        assert!((1..=2).contains(&between(7_000, 12_000)), "{at:?}");
+        assert!((1..=2).contains(&between(7_000, 12_000)), "{times:?}");
         assert_eq!(between(12_000, 18_000), 12);
-        assert!((2..=3).contains(&between(19_000, 30_000)), "{at:?}");
+        assert!((2..=3).contains(&between(19_000, 30_000)), "{times:?}");
     }
 
     #[test]
@@ -243,8 +250,8 @@ mod tests {
         let (now, mut tracker) = (Instant::now(), SentStatusTracker::default());
         let present = track_changes(vec![running(1)], None, now);
         assert!(tracker.delta(&present, now).is_first);
-        let none = WorkflowStatusMap::default();
-        assert_eq!(tracker.delta(&none, now).removed, ["w"]);
-        assert!(tracker.delta(&none, now).removed.is_empty());
+        let empty = WorkflowStatusMap::default();
+        assert_eq!(tracker.delta(&empty, now).removed, ["w"]);
+        assert!(tracker.delta(&empty, now).removed.is_empty());
     }
 }

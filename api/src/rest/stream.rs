@@ -64,8 +64,8 @@ pub(crate) fn event(name: &str, data: &impl Serialize) -> Bytes {
 struct ApiEventStream<T> {
     producer: T,
     role: AccessRole,
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
     ticks: Interval,
     last_sent: Instant,
     last_authorized: Instant,
@@ -77,17 +77,22 @@ struct ApiEventStream<T> {
 
 /// Opens a stream that stays open for as long as the caller has `role`.
 pub(crate) fn open(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
     role: AccessRole,
     producer: impl EventProducer,
 ) -> Result<ApiResponse, HttpProblem> {
     // I9: the number of streams is bounded.
-    let permit = shared.streams.clone().try_acquire_owned().map_err(|_| {
-        let status = StatusCode::TOO_MANY_REQUESTS;
-        let detail = "too many event streams are open";
-        HttpProblem::new(ErrorCode::TooManyAttempts, status, detail).retry_after(Some(HEARTBEAT))
-    })?;
+    let permit = context
+        .stream_permits
+        .clone()
+        .try_acquire_owned()
+        .map_err(|_| {
+            let status = StatusCode::TOO_MANY_REQUESTS;
+            let detail = "too many event streams are open";
+            HttpProblem::new(ErrorCode::TooManyAttempts, status, detail)
+                .retry_after(Some(HEARTBEAT))
+        })?;
     let mut ticks = interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let now = Instant::now();
@@ -100,17 +105,17 @@ pub(crate) fn open(
         pending: VecDeque::new(),
         control: StreamControl::Continue,
         _permit: permit,
-        _busy: call.busy.take(),
-        shared,
-        call,
+        _busy: request.busy.take(),
+        context,
+        request,
     };
     let events = stream::unfold(stream, |mut stream| async move {
         let bytes = stream.next_event().await?;
         Some((Ok::<_, Infallible>(bytes), stream))
     });
     let body = Body::from_stream(events);
-    let reply = ApiResponse(build_response(StatusCode::OK, "text/event-stream", body));
-    Ok(reply
+    let response = ApiResponse(build_response(StatusCode::OK, "text/event-stream", body));
+    Ok(response
         .header(hyper::header::CACHE_CONTROL, "no-store")
         // Otherwise nginx buffers the events.
         .header(HeaderName::from_static("x-accel-buffering"), "no"))
@@ -128,19 +133,23 @@ impl<T: EventProducer> ApiEventStream<T> {
                 return None;
             }
             tokio::select! {
-                () = self.shared.options.stop.cancelled() => return None,
+                () = self.context.options.stop.cancelled() => return None,
                 _ = self.ticks.tick() => {}
             }
             if self.last_authorized.elapsed() >= REAUTHORIZE_INTERVAL {
                 self.last_authorized = Instant::now();
                 // Close the stream if the user was demoted, deleted or logged out.
-                if !self.shared.is_still_authorized(&self.call, self.role).await {
+                if !self
+                    .context
+                    .is_still_authorized(&self.request, self.role)
+                    .await
+                {
                     return None;
                 }
             }
             self.control = self
                 .producer
-                .poll_events(&self.shared, &mut self.pending)
+                .poll_events(&self.context, &mut self.pending)
                 .await;
             if self.pending.is_empty() && self.last_sent.elapsed() >= HEARTBEAT {
                 self.pending.push_back(Bytes::from_static(b": alive\n\n"));

@@ -23,75 +23,78 @@ struct TapEventProducer {
     workflow: String,
     query: TapQuery,
     /// The response to the first poll, until it has been sent.
-    first: Option<TapPollResponse>,
+    first_response: Option<TapPollResponse>,
     shown: u64,
     last_count: Option<TapCount>,
     deadline: Instant,
-    last_response: Instant,
+    last_response_at: Instant,
 }
 
 pub(crate) async fn open(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let workflow = call.id().to_owned();
-    shared.registry.get(ObjectKind::Workflow, &workflow).await?;
+    let workflow = request.id().to_owned();
+    context
+        .registry
+        .get(ObjectKind::Workflow, &workflow)
+        .await?;
     let mut query = TapQuery {
         viewer: uuid::Uuid::new_v4().simple().to_string(),
-        edge: call.query_param("edge").unwrap_or_default().to_owned(),
-        contains: call
+        edge: request.query_param("edge").unwrap_or_default().to_owned(),
+        contains: request
             .query_param("contains")
             .filter(|text| !text.is_empty())
             .map(str::to_owned),
         epoch: None,
     };
     // Poll once before the stream starts, so that errors are returned as HTTP errors.
-    let first = shared.platform.workflows.tap(&workflow, &query).await?;
-    query.epoch = Some(first.epoch);
-    let user = call.caller()?.user.as_str();
+    let first_response = context.platform.workflows.tap(&workflow, &query).await?;
+    query.epoch = Some(first_response.epoch);
+    let user = request.caller()?.user.as_str();
     tracing::info!(workflow, edge = query.edge, user, "live tap opened");
     let now = Instant::now();
-    let viewer = TapEventProducer {
+    let producer = TapEventProducer {
         workflow,
         query,
-        first: Some(first),
+        first_response: Some(first_response),
         shown: 0,
         last_count: None,
-        deadline: now + shared.options.tap_duration_max,
-        last_response: now,
+        deadline: now + context.options.tap_duration_max,
+        last_response_at: now,
     };
-    stream::open(shared, call, AccessRole::Editor, viewer)
+    stream::open(context, request, AccessRole::Editor, producer)
 }
 
 impl EventProducer for TapEventProducer {
     async fn poll_events(
         &mut self,
-        shared: &ApiContext,
+        context: &ApiContext,
         events: &mut VecDeque<Bytes>,
     ) -> StreamControl {
         let now = Instant::now();
         if now >= self.deadline {
             return end("the live tap reached its maximum duration", events);
         }
-        let tapped = match self.first.take() {
-            Some(first) => Ok(first),
+        let response = match self.first_response.take() {
+            Some(first_response) => Ok(first_response),
             None => {
-                shared
+                context
                     .platform
                     .workflows
                     .tap(&self.workflow, &self.query)
                     .await
             }
         };
-        match tapped {
-            Ok(tapped) => {
-                self.last_response = now;
-                self.enqueue(&tapped, events);
+        match response {
+            Ok(response) => {
+                self.last_response_at = now;
+                self.enqueue(&response, events);
                 StreamControl::Continue
             }
             Err(error) => match error.kind {
                 PlatformErrorKind::Unavailable | PlatformErrorKind::Unknown
-                    if self.last_response.elapsed() < OWNER_TIMEOUT =>
+                    if self.last_response_at.elapsed() < OWNER_TIMEOUT =>
                 {
                     StreamControl::Continue
                 }
@@ -102,15 +105,15 @@ impl EventProducer for TapEventProducer {
 }
 
 impl TapEventProducer {
-    fn enqueue(&mut self, tapped: &TapPollResponse, events: &mut VecDeque<Bytes>) {
-        self.shown += tapped.messages.len() as u64;
-        if !tapped.messages.is_empty() {
-            events.push_back(event("messages", &tapped.messages));
+    fn enqueue(&mut self, response: &TapPollResponse, events: &mut VecDeque<Bytes>) {
+        self.shown += response.messages.len() as u64;
+        if !response.messages.is_empty() {
+            events.push_back(event("messages", &response.messages));
         }
         let count = TapCount {
-            seen: tapped.seen,
+            seen: response.seen,
             shown: self.shown,
-            dropped: tapped.dropped,
+            dropped: response.dropped,
         };
         if self.last_count != Some(count) {
             self.last_count = Some(count);

@@ -22,11 +22,11 @@ use crate::{
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let caller = call.caller()?;
-    let tokens = shared.registry.scoped_tokens().await?.into_iter();
+    let caller = request.caller()?;
+    let tokens = context.registry.scoped_tokens().await?.into_iter();
     let visible = tokens.filter(|(_, scoped)| {
         scoped.token.user == caller.user || caller.role == AccessRole::Administrator
     });
@@ -44,10 +44,10 @@ pub(crate) async fn list(
 }
 
 pub(crate) async fn create(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: NewToken = call.body()?;
+    let body: NewToken = call.body()?;
     let caller = call.caller()?;
     // A stolen token must not be able to create tokens that outlive it.
     if caller.credential == CallerCredential::Token {
@@ -55,7 +55,7 @@ pub(crate) async fn create(
             "API tokens can be created only in a browser session, not with a token",
         ));
     }
-    let role = AccessRole::from(request.role);
+    let role = AccessRole::from(body.role);
     if role > caller.role {
         return Err(forbidden(format!(
             "creating a token with the {role} role requires the {role} role"
@@ -70,29 +70,29 @@ pub(crate) async fn create(
         )
         .retry_after(Some(Duration::from_secs(1)))
     })?;
-    let (hash, now_ms) = (hash_token(&secret), shared.registry.store().now_ms());
+    let (hash, now_ms) = (hash_token(&secret), context.registry.store().now_ms());
     let id = token_id(&hash).to_owned();
-    let expires = request
+    let expires_ms = body
         .expires_in_days
         .map(|days| now_ms + u64::from(days) * DAY_MS);
     let mut audit = call
         .audit("token.create")
-        .with("name", request.name.as_str())
+        .with("name", body.name.as_str())
         .with("role", role.as_str());
-    if let Some(scopes) = &request.scopes {
+    if let Some(scopes) = &body.scopes {
         audit = audit.with("scopes", scopes.clone());
     }
     let token = ApiTokenRecord {
-        name: request.name,
+        name: body.name,
         user: caller.user.clone(),
         role,
         hash,
         created_ms: now_ms,
-        expires_ms: expires,
+        expires_ms,
     };
-    let scopes = request.scopes.unwrap_or_default();
+    let scopes = body.scopes.unwrap_or_default();
     let record = ScopedToken { token, scopes };
-    shared
+    context
         .registry
         .add_scoped_token(&id, &record, &audit)
         .await?;
@@ -101,19 +101,19 @@ pub(crate) async fn create(
 }
 
 pub(crate) async fn delete(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let caller = call.caller()?;
-    let found = shared.registry.token(call.id()).await?;
+    let caller = request.caller()?;
+    let stored = context.registry.token(request.id()).await?;
     // Respond with 404, so that other users' tokens are not revealed.
-    let may_revoke = found.is_some_and(|(_, token)| {
+    let may_revoke = stored.is_some_and(|(_, token)| {
         token.user == caller.user || caller.role == AccessRole::Administrator
     });
     if !may_revoke {
         return Err(not_found("there is no such token"));
     }
-    let audit = call.audit("token.delete");
-    shared.registry.delete_token(call.id(), &audit).await?;
+    let audit = request.audit("token.delete");
+    context.registry.delete_token(request.id(), &audit).await?;
     Ok(ApiResponse::no_content())
 }

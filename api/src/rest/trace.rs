@@ -28,15 +28,15 @@ pub(crate) struct TraceRequest {
 }
 
 pub(crate) async fn trace(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let TraceRequest {
         mut workflow,
         message,
-    } = call.body()?;
-    super::resources::authorize_workflow(&shared, &call, &workflow, "/workflow").await?;
-    let schemas = shared.registry.schemas_of(&workflow).await?;
+    } = request.body()?;
+    super::resources::authorize_workflow(&context, &request, &workflow, "/workflow").await?;
+    let schemas = context.registry.schemas_of(&workflow).await?;
     if !schemas.is_empty() {
         workflow.insert("schemas".to_owned(), schemas.into());
     }
@@ -52,16 +52,16 @@ pub(crate) async fn trace(
             detail,
         )
     };
-    let permit = shared.traces.clone().acquire_owned().await;
+    let permit = context.trace_permits.clone().acquire_owned().await;
     let permit = permit.map_err(|_| unavailable(()))?;
-    let workflows = shared.platform.workflows.clone();
+    let workflows = context.platform.workflows.clone();
     let run = move || {
         let _permit = permit;
         workflows.trace(&workflow.into(), message)
     };
-    let traced = tokio::task::spawn_blocking(run).await;
-    match traced.map_err(|_| unavailable(()))? {
+    let result = tokio::task::spawn_blocking(run).await;
+    match result.map_err(|_| unavailable(()))? {
         Ok(trace) => Ok(ApiResponse::json(&trace)),
-        Err(problems) => Err(invalid(problems)),
+        Err(errors) => Err(invalid(errors)),
     }
 }

@@ -81,8 +81,8 @@ pub(crate) struct RecoveryCodesResponse {
 
 /// Returns the caller's username. Requires a session, so that a stolen token cannot change how the
 /// account signs in.
-fn session_user(call: &ApiRequest) -> Result<&str, HttpProblem> {
-    let caller = call.caller()?;
+fn session_user(request: &ApiRequest) -> Result<&str, HttpProblem> {
+    let caller = request.caller()?;
     match caller.credential {
         CallerCredential::Session { .. } => Ok(&caller.user),
         CallerCredential::Token | CallerCredential::Registration => Err(forbidden(
@@ -93,23 +93,23 @@ fn session_user(call: &ApiRequest) -> Result<&str, HttpProblem> {
 
 /// Re-checks the password, so that the change cannot be made from an unattended browser.
 async fn confirm_password(
-    shared: &ApiContext,
+    context: &ApiContext,
     call: &ApiRequest,
     user: &str,
 ) -> Result<(), HttpProblem> {
-    let request: PasswordConfirmation = call.body()?;
-    super::session::count_attempt(shared, call, user)?;
-    let Some((_, stored)) = shared.registry.user(user).await? else {
+    let body: PasswordConfirmation = call.body()?;
+    super::session::count_attempt(context, call, user)?;
+    let Some((_, stored)) = context.registry.user(user).await? else {
         return Err(unauthenticated());
     };
-    let matches = shared
+    let matches = context
         .passwords
-        .verify(&request.password, Some(&stored.password))
+        .verify(&body.password, Some(&stored.password))
         .await;
     if !matches.map_err(|error| password_problem(error, "/password"))? {
         return Err(invalid_at("/password", "the password is incorrect"));
     }
-    shared.login_limiter.succeeded(call.address, user);
+    context.login_limiter.succeeded(call.address, user);
     Ok(())
 }
 
@@ -135,27 +135,30 @@ fn random<const N: usize>() -> Result<[u8; N], HttpProblem> {
 }
 
 pub(crate) async fn state(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let found = shared.registry.second_factor(&call.caller()?.user).await?;
-    let found = found
+    let active_factor = context
+        .registry
+        .second_factor(&request.caller()?.user)
+        .await?;
+    let active_factor = active_factor
         .map(|(_, factor)| factor)
         .filter(|factor| factor.active);
     Ok(ApiResponse::json(&TwoFactorStatus {
-        active: found.is_some(),
-        spare_codes: found.map_or(0, |factor| factor.spare.len()),
+        active: active_factor.is_some(),
+        spare_codes: active_factor.map_or(0, |factor| factor.spare.len()),
     }))
 }
 
 pub(crate) async fn enroll(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let user = session_user(&call)?;
-    confirm_password(&shared, &call, user).await?;
-    let before = shared.registry.second_factor(user).await?;
-    if before.as_ref().is_some_and(|(_, factor)| factor.active) {
+    let user = session_user(&request)?;
+    confirm_password(&context, &request, user).await?;
+    let existing = context.registry.second_factor(user).await?;
+    if existing.as_ref().is_some_and(|(_, factor)| factor.active) {
         let detail = "two-factor authentication is already enabled; disable it first";
         return Err(super::error::conflict(detail));
     }
@@ -164,7 +167,7 @@ pub(crate) async fn enroll(
     let uri = uri
         .ok_or_else(|| not_found("two-factor authentication cannot be set up for this username"))?;
     let factor = SecondFactor {
-        secret: shared
+        secret: context
             .platform
             .secrets
             .encrypt(&second_factor_key(user), &secret.as_str().into())?,
@@ -172,33 +175,33 @@ pub(crate) async fn enroll(
         last_step: 0,
         spare: Vec::new(),
     };
-    let expect = before.map_or(ObjectPrecondition::Absent, |(version, _)| {
+    let precondition = existing.map_or(ObjectPrecondition::Absent, |(version, _)| {
         ObjectPrecondition::Version(version)
     });
-    let saved = shared
+    let saved = context
         .registry
-        .save_second_factor(user, &factor, expect, None);
+        .save_second_factor(user, &factor, precondition, None);
     saved.await?;
     Ok(ApiResponse::created(&TwoFactorEnrollment { secret, uri }))
 }
 
 pub(crate) async fn confirm(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let user = session_user(&call)?;
-    let request: TwoFactorCodeRequest = call.body()?;
-    super::session::count_attempt(&shared, &call, user)?;
-    let Some((version, mut factor)) = shared.registry.second_factor(user).await? else {
+    let body: TwoFactorCodeRequest = call.body()?;
+    super::session::count_attempt(&context, &call, user)?;
+    let Some((version, mut factor)) = context.registry.second_factor(user).await? else {
         return Err(not_found("two-factor enrollment has not been started"));
     };
-    let Some(step) = verify_totp(&shared, user, &factor, &request.code)? else {
+    let Some(step) = verify_totp(&context, user, &factor, &body.code)? else {
         return Err(invalid_at(
             "/code",
             "the code is incorrect; check that the device's clock is accurate",
         ));
     };
-    shared.login_limiter.succeeded(call.address, user);
+    context.login_limiter.succeeded(call.address, user);
     let mut recovery_codes = Vec::new();
     for _ in 0..RECOVERY_CODE_COUNT {
         let text = Secret::from(&random::<RECOVERY_CODE_BYTES>()?[..])
@@ -211,10 +214,10 @@ pub(crate) async fn confirm(
     factor.last_step = step;
     factor.spare = recovery_codes.iter().map(|code| hash_token(code)).collect();
     let audit = call.audit("user.second_factor");
-    let expect = ObjectPrecondition::Version(version);
-    let saved = shared
+    let precondition = ObjectPrecondition::Version(version);
+    let saved = context
         .registry
-        .save_second_factor(user, &factor, expect, Some(&audit));
+        .save_second_factor(user, &factor, precondition, Some(&audit));
     saved.await?;
     Ok(ApiResponse::json(&RecoveryCodesResponse {
         spare_codes: recovery_codes,
@@ -222,57 +225,57 @@ pub(crate) async fn confirm(
 }
 
 pub(crate) async fn disable(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let user = session_user(&call)?;
-    confirm_password(&shared, &call, user).await?;
-    let audit = call.audit("user.second_factor_end");
-    shared.registry.delete_second_factor(user, &audit).await?;
+    let user = session_user(&request)?;
+    confirm_password(&context, &request, user).await?;
+    let audit = request.audit("user.second_factor_end");
+    context.registry.delete_second_factor(user, &audit).await?;
     Ok(ApiResponse::no_content())
 }
 
 /// Resets two-factor authentication for a user who has lost both the device and the recovery codes.
 pub(crate) async fn reset(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    if shared.registry.user(call.id()).await?.is_none() {
+    if context.registry.user(request.id()).await?.is_none() {
         return Err(not_found("there is no such user"));
     }
-    let audit = call.audit("user.second_factor_reset");
-    shared
+    let audit = request.audit("user.second_factor_reset");
+    context
         .registry
-        .delete_second_factor(call.id(), &audit)
+        .delete_second_factor(request.id(), &audit)
         .await?;
     Ok(ApiResponse::no_content())
 }
 
 /// Returns the TOTP time step of `code` if it is valid and has not been used before.
 fn verify_totp(
-    shared: &ApiContext,
+    context: &ApiContext,
     user: &str,
     factor: &SecondFactor,
     code: &str,
 ) -> Result<Option<u64>, HttpProblem> {
-    let secret = shared
+    let secret = context
         .platform
         .secrets
         .decrypt(&second_factor_key(user), &factor.secret)?;
     let generator = secret.as_str().and_then(|secret| build_totp(secret, user));
     let code: String = code.chars().filter(char::is_ascii_digit).collect();
-    let now = shared.registry.store().now_ms() / 1_000;
+    let now = context.registry.store().now_ms() / 1_000;
     let step = generator.and_then(|generator| generator.check(&code, now));
     Ok(step.filter(|step| *step > factor.last_step))
 }
 
 /// Verifies the second factor, if enabled, of a user whose password has been accepted.
 pub(crate) async fn verify_login(
-    shared: &ApiContext,
+    context: &ApiContext,
     user: &str,
     code: Option<&str>,
 ) -> Result<(), HttpProblem> {
-    let Some((version, mut factor)) = shared.registry.second_factor(user).await? else {
+    let Some((version, mut factor)) = context.registry.second_factor(user).await? else {
         return Ok(());
     };
     if !factor.active {
@@ -296,16 +299,16 @@ pub(crate) async fn verify_login(
         .position(|stored| constant_time_eq(stored, &hash))
     {
         factor.spare.remove(index);
-    } else if let Some(step) = verify_totp(shared, user, &factor, code)? {
+    } else if let Some(step) = verify_totp(context, user, &factor, code)? {
         factor.last_step = step;
     } else {
         return Err(rejected("the code is incorrect or has already been used"));
     }
     // The version check ensures that only one of two concurrent logins with the same code succeeds.
-    let expect = ObjectPrecondition::Version(version);
-    let saved = shared
+    let precondition = ObjectPrecondition::Version(version);
+    let saved = context
         .registry
-        .save_second_factor(user, &factor, expect, None);
+        .save_second_factor(user, &factor, precondition, None);
     saved.await?;
     Ok(())
 }

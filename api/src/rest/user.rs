@@ -30,24 +30,24 @@ fn view(user: User, version: Revision, created_ms: u64, changed_ms: u64) -> User
 }
 
 pub(crate) async fn list(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut users = shared.registry.users().await?;
-    if let Some(search) = call.query_param("search").map(str::to_lowercase) {
+    let mut users = context.registry.users().await?;
+    if let Some(search) = request.query_param("search").map(str::to_lowercase) {
         users.retain(|(_, user)| {
             user.username.contains(&search) || user.full_name.to_lowercase().contains(&search)
         });
     }
-    let page = paginate(&call, users);
+    let page = paginate(&request, users);
     Ok(ApiResponse::json(&page.map(|(object, user)| {
         view(user, object.version, object.created_ms, object.changed_ms)
     })))
 }
 
-async fn load_view(shared: &ApiContext, id: &str) -> Result<(UserView, Revision), HttpProblem> {
-    let entity = shared.registry.get(ObjectKind::User, id).await?;
-    let Some((version, user)) = shared.registry.user(id).await? else {
+async fn load_view(context: &ApiContext, id: &str) -> Result<(UserView, Revision), HttpProblem> {
+    let entity = context.registry.get(ObjectKind::User, id).await?;
+    let Some((version, user)) = context.registry.user(id).await? else {
         return Err(not_found("there is no such user"));
     };
     Ok((
@@ -57,65 +57,62 @@ async fn load_view(shared: &ApiContext, id: &str) -> Result<(UserView, Revision)
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (user, version) = load_view(&shared, call.id()).await?;
+    let (user, version) = load_view(&context, request.id()).await?;
     Ok(ApiResponse::json(&user).etag(version))
 }
 
 pub(crate) async fn create(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: NewUser = call.body()?;
-    if !is_username(&request.username) {
+    let body: NewUser = call.body()?;
+    if !is_username(&body.username) {
         return Err(invalid_at(
             "/username",
             "the username must contain a letter or digit",
         ));
     }
-    let hashed = shared
-        .passwords
-        .hash(&request.username, &request.password)
-        .await;
+    let password_hash = context.passwords.hash(&body.username, &body.password).await;
     let user = User {
-        username: request.username,
-        full_name: request.full_name,
-        email: request.email,
-        role: request.role.into(),
+        username: body.username,
+        full_name: body.full_name,
+        email: body.email,
+        role: body.role.into(),
         disabled: false,
-        password: hashed.map_err(|error| password_problem(error, "/password"))?,
-        password_changed_ms: shared.registry.store().now_ms(),
+        password: password_hash.map_err(|error| password_problem(error, "/password"))?,
+        password_changed_ms: context.registry.store().now_ms(),
     };
     let audit = call.audit("user.create").with("role", user.role.as_str());
-    shared.registry.add_user(&user, &audit).await?;
-    let (user, version) = load_view(&shared, &user.username).await?;
+    context.registry.add_user(&user, &audit).await?;
+    let (user, version) = load_view(&context, &user.username).await?;
     Ok(ApiResponse::created(&user).etag(version))
 }
 
 /// Returns a user and the version that the caller's change is based on.
 async fn load_for_update(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
 ) -> Result<(Revision, User), HttpProblem> {
-    let Some((version, user)) = shared.registry.user(call.id()).await? else {
+    let Some((version, user)) = context.registry.user(request.id()).await? else {
         return Err(not_found("there is no such user"));
     };
-    Ok((call.if_match.unwrap_or(version), user))
+    Ok((request.if_match.unwrap_or(version), user))
 }
 
 pub(crate) async fn update(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: UserChange = call.body()?;
-    let (version, before) = load_for_update(&shared, &call).await?;
+    let body: UserChange = call.body()?;
+    let (version, before) = load_for_update(&context, &call).await?;
     let user = User {
-        full_name: request.full_name,
-        email: request.email,
-        role: request.role.into(),
-        disabled: request.disabled,
+        full_name: body.full_name,
+        email: body.email,
+        role: body.role.into(),
+        disabled: body.disabled,
         ..before.clone()
     };
     let audit = call
@@ -125,40 +122,40 @@ pub(crate) async fn update(
         .with("disabled", user.disabled);
     // Disabling an account ends its sessions immediately.
     let kept_session = user.disabled.then_some("");
-    let saved = shared
+    let saved = context
         .registry
         .save_user(&user, version, kept_session, &audit)
         .await;
     saved.map_err(precondition_failed)?;
-    let (user, version) = load_view(&shared, call.id()).await?;
+    let (user, version) = load_view(&context, call.id()).await?;
     Ok(ApiResponse::json(&user).etag(version))
 }
 
 pub(crate) async fn delete(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (version, _) = load_for_update(&shared, &call).await?;
-    let audit = call.audit("user.delete");
-    let deleted = shared
+    let (version, _) = load_for_update(&context, &request).await?;
+    let audit = request.audit("user.delete");
+    let deleted = context
         .registry
-        .delete_user(call.id(), version, &audit)
+        .delete_user(request.id(), version, &audit)
         .await;
     deleted.map_err(precondition_failed)?;
     Ok(ApiResponse::no_content())
 }
 
 pub(crate) async fn reset_password(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let request: PasswordReset = call.body()?;
-    let (version, mut user) = load_for_update(&shared, &call).await?;
-    let hashed = shared.passwords.hash(&user.username, &request.new).await;
-    user.password = hashed.map_err(|error| password_problem(error, "/new"))?;
-    user.password_changed_ms = shared.registry.store().now_ms();
+    let body: PasswordReset = call.body()?;
+    let (version, mut user) = load_for_update(&context, &call).await?;
+    let password_hash = context.passwords.hash(&user.username, &body.new).await;
+    user.password = password_hash.map_err(|error| password_problem(error, "/new"))?;
+    user.password_changed_ms = context.registry.store().now_ms();
     let audit = call.audit("user.password_reset");
-    let saved = shared
+    let saved = context
         .registry
         .save_user(&user, version, Some(""), &audit)
         .await;

@@ -32,17 +32,17 @@ impl RequestValidators {
     }
 
     /// Returns the validation errors of a body.
-    pub(crate) fn check(&self, id: &str, body: &Value) -> Vec<DocumentDiagnostic> {
-        let Some(validator) = self.by_operation.get(id) else {
+    pub(crate) fn check(&self, operation_id: &str, body: &Value) -> Vec<DocumentDiagnostic> {
+        let Some(validator) = self.by_operation.get(operation_id) else {
             return Vec::new();
         };
         let errors = validator.iter_errors(body).take(MAX_ERRORS);
-        let problem = |error: jsonschema::ValidationError<'_>| DocumentDiagnostic {
+        let to_diagnostic = |error: jsonschema::ValidationError<'_>| DocumentDiagnostic {
             pointer: error.instance_path().to_string(),
             // I10: an invalid value may still be a secret.
             message: error.masked().to_string(),
             warning: false,
         };
-        errors.map(problem).collect()
+        errors.map(to_diagnostic).collect()
     }
 }

@@ -64,37 +64,39 @@ const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The leases and statuses that are merged into workflow documents for display.
 pub(crate) struct WorkflowViewContext {
     leases: HashMap<String, Lease>,
-    names: HashMap<String, String>,
+    node_names: HashMap<String, String>,
     statuses: HashMap<String, ExtendedWorkflowStatus>,
     now_ms: u64,
 }
 
 impl WorkflowViewContext {
     /// Loads the owners of all workflows, without their statuses.
-    pub(crate) async fn owners(shared: &ApiContext) -> Result<Self, HttpProblem> {
-        let leases = shared
+    pub(crate) async fn owners(context: &ApiContext) -> Result<Self, HttpProblem> {
+        let leases = context
             .registry
             .store()
             .leases(ReadConsistency::Local)
             .await?;
-        Self::new(shared, leases, Vec::new()).await
+        Self::new(context, leases, Vec::new()).await
     }
 
     /// Loads owners and statuses for the given workflows only, so that the cost of a page does not
     /// depend on the total number of workflows.
-    async fn for_workflows(shared: &ApiContext, workflows: &[&str]) -> Result<Self, HttpProblem> {
-        let names: Vec<_> = workflows
+    async fn for_workflows(context: &ApiContext, workflows: &[&str]) -> Result<Self, HttpProblem> {
+        let lease_names: Vec<_> = workflows
             .iter()
             .map(|id| workflow_lease_name(id).into())
             .collect();
-        let store = shared.registry.store();
-        let leases = store.leases_named(&names, ReadConsistency::Local).await?;
-        let statuses = shared.platform.workflows.statuses_of(workflows).await;
-        Self::new(shared, leases, statuses).await
+        let store = context.registry.store();
+        let leases = store
+            .leases_named(&lease_names, ReadConsistency::Local)
+            .await?;
+        let statuses = context.platform.workflows.statuses_of(workflows).await;
+        Self::new(context, leases, statuses).await
     }
 
     async fn new(
-        shared: &ApiContext,
+        context: &ApiContext,
         leases: Vec<Lease>,
         statuses: Vec<ExtendedWorkflowStatus>,
     ) -> Result<Self, HttpProblem> {
@@ -102,7 +104,7 @@ impl WorkflowViewContext {
             let id = workflow_id_from_lease(&lease.name)?.to_owned();
             Some((id, lease))
         });
-        let workers = shared.registry.workers().await?.into_iter();
+        let workers = context.registry.workers().await?.into_iter();
         let node_names = workers.filter_map(|(_, worker)| {
             let name = if worker.name.is_empty() {
                 worker.id
@@ -113,18 +115,18 @@ impl WorkflowViewContext {
         });
         Ok(Self {
             leases: by_workflow.collect(),
-            names: node_names.collect(),
+            node_names: node_names.collect(),
             statuses: statuses
                 .into_iter()
                 .map(|status| (status.workflow.clone(), status))
                 .collect(),
-            now_ms: shared.registry.store().now_ms(),
+            now_ms: context.registry.store().now_ms(),
         })
     }
 
     /// Redacts the statuses according to the caller's role.
-    fn redact_for(&mut self, call: &ApiRequest) {
-        if !redact::may_see_payloads(call) {
+    fn redact_for(&mut self, request: &ApiRequest) {
+        if !redact::may_see_payloads(request) {
             self.statuses.values_mut().for_each(redact::Redact::redact);
         }
     }
@@ -140,10 +142,10 @@ impl WorkflowViewContext {
         if let Some(lease) = self.leases.get(&*entity.id) {
             document.insert("epoch".to_owned(), lease.epoch.into());
             if let Some(owner) = lease.live_owner(self.now_ms) {
-                let until = rfc3339_ms(lease.until_ms as i64);
+                let lease_until = rfc3339_ms(lease.until_ms as i64);
                 document.insert("owner_id".to_owned(), owner.to_string().into());
-                document.insert("lease_until".to_owned(), until.into());
-                if let Some(name) = self.names.get(&format!("{:016x}", owner.node)) {
+                document.insert("lease_until".to_owned(), lease_until.into());
+                if let Some(name) = self.node_names.get(&format!("{:016x}", owner.node)) {
                     document.insert("owner".to_owned(), name.as_str().into());
                 }
             }
@@ -160,41 +162,43 @@ impl WorkflowViewContext {
         let Ok(node) = u64::from_str_radix(node, 16) else {
             return 0;
         };
-        let held = self.leases.values().filter(|lease| {
+        let held_leases = self.leases.values().filter(|lease| {
             let owner = lease.live_owner(self.now_ms);
             owner.is_some_and(|owner| owner.node == node)
         });
-        held.count()
+        held_leases.count()
     }
 }
 
 pub(crate) async fn list(
     shared: Arc<ApiContext>,
-    call: ApiRequest,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let page = list_filtered(&shared, ObjectKind::Workflow, &call).await?;
+    let page = list_filtered(&shared, ObjectKind::Workflow, &request).await?;
     let ids: Vec<_> = page.data.iter().map(|entity| &*entity.id).collect();
-    let mut context = WorkflowViewContext::for_workflows(&shared, &ids).await?;
-    context.redact_for(&call);
-    Ok(ApiResponse::json(&page.map(|entity| context.view(&entity))))
+    let mut view_context = WorkflowViewContext::for_workflows(&shared, &ids).await?;
+    view_context.redact_for(&request);
+    Ok(ApiResponse::json(
+        &page.map(|entity| view_context.view(&entity)),
+    ))
 }
 
 async fn load_view(
     shared: &ApiContext,
-    call: &ApiRequest,
+    request: &ApiRequest,
     id: &str,
 ) -> Result<(Map<String, Value>, RegistryEntity), HttpProblem> {
     let entity = shared.registry.get(ObjectKind::Workflow, id).await?;
-    let mut context = WorkflowViewContext::for_workflows(shared, &[id]).await?;
-    context.redact_for(call);
-    Ok((context.view(&entity), entity))
+    let mut view_context = WorkflowViewContext::for_workflows(shared, &[id]).await?;
+    view_context.redact_for(request);
+    Ok((view_context.view(&entity), entity))
 }
 
 pub(crate) async fn read(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (view, entity) = load_view(&shared, &call, call.id()).await?;
+    let (view, entity) = load_view(&context, &request, request.id()).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
 }
 
@@ -206,100 +210,108 @@ pub(crate) fn strip_read_only(mut document: Map<String, Value>) -> Map<String, V
     document
 }
 
-fn draft(
-    call: &ApiRequest,
+fn workflow_write(
+    request: &ApiRequest,
     document: Map<String, Value>,
-    expect: ObjectPrecondition,
+    precondition: ObjectPrecondition,
     action: &'static str,
 ) -> WorkflowWrite {
     WorkflowWrite {
         document,
-        expect,
-        message: call.query_param("message").unwrap_or_default().to_owned(),
+        expect: precondition,
+        message: request
+            .query_param("message")
+            .unwrap_or_default()
+            .to_owned(),
         ends_draft: true,
-        audit: call.audit(action),
+        audit: request.audit(action),
     }
 }
 
 pub(crate) async fn create(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let mut document = strip_read_only(call.take_object());
+    let mut document = strip_read_only(request.take_object());
     let id = new_id(&document)?;
     document.insert("id".to_owned(), id.as_str().into());
-    let _claim = validate_and_claim(&shared, &call, &document).await?;
+    let _claim = validate_and_claim(&context, &request, &document).await?;
     if document.get("active") == Some(&Value::Bool(true)) {
-        ensure_worker_available(&shared).await?;
+        ensure_worker_available(&context).await?;
     }
-    let draft = draft(
-        &call,
+    let write = workflow_write(
+        &request,
         document,
         ObjectPrecondition::Absent,
         "workflow.create",
     );
-    shared.registry.save_workflow(&id, draft).await?;
-    let (view, entity) = load_view(&shared, &call, &id).await?;
+    context.registry.save_workflow(&id, write).await?;
+    let (view, entity) = load_view(&context, &request, &id).await?;
     Ok(ApiResponse::created(&view).etag(entity.version))
 }
 
 pub(crate) async fn update(
-    shared: Arc<ApiContext>,
-    mut call: ApiRequest,
+    context: Arc<ApiContext>,
+    mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let id = call.id().to_owned();
-    shared.registry.get(ObjectKind::Workflow, &id).await?;
-    let mut document = strip_read_only(call.take_object());
+    let id = request.id().to_owned();
+    context.registry.get(ObjectKind::Workflow, &id).await?;
+    let mut document = strip_read_only(request.take_object());
     ensure_same_id(&document, &id)?;
     document.insert("id".to_owned(), id.as_str().into());
-    let _claim = validate_and_claim(&shared, &call, &document).await?;
-    let draft = draft(&call, document, call.precondition(), "workflow.update");
-    shared
+    let _claim = validate_and_claim(&context, &request, &document).await?;
+    let write = workflow_write(
+        &request,
+        document,
+        request.precondition(),
+        "workflow.update",
+    );
+    context
         .registry
-        .save_workflow(&id, draft)
+        .save_workflow(&id, write)
         .await
         .map_err(precondition_failed)?;
-    let (view, entity) = load_view(&shared, &call, &id).await?;
+    let (view, entity) = load_view(&context, &request, &id).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
 }
 
 pub(crate) async fn delete(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let id = call.id();
-    let entity = shared.registry.get(ObjectKind::Workflow, id).await?;
+    let id = request.id();
+    let entity = context.registry.get(ObjectKind::Workflow, id).await?;
     if !entity.is("active") {
-        if !wait_until_stopped(&shared, id).await? {
+        if !wait_until_stopped(&context, id).await? {
             return Err(conflict(format!(
                 "workflow `{id}` is still stopping; try again shortly"
             )));
         }
-        if !call.query_flag("discard") {
-            ensure_no_backlog(&shared, id).await?;
+        if !request.query_flag("discard") {
+            ensure_no_backlog(&context, id).await?;
         }
     }
-    let audit = call
+    let audit = request
         .audit("workflow.delete")
-        .with("discard", call.query_flag("discard"));
-    let deleted = shared
+        .with("discard", request.query_flag("discard"));
+    let deleted = context
         .registry
-        .delete_workflow(id, call.precondition(), &audit)
+        .delete_workflow(id, request.precondition(), &audit)
         .await;
     deleted.map_err(precondition_failed)?;
     // A new workflow with the same ID must not inherit the paused sinks.
-    super::sink_control::clear_paused(&shared, id, &audit).await;
+    super::sink_control::clear_paused(&context, id, &audit).await;
     Ok(ApiResponse::no_content())
 }
 
 /// Returns whether no node is running a workflow, waiting briefly if it is still stopping.
-async fn wait_until_stopped(shared: &ApiContext, id: &str) -> Result<bool, HttpProblem> {
-    let store = shared.registry.store();
-    let (name, since) = (workflow_lease_name(id), Instant::now());
+async fn wait_until_stopped(context: &ApiContext, id: &str) -> Result<bool, HttpProblem> {
+    let store = context.registry.store();
+    let (lease_name, started) = (workflow_lease_name(id), Instant::now());
     loop {
-        let lease = store.lease(&name, ReadConsistency::Local).await?;
+        let lease = store.lease(&lease_name, ReadConsistency::Local).await?;
         let is_held = lease.is_some_and(|lease| lease.live_owner(store.now_ms()).is_some());
-        if !is_held || since.elapsed() >= STOP_TIMEOUT {
+        if !is_held || started.elapsed() >= STOP_TIMEOUT {
             return Ok(!is_held);
         }
         tokio::time::sleep(STOP_POLL_INTERVAL).await;
@@ -307,8 +319,8 @@ async fn wait_until_stopped(shared: &ApiContext, id: &str) -> Result<bool, HttpP
 }
 
 /// Fails if a workflow still has buffered messages or dead letters.
-async fn ensure_no_backlog(shared: &ApiContext, id: &str) -> Result<(), HttpProblem> {
-    let Some(status) = shared.platform.workflows.status(id).await? else {
+async fn ensure_no_backlog(context: &ApiContext, id: &str) -> Result<(), HttpProblem> {
+    let Some(status) = context.platform.workflows.status(id).await? else {
         return Ok(());
     };
     let (buffered, dead_letters) = (
@@ -325,12 +337,12 @@ async fn ensure_no_backlog(shared: &ApiContext, id: &str) -> Result<(), HttpProb
 }
 
 /// Fails if no node is available to run workflows.
-async fn ensure_worker_available(shared: &ApiContext) -> Result<(), HttpProblem> {
-    if shared.platform.cluster.node().runs_workflows {
+async fn ensure_worker_available(context: &ApiContext) -> Result<(), HttpProblem> {
+    if context.platform.cluster.node().runs_workflows {
         return Ok(());
     }
-    let now_ms = shared.registry.store().now_ms();
-    let workers = shared.registry.workers().await?;
+    let now_ms = context.registry.store().now_ms();
+    let workers = context.registry.workers().await?;
     let is_available = |worker: &WorkerRecord| worker.accepts_workflows(now_ms, WORKER_TTL_MS);
     if workers.iter().any(|(_, worker)| is_available(worker)) {
         return Ok(());
@@ -341,98 +353,105 @@ async fn ensure_worker_available(shared: &ApiContext) -> Result<(), HttpProblem>
 }
 
 pub(crate) async fn start(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let id = call.id();
-    let mut document = shared
+    let id = request.id();
+    let mut document = context
         .registry
         .get(ObjectKind::Workflow, id)
         .await?
         .document;
     document.insert("active".to_owned(), true.into());
-    reject_errors(stored_findings(&shared, &document).await?)?;
-    let _claim = claim_endpoints(&shared, &document).await?;
-    ensure_worker_available(&shared).await?;
-    let audit = call.audit("workflow.start");
-    shared.registry.set_active(id, true, &audit).await?;
-    let (view, entity) = load_view(&shared, &call, id).await?;
+    reject_errors(stored_findings(&context, &document).await?)?;
+    let _claim = claim_endpoints(&context, &document).await?;
+    ensure_worker_available(&context).await?;
+    let audit = request.audit("workflow.start");
+    context.registry.set_active(id, true, &audit).await?;
+    let (view, entity) = load_view(&context, &request, id).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
 }
 
 pub(crate) async fn stop(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let id = call.id();
-    if call.query_flag("drain") {
-        let audit = call.audit("workflow.drain");
-        shared.registry.drain_workflow(id, &audit).await?;
+    let id = request.id();
+    if request.query_flag("drain") {
+        let audit = request.audit("workflow.drain");
+        context.registry.drain_workflow(id, &audit).await?;
     } else {
-        let audit = call.audit("workflow.stop");
-        shared.registry.set_active(id, false, &audit).await?;
+        let audit = request.audit("workflow.stop");
+        context.registry.set_active(id, false, &audit).await?;
     }
-    let (view, entity) = load_view(&shared, &call, id).await?;
+    let (view, entity) = load_view(&context, &request, id).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
 }
 
-fn validation_response(problems: Vec<DocumentDiagnostic>) -> ApiResponse {
+fn validation_response(diagnostics: Vec<DocumentDiagnostic>) -> ApiResponse {
     ApiResponse::json(&ValidationResponse {
-        valid: problems.iter().all(|problem| problem.warning),
-        problems,
+        valid: diagnostics.iter().all(|diagnostic| diagnostic.warning),
+        problems: diagnostics,
     })
 }
 
 pub(crate) async fn validate_saved(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let entity = shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let mut problems = stored_findings(&shared, &entity.document).await?;
-    problems.extend(endpoint_conflicts(&shared, &entity.document).await?);
-    Ok(validation_response(problems))
+    let entity = context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let mut diagnostics = stored_findings(&context, &entity.document).await?;
+    diagnostics.extend(endpoint_conflicts(&context, &entity.document).await?);
+    Ok(validation_response(diagnostics))
 }
 
 /// Validates a bundle. If it contains only a workflow, the saved sources and sinks are used.
 pub(crate) async fn validate(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     // Authorize first, because validation resolves the references in step configurations.
-    let violations = resources::bundle_violations(&shared, &call, &call.body).await?;
+    let violations = resources::bundle_violations(&context, &request, &request.body).await?;
     if !violations.is_empty() {
         return Ok(validation_response(violations));
     }
-    let is_workflow_only = call.body.get("sources").is_none() && call.body.get("sinks").is_none();
-    let Some(Value::Object(workflow)) = call.body.get("workflow").filter(|_| is_workflow_only)
+    let is_workflow_only =
+        request.body.get("sources").is_none() && request.body.get("sinks").is_none();
+    let Some(Value::Object(workflow)) = request.body.get("workflow").filter(|_| is_workflow_only)
     else {
-        let mut bundle = call.body;
+        let mut bundle = request.body;
         if let Some(Value::Object(workflow)) = bundle.get("workflow")
             && bundle.get("schemas").is_none()
         {
-            let schemas = shared.registry.schemas_of(workflow).await?;
+            let schemas = context.registry.schemas_of(workflow).await?;
             bundle["schemas"] = schemas.into();
         }
-        let mut problems = shared.platform.workflows.validate(&bundle);
-        problems.extend(endpoints::conflicts(&shared, &bundle).await);
-        return Ok(validation_response(problems));
+        let mut diagnostics = context.platform.workflows.validate(&bundle);
+        diagnostics.extend(endpoints::conflicts(&context, &bundle).await);
+        return Ok(validation_response(diagnostics));
     };
     let workflow = strip_read_only(workflow.clone());
-    let mut problems = findings(&shared, &workflow).await?;
-    problems.extend(endpoint_conflicts(&shared, &workflow).await?);
-    for problem in &mut problems {
-        problem.pointer.insert_str(0, "/workflow");
+    let mut diagnostics = findings(&context, &workflow).await?;
+    diagnostics.extend(endpoint_conflicts(&context, &workflow).await?);
+    for diagnostic in &mut diagnostics {
+        diagnostic.pointer.insert_str(0, "/workflow");
     }
-    Ok(validation_response(problems))
+    Ok(validation_response(diagnostics))
 }
 
 pub(crate) async fn status(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    match shared.platform.workflows.status(call.id()).await? {
-        Some(status) => Ok(ApiResponse::json(&redact_for_caller(&call, status))),
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    match context.platform.workflows.status(request.id()).await? {
+        Some(status) => Ok(ApiResponse::json(&redact_for_caller(&request, status))),
         None => Err(not_found("the workflow has not run yet")),
     }
 }
@@ -447,23 +466,26 @@ pub(crate) struct SnapshotRequest {
 }
 
 pub(crate) async fn snapshot(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let SnapshotRequest { tables } = call.body()?;
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let audit = call
+    let SnapshotRequest { tables } = request.body()?;
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let audit = request
         .audit("workflow.snapshot")
         .with("tables", tables.join(", "));
     let command = SourceCommand::snapshot(tables.into_iter().map(Into::into).collect());
-    shared
+    context
         .registry
-        .record(audit.draft_of("workflow", call.id()))
+        .record(audit.draft_of("workflow", request.id()))
         .await?;
-    shared
+    context
         .platform
         .workflows
-        .command_source(call.id(), command)
+        .command_source(request.id(), command)
         .await?;
     Ok(ApiResponse::no_content())
 }
@@ -481,11 +503,14 @@ fn version_view(version: WorkflowVersionRecord, with_document: bool) -> Workflow
 }
 
 pub(crate) async fn versions(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
-    let versions = shared.registry.versions(call.id()).await?.into_iter();
+    context
+        .registry
+        .get(ObjectKind::Workflow, request.id())
+        .await?;
+    let versions = context.registry.versions(request.id()).await?.into_iter();
     let data = versions
         .map(|version| version_view(version, false))
         .collect();
@@ -493,34 +518,37 @@ pub(crate) async fn versions(
 }
 
 pub(crate) async fn version(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let number = call.path_number("version")?;
-    let version = shared.registry.version(call.id(), number).await?;
+    let version_number = request.path_number("version")?;
+    let version = context
+        .registry
+        .version(request.id(), version_number)
+        .await?;
     Ok(ApiResponse::json(&version_view(version, true)))
 }
 
 pub(crate) async fn rollback(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (id, number) = (call.id(), call.path_number("version")?);
-    let version = shared.registry.version(id, number).await?;
-    let _claim = validate_and_claim(&shared, &call, &version.document).await?;
-    let draft = WorkflowWrite {
+    let (id, number) = (request.id(), request.path_number("version")?);
+    let version = context.registry.version(id, number).await?;
+    let _claim = validate_and_claim(&context, &request, &version.document).await?;
+    let write = WorkflowWrite {
         document: version.document,
-        expect: call.precondition(),
+        expect: request.precondition(),
         message: format!("rolled back to version {number}"),
         // Keep the author's draft, whose changes are not part of the old version.
         ends_draft: false,
-        audit: call.audit("workflow.rollback").with("to", number),
+        audit: request.audit("workflow.rollback").with("to", number),
     };
-    shared
+    context
         .registry
-        .save_workflow(id, draft)
+        .save_workflow(id, write)
         .await
         .map_err(precondition_failed)?;
-    let (view, entity) = load_view(&shared, &call, id).await?;
+    let (view, entity) = load_view(&context, &request, id).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
 }

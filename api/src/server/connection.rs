@@ -54,7 +54,7 @@ type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infalli
 pub(crate) async fn serve<N: Node>(
     stream: ClientTransport,
     address: IpAddr,
-    (shared, listener): (Arc<HttpServerState<N>>, Arc<ListenerContext>),
+    (state, listener): (Arc<HttpServerState<N>>, Arc<ListenerContext>),
     stop: CancellationToken,
 ) {
     let peer = RequestPeer {
@@ -66,18 +66,18 @@ pub(crate) async fn serve<N: Node>(
         stream,
         activity: activity.clone(),
     };
-    let (deadline_activity, deadline_shared, deadline_listener) =
-        (activity.clone(), shared.clone(), listener.clone());
-    let workers = shared.workers.clone();
-    let head_timeout = shared.options.head_timeout;
+    let (deadline_activity, deadline_state, deadline_listener) =
+        (activity.clone(), state.clone(), listener.clone());
+    let workers = state.workers.clone();
+    let head_timeout = state.options.head_timeout;
     let deadline = || {
-        let idle_timeout = idle_timeout(&deadline_shared, &deadline_listener);
+        let idle_timeout = idle_timeout(&deadline_state, &deadline_listener);
         deadline_activity.deadline(head_timeout, idle_timeout)
     };
     let (service_stop, connection_activity) = (stop.clone(), activity.clone());
     let service = service_fn(move |request| {
         dispatch(
-            (&shared, &listener),
+            (&state, &listener),
             (peer, &service_stop),
             &activity,
             request,
@@ -117,72 +117,72 @@ pub(crate) async fn serve<N: Node>(
     }
     let parts = connection.into_parts();
     let stream = parts.io.into_inner().stream;
-    if let (Some(calls), Some(workers)) = (connection_activity.worker.get(), workers) {
+    if let (Some(direction), Some(workers)) = (connection_activity.worker.get(), workers) {
         // Bytes buffered along with the upgrade request are the start of the worker's stream.
         let (reader, writer) = tokio::io::split(stream);
         let reader = Cursor::new(parts.read_buf).chain(reader);
         let stream = Box::new(tokio::io::join(reader, writer));
-        return workers.serve(stream, *calls, stop.clone()).await;
+        return workers.serve(stream, *direction, stop.clone()).await;
     }
     linger(stream).await;
 }
 
 /// Returns the time allowed between requests, which is shorter while the listener is short of
 /// connections.
-fn idle_timeout<N>(shared: &HttpServerState<N>, listener: &ListenerContext) -> Duration {
+fn idle_timeout<N>(state: &HttpServerState<N>, listener: &ListenerContext) -> Duration {
     if listener.is_under_pressure.load(Ordering::Relaxed) {
-        shared.limits.idle_timeout.min(shared.options.head_timeout)
+        state.limits.idle_timeout.min(state.options.head_timeout)
     } else {
-        shared.limits.idle_timeout
+        state.limits.idle_timeout
     }
 }
 
 fn dispatch<N: Node>(
-    (shared, listener): (&Arc<HttpServerState<N>>, &ListenerContext),
+    (state, listener): (&Arc<HttpServerState<N>>, &ListenerContext),
     (peer, stop): (RequestPeer, &CancellationToken),
     activity: &Arc<ConnectionActivity>,
     mut request: Request<Incoming>,
 ) -> ResponseFuture {
-    let (shared, guard) = (shared.clone(), activity.begin());
+    let (state, guard) = (state.clone(), activity.begin());
     if let Some(normalized) = url_path::normalize_uri(request.uri()) {
         *request.uri_mut() = normalized;
     }
-    if let Some(detail) = listener.routes.rejection_reason(request.uri().path()) {
-        return Box::pin(ready(Ok(wrong_listener(&shared, peer, &request, detail))));
+    if let Some(detail) = listener.roles.rejection_reason(request.uri().path()) {
+        return Box::pin(ready(Ok(wrong_listener(&state, peer, &request, detail))));
     }
     if let Some(protocol) = push::path::protocol(request.uri().path()) {
         return Box::pin(async move {
             let _guard = guard;
-            let https = shared.api.is_some() && shared.is_https(peer, &request);
-            let mut response = push::handle(&shared.ingress, protocol, request).await;
+            let https = state.api.is_some() && state.is_https(peer, &request);
+            let mut response = push::handle(&state.ingress, protocol, request).await;
             // Skip the security headers for successful webhook responses: browsers never read them,
             // and this is the hot path.
             let skip_headers =
                 protocol == PushProtocol::Webhook && response.status() == StatusCode::OK;
-            if let Some(api) = shared.api.as_ref().filter(|_| !skip_headers) {
+            if let Some(api) = state.api.as_ref().filter(|_| !skip_headers) {
                 api.add_security_headers(https, &mut response);
             }
             Ok(response)
         });
     }
-    if let Some(workers) = shared
+    if let Some(workers) = state
         .workers
         .as_ref()
         .filter(|_| request.uri().path() == worker::PATH)
     {
-        let peer = shared.proxies.origin(peer, request.headers());
-        let (mut response, calls) = worker::handle_upgrade(&**workers, peer, &request);
-        if let Some(calls) = calls {
+        let peer = state.proxies.origin(peer, request.headers());
+        let (mut response, direction) = worker::handle_upgrade(&**workers, peer, &request);
+        if let Some(direction) = direction {
             // Set only once: the connection serves no more HTTP requests after the upgrade.
-            activity.worker.get_or_init(|| calls);
-        } else if let Some(api) = &shared.api {
+            activity.worker.get_or_init(|| direction);
+        } else if let Some(api) = &state.api {
             api.add_security_headers(peer.https, &mut response);
         }
         return Box::pin(ready(Ok(response)));
     }
-    if let Some(api) = shared.api.as_ref().filter(|_| is_api(request.uri().path())) {
+    if let Some(api) = state.api.as_ref().filter(|_| is_api(request.uri().path())) {
         let router = TowerToHyperService::new(api.router.clone());
-        let peer = shared.proxies.origin(peer, request.headers());
+        let peer = state.proxies.origin(peer, request.headers());
         request.extensions_mut().insert(peer);
         // The request and any streaming response hold the guard, so the connection does not count
         // as idle.
@@ -194,24 +194,24 @@ fn dispatch<N: Node>(
     if request.uri().path() == sse::PATH {
         let stop = stop.clone();
         return Box::pin(async move {
-            let https = shared.is_https(peer, &request);
-            let busy = ConnectionBusyGuard::new(guard);
-            let mut response = sse::handle(shared.ingress.clone(), request, busy, stop).await;
-            if let Some(api) = &shared.api {
+            let https = state.is_https(peer, &request);
+            let busy_guard = ConnectionBusyGuard::new(guard);
+            let mut response = sse::handle(state.ingress.clone(), request, busy_guard, stop).await;
+            if let Some(api) = &state.api {
                 api.add_security_headers(https, &mut response);
             }
             Ok(response)
         });
     }
-    let router = TowerToHyperService::new(shared.router.clone());
-    let https = shared.is_https(peer, &request);
+    let router = TowerToHyperService::new(state.router.clone());
+    let https = state.is_https(peer, &request);
     Box::pin(async move {
         let _guard = guard;
-        let mut response = match serve_ui(&shared, &request).await {
+        let mut response = match serve_ui(&state, &request).await {
             Some(response) => response,
             None => router.call(request).await?,
         };
-        if let Some(api) = &shared.api {
+        if let Some(api) = &state.api {
             api.add_security_headers(https, &mut response);
         }
         Ok(response)
@@ -220,7 +220,7 @@ fn dispatch<N: Node>(
 
 /// Responds with 404 for a path that is served on a different listener.
 fn wrong_listener<N>(
-    shared: &HttpServerState<N>,
+    state: &HttpServerState<N>,
     peer: RequestPeer,
     request: &Request<Incoming>,
     detail: &str,
@@ -233,18 +233,18 @@ fn wrong_listener<N>(
         problem.close_connection()
     };
     let mut response = problem.into_response();
-    if let Some(api) = &shared.api {
-        api.add_security_headers(shared.is_https(peer, request), &mut response);
+    if let Some(api) = &state.api {
+        api.add_security_headers(state.is_https(peer, request), &mut response);
     }
     response
 }
 
 /// Serves the web UI, if the API is enabled and the request is for it.
 async fn serve_ui<N>(
-    shared: &HttpServerState<N>,
+    state: &HttpServerState<N>,
     request: &Request<Incoming>,
 ) -> Option<Response<Body>> {
-    let api = shared.api.as_ref()?;
+    let api = state.api.as_ref()?;
     let path = request.uri().path();
     if probes::PROBE_PATHS.contains(&path) {
         return None;

@@ -38,11 +38,11 @@ pub(super) struct HttpListener {
 impl HttpListener {
     pub(super) fn new(
         socket: ListenSocket,
-        routes: ListenerRoles,
+        roles: ListenerRoles,
         tls: Option<(Tls, TlsProfile)>,
     ) -> Self {
         let context = ListenerContext {
-            routes,
+            roles,
             tls,
             is_under_pressure: AtomicBool::new(false),
         };
@@ -56,7 +56,7 @@ impl HttpListener {
     /// timeout for in-flight requests, and aborts the rest.
     pub(super) async fn run<N: Node>(
         self,
-        shared: Arc<HttpServerState<N>>,
+        state: Arc<HttpServerState<N>>,
         stop: &CancellationToken,
     ) {
         let mut connections = JoinSet::new();
@@ -65,7 +65,7 @@ impl HttpListener {
                 () = stop.cancelled() => break,
                 Some(result) = connections.join_next() => log_task_panic(result),
                 accepted = self.socket.accept() => match accepted {
-                    Ok((stream, peer)) => self.spawn_connection(stream, peer, &shared, &mut connections, stop),
+                    Ok((stream, peer)) => self.spawn_connection(stream, peer, &state, &mut connections, stop),
                     Err(error) => {
                         tracing::warn!(%error, "failed to accept a connection");
                         tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
@@ -74,7 +74,7 @@ impl HttpListener {
             }
         }
         drop(self.socket);
-        let deadline = Instant::now() + shared.options.stop_timeout;
+        let deadline = Instant::now() + state.options.stop_timeout;
         while let Ok(Some(result)) =
             tokio::time::timeout_at(deadline, connections.join_next()).await
         {
@@ -93,13 +93,13 @@ impl HttpListener {
         &self,
         stream: ClientTransport,
         peer: IpAddr,
-        shared: &Arc<HttpServerState<N>>,
+        state: &Arc<HttpServerState<N>>,
         connections: &mut JoinSet<()>,
         stop: &CancellationToken,
     ) {
         // I9: connections are bounded. An excess connection gets an error response instead of
         // hanging.
-        let (count, limit) = (connections.len(), shared.options.connections_max);
+        let (count, limit) = (connections.len(), state.options.connections_max);
         let is_under_pressure = count >= limit / 2;
         self.context
             .is_under_pressure
@@ -115,10 +115,10 @@ impl HttpListener {
             tracing::debug!(%error, "connection closed during setup");
             return;
         }
-        let (context, shared, stop) = (self.context.clone(), shared.clone(), stop.clone());
+        let (context, state, stop) = (self.context.clone(), state.clone(), stop.clone());
         connections.spawn(async move {
             if let Some(stream) = context.establish(stream, &stop).await {
-                connection::serve(stream, peer, (shared, context), stop).await;
+                connection::serve(stream, peer, (state, context), stop).await;
             }
         });
     }

@@ -34,14 +34,14 @@ struct ProbeMetrics {
 
 struct ProbeRouterState<N> {
     node: Arc<N>,
-    probes: ProbeMetrics,
+    metrics: ProbeMetrics,
 }
 
 impl<N> Clone for ProbeRouterState<N> {
     fn clone(&self) -> Self {
         Self {
             node: self.node.clone(),
-            probes: self.probes.clone(),
+            metrics: self.metrics.clone(),
         }
     }
 }
@@ -51,14 +51,17 @@ impl<N> Clone for ProbeRouterState<N> {
 /// # Errors
 /// Fails if the registry already has a metric with the same name.
 pub(crate) fn router<N: Node>(node: Arc<N>) -> prometheus::Result<Router> {
-    let probes = ProbeMetrics::register(node.registry())?;
+    let probe_metrics = ProbeMetrics::register(node.registry())?;
     Ok(Router::new()
         .route(PROBE_PATHS[0], get(livez))
         .route(PROBE_PATHS[1], get(readyz::<N>))
         .route(PROBE_PATHS[2], get(metrics::<N>))
         .method_not_allowed_fallback(wrong_method)
         .fallback(not_found)
-        .with_state(ProbeRouterState { node, probes }))
+        .with_state(ProbeRouterState {
+            node,
+            metrics: probe_metrics,
+        }))
 }
 
 impl ProbeMetrics {
@@ -108,15 +111,15 @@ async fn livez() -> Response<Body> {
     build_response(StatusCode::OK, "application/json", r#"{"status":"ok"}"#)
 }
 
-async fn readyz<N: Node>(State(shared): State<ProbeRouterState<N>>) -> Response<Body> {
+async fn readyz<N: Node>(State(state): State<ProbeRouterState<N>>) -> Response<Body> {
     let started = Instant::now();
-    let (log_ok, mut db_fields) = match shared.node.log_state() {
+    let (log_ok, mut db_fields) = match state.node.log_state() {
         LogState::Open => (true, json!({"state": "open"})),
         // I8: a full log is not a failure; clients get 503 with `Retry-After`.
         LogState::Full => (true, json!({"state": "full"})),
         LogState::Failed { reason } => (false, json!({"state": "failed", "error": reason})),
     };
-    let store = shared.node.store_state();
+    let store = state.node.store_state();
     let store_ok = store.as_ref().is_none_or(|store| store.writable);
     if let Some(store) = store {
         db_fields["store"] = json!({
@@ -124,13 +127,13 @@ async fn readyz<N: Node>(State(shared): State<ProbeRouterState<N>>) -> Response<
         });
     }
     let db_ok = log_ok && store_ok;
-    let db = shared
-        .probes
+    let db = state
+        .metrics
         .entry("db", db_ok, started.elapsed(), db_fields);
 
     let started = Instant::now();
-    let engines = shared.node.engines();
-    let is_stopping = shared.node.is_stopping();
+    let engines = state.node.engines();
+    let is_stopping = state.node.is_stopping();
     let fields = json!({
         "engines_running": engines.running,
         "engines_probing": engines.probing,
@@ -138,14 +141,14 @@ async fn readyz<N: Node>(State(shared): State<ProbeRouterState<N>>) -> Response<
         "draining": is_stopping,
     });
     let registry_ok = engines.failed == 0 && !is_stopping;
-    let registry = shared
-        .probes
+    let registry = state
+        .metrics
         .entry("registry", registry_ok, started.elapsed(), fields);
 
     let started = Instant::now();
-    let worker_counts = shared.node.workers().await;
+    let worker_counts = state.node.workers().await;
     let fields = json!({"recent": worker_counts.recent, "stale": worker_counts.stale, "ttl_seconds": WORKER_TTL_S});
-    let workers = shared.probes.entry(
+    let workers = state.metrics.entry(
         "workers",
         worker_counts.recent > 0,
         started.elapsed(),
@@ -155,11 +158,11 @@ async fn readyz<N: Node>(State(shared): State<ProbeRouterState<N>>) -> Response<
     let mut checks = json!({"db": db, "registry": registry, "workers": workers});
     let mut leases_ok = true;
     let started = Instant::now();
-    if let Some(leases) = shared.node.check_leases().await {
+    if let Some(leases) = state.node.check_leases().await {
         leases_ok = leases.renewed || !leases.required;
         let fields = json!({"owned": leases.owned, "required": leases.required});
-        checks["leases"] = shared
-            .probes
+        checks["leases"] = state
+            .metrics
             .entry("leases", leases.renewed, started.elapsed(), fields);
     }
     // In v1, readiness depends on the log, the store and, if configured, the leases. A node that is
@@ -179,13 +182,13 @@ async fn readyz<N: Node>(State(shared): State<ProbeRouterState<N>>) -> Response<
     build_response(status, "application/json", body.to_string())
 }
 
-async fn metrics<N: Node>(State(shared): State<ProbeRouterState<N>>, uri: Uri) -> Response<Body> {
+async fn metrics<N: Node>(State(state): State<ProbeRouterState<N>>, uri: Uri) -> Response<Body> {
     let mut parameters = uri.query().unwrap_or_default().split('&');
     // `workers=false` avoids duplicate series for setups that scrape each worker directly.
     let text = if parameters.any(|parameter| parameter == "workers=false") {
-        shared.node.metrics()
+        state.node.metrics()
     } else {
-        shared.node.metrics_with_workers().await
+        state.node.metrics_with_workers().await
     };
     build_response(
         StatusCode::OK,

@@ -34,14 +34,14 @@ pub(crate) struct HttpServerState<N> {
 
 impl<N> HttpServerState<N> {
     /// Returns whether the client uses HTTPS, either directly or through a trusted proxy.
-    pub(super) fn is_https(&self, connection: RequestPeer, request: &Request<Incoming>) -> bool {
-        self.proxies.origin(connection, request.headers()).https
+    pub(super) fn is_https(&self, peer: RequestPeer, request: &Request<Incoming>) -> bool {
+        self.proxies.origin(peer, request.headers()).https
     }
 }
 
 /// State shared by all connections of one listener.
 pub(crate) struct ListenerContext {
-    pub(crate) routes: ListenerRoles,
+    pub(crate) roles: ListenerRoles,
     /// TLS configuration and profile, if the listener uses TLS.
     pub(crate) tls: Option<(Tls, TlsProfile)>,
     /// Whether the listener is short of connections, in which case idle ones are closed early.
@@ -57,8 +57,8 @@ impl ListenerContext {
         stop: &CancellationToken,
     ) -> Option<ClientTransport> {
         match (stream, &self.tls) {
-            (ClientTransport::Tcp(stream), Some((tls, purpose))) => {
-                accept_tls(tls, *purpose, stream, stop).await
+            (ClientTransport::Tcp(stream), Some((tls, profile))) => {
+                accept_tls(tls, *profile, stream, stop).await
             }
             (stream, _) => Some(stream),
         }

@@ -54,8 +54,9 @@ impl CallDirection {
 
     fn from_headers(headers: &HeaderMap) -> Option<Self> {
         let requested = headers.get(UPGRADE)?.to_str().ok()?;
-        let all = [Self::ByWorker, Self::ByPlatform];
-        all.into_iter()
+        let directions = [Self::ByWorker, Self::ByPlatform];
+        directions
+            .into_iter()
             .find(|direction| direction.protocol().eq_ignore_ascii_case(requested.trim()))
     }
 }

@@ -166,8 +166,8 @@ async fn i9_connection_over_limit_receives_503() {
     assert_eq!(response.header("retry-after"), Some("1"));
     drop(first);
     // The slot is released as soon as the server sees the close.
-    let again = async { while request(server.address, "GET", "/livez", "").await.status != 200 {} };
-    tokio::time::timeout(Duration::from_mins(1), again)
+    let retry = async { while request(server.address, "GET", "/livez", "").await.status != 200 {} };
+    tokio::time::timeout(Duration::from_mins(1), retry)
         .await
         .unwrap();
 }

@@ -22,10 +22,10 @@ const GRAPHQL: &str = "/api/graphql/orders";
 
 /// Returns a node that has a source for each protocol.
 fn owner(source: &MockIntake) -> Arc<MockNode> {
-    let stand = mock_node([("orders", source.clone())])
+    let node = mock_node([("orders", source.clone())])
         .with(PushProtocol::Graphql, "orders", source)
         .with(PushProtocol::Grpc, "orders", source);
-    Arc::new(stand)
+    Arc::new(node)
 }
 
 /// Returns a node without sources, whose peer has all of them.
@@ -61,8 +61,8 @@ async fn i1_forwarded_request_succeeds_only_after_owner_submits() {
         assert_eq!((response.status, response.json()), (200, expected));
         assert_eq!(response.header("x-content-type-options"), Some("nosniff"));
     }
-    let (wire, _connection) = connect(server.grpc.unwrap()).await;
-    let call = spawn(async move { publish(&wire, request_to("orders")).await });
+    let (grpc_client, _connection) = connect(server.grpc.unwrap()).await;
+    let call = spawn(async move { publish(&grpc_client, request_to("orders")).await });
     source.entered.notified().await;
     assert!(!call.is_finished());
     source.gate.add_permits(1);
@@ -124,7 +124,7 @@ async fn owner_rejection_is_returned_like_a_local_one() {
     let retry_after = Duration::from_secs(3);
     let malformed = PushRejection::new(PushRejectionKind::Malformed, "because");
     let unsigned = PushRejection::new(PushRejectionKind::Unauthenticated, "because");
-    for (source, status, code, retry, grpc) in [
+    for (source, status, code, retry_header, grpc_code) in [
         (
             MockIntake::rejecting(malformed),
             400,
@@ -164,13 +164,13 @@ async fn owner_rejection_is_returned_like_a_local_one() {
         let server = run(forwarding_node(&source)).await;
         let response = request(server.address, "POST", WEBHOOK, "hi").await;
         assert_eq!((response.status, &*response.code()), (status, code));
-        assert_eq!(response.header("retry-after"), retry);
+        assert_eq!(response.header("retry-after"), retry_header);
         let response = request(server.address, "POST", GRAPHQL, "hi").await;
         assert_eq!(response.status, status);
         assert_eq!(response.json()["errors"][0]["extensions"]["code"], code);
-        assert_eq!(response.header("retry-after"), retry);
+        assert_eq!(response.header("retry-after"), retry_header);
         let error = call(&server).await.unwrap_err();
-        assert_eq!(error.code(), grpc, "{error}");
+        assert_eq!(error.code(), grpc_code, "{error}");
         assert_eq!(error.metadata().get("hermod-code").unwrap(), code);
         assert!(source.payloads().is_empty());
     }
@@ -198,7 +198,7 @@ async fn push_to_stopped_workflow_returns_retry_after() {
 #[tokio::test]
 async fn each_forwarding_failure_maps_to_its_status() {
     let retry_after = Duration::from_secs(2);
-    for (forward, status, code, retry, grpc) in [
+    for (outcome, status, code, retry_header, grpc_code) in [
         (
             ForwardOutcome::Nobody,
             404,
@@ -228,18 +228,18 @@ async fn each_forwarding_failure_maps_to_its_status() {
             Code::Unknown,
         ),
     ] {
-        let server = run(gateway(MockRouting::Always(forward))).await;
+        let server = run(gateway(MockRouting::Always(outcome))).await;
         let response = request(server.address, "POST", WEBHOOK, "hi").await;
         assert_eq!((response.status, &*response.code()), (status, code));
-        assert_eq!(response.header("retry-after"), retry, "{code}");
+        assert_eq!(response.header("retry-after"), retry_header, "{code}");
         let response = request(server.address, "POST", GRAPHQL, "hi").await;
         assert_eq!(response.status, status);
         assert_eq!(response.json()["errors"][0]["extensions"]["code"], code);
         let error = call(&server).await.unwrap_err();
         assert_eq!(
-            (error.code(), retry.is_some()),
+            (error.code(), retry_header.is_some()),
             (
-                grpc,
+                grpc_code,
                 error.metadata().contains_key("grpc-retry-pushback-ms"),
             )
         );

@@ -70,10 +70,10 @@ async fn failures_are_graphql_errors_with_webhook_status_codes() {
     let reason = "postgres://user:hunter2@db".to_owned();
     let rejecting = |kind| MockIntake::rejecting(PushRejection::new(kind, "`query` is missing"));
     let failing = MockIntake::failing;
-    let large = SubmitError::TooLarge {
+    let too_large = SubmitError::TooLarge {
         reason: "too large".to_owned(),
     };
-    for (intake, status, expected, retry) in [
+    for (intake, status, expected_code, retry_header) in [
         (
             rejecting(PushRejectionKind::Malformed),
             400,
@@ -118,16 +118,20 @@ async fn failures_are_graphql_errors_with_webhook_status_codes() {
             "HMD-0109",
             Some("5"),
         ),
-        (failing(large), 413, "HMD-0102", None),
+        (failing(too_large), 413, "HMD-0102", None),
         (failing(SubmitError::Unknown), 504, "HMD-0110", None),
     ] {
         let server = start_server(&intake).await;
         let response = request(server.address, "POST", PATH, BODY).await;
         assert_eq!(
             (response.status, &*error_code(&response)),
-            (status, expected)
+            (status, expected_code)
         );
-        assert_eq!(response.header("retry-after"), retry, "{expected}");
+        assert_eq!(
+            response.header("retry-after"),
+            retry_header,
+            "{expected_code}"
+        );
         // I10: failure reasons go only to the node's log, never to the client.
         assert!(!String::from_utf8_lossy(&response.body).contains("hunter2"));
         assert!(intake.payloads().is_empty());

@@ -69,10 +69,10 @@ async fn failures_map_to_grpc_status_codes() {
     let reason = "postgres://user:hunter2@db".to_owned();
     let rejecting = |kind| MockIntake::rejecting(PushRejection::new(kind, "because"));
     let failing = MockIntake::failing;
-    let large = SubmitError::TooLarge {
+    let too_large = SubmitError::TooLarge {
         reason: "too large".to_owned(),
     };
-    for (intake, code, wait) in [
+    for (intake, code, expected_pushback) in [
         (
             rejecting(PushRejectionKind::Malformed),
             Code::InvalidArgument,
@@ -113,14 +113,17 @@ async fn failures_map_to_grpc_status_codes() {
             Code::Unavailable,
             Some("5000"),
         ),
-        (failing(large), Code::OutOfRange, None),
+        (failing(too_large), Code::OutOfRange, None),
         (failing(SubmitError::Unknown), Code::Unknown, None),
     ] {
         let server = run(node_with_source(&intake)).await;
         let status = publish_once(&server, "orders").await.unwrap_err();
         assert_eq!(status.code(), code, "{status:?}");
         let pushback = status.metadata().get("grpc-retry-pushback-ms");
-        assert_eq!(pushback.map(|value| value.to_str().unwrap()), wait);
+        assert_eq!(
+            pushback.map(|value| value.to_str().unwrap()),
+            expected_pushback
+        );
         // The details are a `google.rpc.Status` whose first field is the code.
         assert_eq!(status.details()[..2], [8, code as u8]);
         // I10: failure reasons go only to the node's log, never to the client.

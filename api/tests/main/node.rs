@@ -213,7 +213,7 @@ impl Node for MockNode {
             MockRouting::Peer(peer) => {
                 ForwardOutcome::Answer(handle_forwarded(&**peer, request).await)
             }
-            MockRouting::Always(forward) => forward.clone(),
+            MockRouting::Always(outcome) => outcome.clone(),
             MockRouting::Hang => std::future::pending().await,
         }
     }

@@ -74,9 +74,9 @@ async fn i8_full_log_is_ready_and_failed_log_is_not() {
 
 #[tokio::test]
 async fn node_is_not_ready_when_stopping_or_after_losing_required_lease() {
-    let status = async |lost: Option<bool>, is_stopping| {
+    let status = async |lost_lease: Option<bool>, is_stopping| {
         let mut node = mock_node([]);
-        node.leases = lost.map(|required| LeaseState {
+        node.leases = lost_lease.map(|required| LeaseState {
             owned: 0,
             renewed: false,
             required,

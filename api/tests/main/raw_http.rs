@@ -55,7 +55,7 @@ impl RawHttpClient {
         let mut byte = [0];
         match self.stream.get_ref().try_read(&mut byte) {
             Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => false,
-            other => panic!("the server answered: {other:?}"),
+            other => panic!("the server responded: {other:?}"),
         }
     }
 }

@@ -22,7 +22,7 @@ struct StreamPublisher {
 }
 
 impl StreamPublisher {
-    fn new(broadcasts: &BroadcastRegistry, offer: BroadcastOptions) -> Self {
+    fn new(broadcasts: &BroadcastRegistry, broadcast_options: BroadcastOptions) -> Self {
         let context = SinkContext {
             workflow: "w".into(),
             sink: "s".into(),
@@ -30,7 +30,7 @@ impl StreamPublisher {
             epoch: 1,
             tenure: SinkOwnership::Owner,
         };
-        let broadcast = broadcasts.offer(offer, &context).unwrap();
+        let broadcast = broadcasts.offer(broadcast_options, &context).unwrap();
         Self {
             broadcast,
             next_seq: 1,
@@ -122,9 +122,9 @@ fn message(text: &str) -> (String, String) {
 #[tokio::test]
 async fn reconnecting_client_resumes_without_loss_and_is_notified_of_gaps() {
     let node = mock_node([]);
-    let mut offer = BroadcastOptions::new("orders");
-    offer.messages_max = 3;
-    let mut publisher = StreamPublisher::new(&node.broadcasts, offer);
+    let mut broadcast_options = BroadcastOptions::new("orders");
+    broadcast_options.messages_max = 3;
+    let mut publisher = StreamPublisher::new(&node.broadcasts, broadcast_options);
     let server = run(node).await;
     // A client gets an ID to resume from even before the first event.
     let mut reader = SseClient::open(server.address, "").await;
@@ -136,20 +136,20 @@ async fn reconnecting_client_resumes_without_loss_and_is_notified_of_gaps() {
     assert_eq!(reader.next_event().await, message("1"));
     publisher.publish("2");
     assert_eq!(reader.next_event().await, message("2"));
-    let second = reader.last_id.clone();
+    let second_id = reader.last_id.clone();
     drop(reader);
     for text in ["3", "4", "5"] {
         publisher.publish(text);
     }
-    let mut reader = SseClient::open(server.address, &second).await;
+    let mut reader = SseClient::open(server.address, &second_id).await;
     for text in ["3", "4", "5"] {
         assert_eq!(reader.next_event().await, message(text));
     }
     drop(reader);
     publisher.publish("6");
-    let mut reader = SseClient::open(server.address, &second).await;
+    let mut reader = SseClient::open(server.address, &second_id).await;
     let (name, data) = reader.next_event().await;
-    assert!(name == "gap" && data.contains(&second), "{name}: {data}");
+    assert!(name == "gap" && data.contains(&second_id), "{name}: {data}");
     for text in ["4", "5", "6"] {
         assert_eq!(reader.next_event().await, message(text));
     }
@@ -158,9 +158,9 @@ async fn reconnecting_client_resumes_without_loss_and_is_notified_of_gaps() {
 #[tokio::test]
 async fn rejects_invalid_and_unauthorized_requests_with_error_codes() {
     let node = mock_node([]);
-    let mut offer = BroadcastOptions::new("orders");
-    offer.admits = std::sync::Arc::new(|token| token == Some("right"));
-    let mut publisher = StreamPublisher::new(&node.broadcasts, offer);
+    let mut broadcast_options = BroadcastOptions::new("orders");
+    broadcast_options.admits = std::sync::Arc::new(|token| token == Some("right"));
+    let mut publisher = StreamPublisher::new(&node.broadcasts, broadcast_options);
     let server = run(node).await;
     for (path, status, code) in [
         ("/streams/sse", 400, "HMD-0105"),
@@ -224,9 +224,9 @@ async fn i9_subscribers_are_limited_and_disconnected_on_shutdown() {
 #[tokio::test]
 async fn cors_allows_only_configured_origins() {
     let node = mock_node([]);
-    let mut offer = BroadcastOptions::new("orders");
-    offer.origins = vec!["https://shop.example".to_owned()];
-    let _publisher = StreamPublisher::new(&node.broadcasts, offer);
+    let mut broadcast_options = BroadcastOptions::new("orders");
+    broadcast_options.origins = vec!["https://shop.example".to_owned()];
+    let _publisher = StreamPublisher::new(&node.broadcasts, broadcast_options);
     let server = run(node).await;
     for (origin, may_read) in [("https://shop.example", true), ("https://b.example", false)] {
         let origin_header = format!("origin: {origin}\r\n");

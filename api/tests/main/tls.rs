@@ -90,8 +90,8 @@ async fn is_accepted(client: &TlsConnector, address: std::net::SocketAddr) -> bo
         return false;
     }
     let mut response = Vec::new();
-    let read = stream.read_to_end(&mut response).await;
-    read.is_ok() && response.starts_with(b"HTTP/1.1 200 ")
+    let result = stream.read_to_end(&mut response).await;
+    result.is_ok() && response.starts_with(b"HTTP/1.1 200 ")
 }
 
 #[tokio::test]

@@ -171,11 +171,11 @@ async fn submit_errors_map_to_http_statuses() {
         ),
         (SubmitError::Unknown, 504, "HMD-0110", None),
     ];
-    for (error, status, code, retry) in cases {
+    for (error, status, code, retry_header) in cases {
         let server = run(mock_node([("orders", MockIntake::failing(error))])).await;
         let response = request(server.address, "POST", PATH, "x").await;
         assert_eq!((response.status, response.code().as_str()), (status, code));
-        assert_eq!(response.header("retry-after"), retry, "{code}");
+        assert_eq!(response.header("retry-after"), retry_header, "{code}");
         // I10: failure reasons go only to the node's log, never to the client.
         assert!(!String::from_utf8_lossy(&response.body).contains("hunter2"));
     }

@@ -105,19 +105,19 @@ async fn consume(factory: &dyn SourceFactory, count: usize) -> anyhow::Result<f6
     let mut source = factory.open(None, context.clone()).await?;
     // Matches the engine's setting, except with sinks that commit their offset in a transaction.
     source.mark_each(false);
-    let (mut seen, mut first) = (0, None);
-    while seen < count {
+    let (mut received, mut first_batch) = (0, None);
+    while received < count {
         let ReadOutcome::Batch(batch) = source.read(READ_LIMIT).await? else {
-            bail!("the source ended after {seen} messages");
+            bail!("the source ended after {received} messages");
         };
-        seen += batch.messages.len();
-        if seen > 0 && first.is_none() {
-            first = Some((seen, Instant::now()));
+        received += batch.messages.len();
+        if received > 0 && first_batch.is_none() {
+            first_batch = Some((received, Instant::now()));
         }
         source.acknowledge(&batch.position).await?;
     }
-    let (before, started) = first.context("no messages were received")?;
-    let rate = (seen - before) as f64 / started.elapsed().as_secs_f64();
+    let (first_batch_count, started) = first_batch.context("no messages were received")?;
+    let rate = (received - first_batch_count) as f64 / started.elapsed().as_secs_f64();
     source.close().await?;
     factory.remove(&context).await?;
     Ok(rate)
@@ -125,17 +125,17 @@ async fn consume(factory: &dyn SourceFactory, count: usize) -> anyhow::Result<f6
 
 fn batches(name: &Text, count: usize, size: BatchSize) -> Vec<Batch> {
     let payloads: Vec<Bytes> = records().into_iter().map(Bytes::from).collect();
-    let message = |n: usize| {
-        let payload = payloads[n % payloads.len()].clone();
-        Message::new(format!("{name}-{n:08}"), payload)
+    let message = |index: usize| {
+        let payload = payloads[index % payloads.len()].clone();
+        Message::new(format!("{name}-{index:08}"), payload)
     };
-    let messages = (size.bytes / message(0).size()).clamp(1, size.messages);
+    let batch_len = (size.bytes / message(0).size()).clamp(1, size.messages);
     let batch = |first: usize| {
-        let record = |n: usize| SinkRecord {
-            seq: n as u64,
-            message: message(n),
+        let record = |index: usize| SinkRecord {
+            seq: index as u64,
+            message: message(index),
         };
-        let records: Vec<_> = (first..count.min(first + messages)).map(record).collect();
+        let records: Vec<_> = (first..count.min(first + batch_len)).map(record).collect();
         let token = BatchToken {
             stream: name.clone(),
             epoch: 1,
@@ -145,5 +145,5 @@ fn batches(name: &Text, count: usize, size: BatchSize) -> Vec<Batch> {
         };
         Batch { records, token }
     };
-    (0..count).step_by(messages).map(batch).collect()
+    (0..count).step_by(batch_len).map(batch).collect()
 }

@@ -21,38 +21,38 @@ pub(super) fn run(bench: &BrokerBench<'_>, report: &mut BenchReport) -> anyhow::
     let count = bench.options.pick(50_000, 300_000);
     let server = KafkaTestBroker::start_fast();
     let brokers = json!([server.address()]);
-    let mut sinks = BenchCase::new("kafka-sink", "messages/s", PRODUCER);
-    let mut sources = BenchCase::new("kafka-source", "messages/s", CONSUMER);
+    let mut sink_case = BenchCase::new("kafka-sink", "messages/s", PRODUCER);
+    let mut source_case = BenchCase::new("kafka-source", "messages/s", CONSUMER);
     for run in 0..bench.options.runs {
         let topic = |prefix: &str| {
             let name = format!("{prefix}-{run}");
             server.create(&name, 1, &[]);
             name
         };
-        sinks.sample(PRODUCER, produce(&server, &topic("theirs"), count)?);
+        sink_case.sample(PRODUCER, produce(&server, &topic("theirs"), count)?);
         let (transactional, idempotent) = (topic("ours"), topic("apart"));
         let config = json!({"brokers": brokers, "topic": transactional});
         let rate = connector::write(bench.runtime, "kafka", &config, count)?;
-        sinks.sample("hermod", rate);
+        sink_case.sample("hermod", rate);
         // Without transactions, like the reference tool.
         let config = json!({"brokers": brokers, "topic": idempotent, "exactly_once": false});
         let rate = connector::write(bench.runtime, "kafka", &config, count)?;
-        sinks.sample("hermod-apart", rate);
+        sink_case.sample("hermod-apart", rate);
 
-        sources.sample(CONSUMER, consume(&server, &idempotent, count)?);
+        source_case.sample(CONSUMER, consume(&server, &idempotent, count)?);
         let config = json!({"brokers": brokers, "topics": [idempotent]});
         let rate = connector::read(bench.runtime, "kafka", &config, count)?;
-        sources.sample("hermod", rate);
+        source_case.sample("hermod", rate);
     }
-    report.add(&sinks)?;
-    report.add(&sources)
+    report.add(&sink_case)?;
+    report.add(&source_case)
 }
 
 /// Runs the producer tool. It first sends `count / 4` records to warm up the JIT compiler.
 fn produce(server: &KafkaTestBroker, topic: &str, count: usize) -> anyhow::Result<f64> {
     let (size, warm_up) = (RECORD_BYTES.to_string(), count / 4);
-    let (all, warm_up) = ((count + warm_up).to_string(), warm_up.to_string());
-    let mut arguments = vec!["--topic", topic, "--num-records", &all];
+    let (total, warm_up) = ((count + warm_up).to_string(), warm_up.to_string());
+    let mut arguments = vec!["--topic", topic, "--num-records", &total];
     arguments.extend(["--warmup-records", &warm_up, "--record-size", &size]);
     arguments.extend(["--throughput", "-1", "--command-property"]);
     arguments.extend(SETTINGS);

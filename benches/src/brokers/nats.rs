@@ -18,14 +18,14 @@ const IN_FLIGHT: &str = "4096";
 
 /// The NATS CLI. The Makefile provides its path.
 struct NatsCli<'a> {
-    program: String,
+    executable: String,
     server: &'a NatsTestServer,
     home: &'a Path,
 }
 
 impl NatsCli<'_> {
     fn run(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        let mut command = Command::new(&self.program);
+        let mut command = Command::new(&self.executable);
         // Keeps the CLI from reading and writing the user's settings.
         command
             .env("HOME", self.home)
@@ -59,35 +59,49 @@ impl NatsCli<'_> {
 }
 
 pub(super) fn run(bench: &BrokerBench<'_>, report: &mut BenchReport) -> anyhow::Result<()> {
-    let Some(program) = find("HERMOD_NATS") else {
+    let Some(executable) = find("HERMOD_NATS") else {
         return Ok(());
     };
     let count = bench.options.pick(50_000, 300_000);
     let (server, home) = (NatsTestServer::start(), report.fresh_dir()?);
     let tool = NatsCli {
-        program,
+        executable,
         server: &server,
         home: home.path(),
     };
-    let mut sinks = BenchCase::new("nats-sink", "messages/s", REFERENCE);
-    let mut sources = BenchCase::new("nats-source", "messages/s", REFERENCE);
+    let mut sink_case = BenchCase::new("nats-sink", "messages/s", REFERENCE);
+    let mut source_case = BenchCase::new("nats-source", "messages/s", REFERENCE);
     for run in 0..bench.options.runs {
-        let (theirs, ours) = (format!("theirs-{run}"), format!("ours-{run}"));
-        tool.create_stream(&theirs)?;
-        tool.create_stream(&ours)?;
-        let number = count.to_string();
-        let mode = ["pub", "async", &theirs, "--batch", IN_FLIGHT, "--dedup"];
-        sinks.sample(REFERENCE, tool.measure(&mode, &theirs, &number)?);
-        let config = json!({"url": server.url(), "subject": ours});
+        let (reference_stream, hermod_stream) = (format!("theirs-{run}"), format!("ours-{run}"));
+        tool.create_stream(&reference_stream)?;
+        tool.create_stream(&hermod_stream)?;
+        let count_arg = count.to_string();
+        let mode = [
+            "pub",
+            "async",
+            &reference_stream,
+            "--batch",
+            IN_FLIGHT,
+            "--dedup",
+        ];
+        sink_case.sample(
+            REFERENCE,
+            tool.measure(&mode, &reference_stream, &count_arg)?,
+        );
+        let config = json!({"url": server.url(), "subject": hermod_stream});
         let rate = connector::write(bench.runtime, "nats", &config, count)?;
-        sinks.sample("hermod", rate);
+        sink_case.sample("hermod", rate);
 
-        let rate = tool.measure(&["ordered", "--batch", IN_FLIGHT], &ours, &number)?;
-        sources.sample(REFERENCE, rate);
-        let config = json!({"url": server.url(), "stream": ours});
+        let rate = tool.measure(
+            &["ordered", "--batch", IN_FLIGHT],
+            &hermod_stream,
+            &count_arg,
+        )?;
+        source_case.sample(REFERENCE, rate);
+        let config = json!({"url": server.url(), "stream": hermod_stream});
         let rate = connector::read(bench.runtime, "nats", &config, count)?;
-        sources.sample("hermod", rate);
+        source_case.sample("hermod", rate);
     }
-    report.add(&sinks)?;
-    report.add(&sources)
+    report.add(&sink_case)?;
+    report.add(&source_case)
 }

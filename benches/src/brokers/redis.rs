@@ -21,26 +21,26 @@ const REFERENCE: &str = "redis-benchmark";
 const BATCH_ENTRIES: usize = 800;
 
 pub(super) fn run(bench: &BrokerBench<'_>, report: &mut BenchReport) -> anyhow::Result<()> {
-    for (workload, sync) in [("redis-sink", "everysec"), ("redis-synced", "always")] {
+    for (workload, fsync_policy) in [("redis-sink", "everysec"), ("redis-synced", "always")] {
         // Disables AOF rewrites, which would otherwise start in the middle of a measurement.
         let settings = [
             ("save", ""),
             ("appendonly", "yes"),
-            ("appendfsync", sync),
+            ("appendfsync", fsync_policy),
             ("auto-aof-rewrite-percentage", "0"),
         ];
         let server = RedisTestServer::start_with(&settings);
-        let mut sinks = BenchCase::new(workload, "messages/s", REFERENCE);
-        let mut sources = BenchCase::new("redis-source", "messages/s", REFERENCE);
+        let mut sink_case = BenchCase::new(workload, "messages/s", REFERENCE);
+        let mut source_case = BenchCase::new("redis-source", "messages/s", REFERENCE);
         for _ in 0..bench.options.runs {
-            write(bench, &server, &mut sinks)?;
-            if sync == "everysec" {
-                read(bench, &server, &mut sources)?;
+            write(bench, &server, &mut sink_case)?;
+            if fsync_policy == "everysec" {
+                read(bench, &server, &mut source_case)?;
             }
             server.cli(&["FLUSHALL"]);
         }
-        report.add(&sinks)?;
-        report.add(&sources)?;
+        report.add(&sink_case)?;
+        report.add(&source_case)?;
     }
     Ok(())
 }
@@ -56,10 +56,10 @@ fn write(
 ) -> anyhow::Result<()> {
     let (count, payload) = (count(bench), "x".repeat(RECORD_BYTES));
     let id = "bench-0000000-0-00000000";
-    let add = ["XADD", "theirs", "*", "id", id, "payload", &payload];
+    let xadd = ["XADD", "theirs", "*", "id", id, "payload", &payload];
     case.sample(
         REFERENCE,
-        run_benchmark(server, count, BATCH_ENTRIES, &add)?,
+        run_benchmark(server, count, BATCH_ENTRIES, &xadd)?,
     );
     // The second subject writes like the reference tool, without a deduplication key per message.
     for (subject, stream, deduplicate) in

@@ -25,14 +25,14 @@ pub(super) fn run(command: &mut Command) -> anyhow::Result<String> {
 
 /// Returns the last number that appears between `before` and `after`.
 pub(super) fn parse_rate(output: &str, before: &str, after: &str) -> anyhow::Result<f64> {
-    let number = |line: &str| {
+    let parse_line = |line: &str| {
         let end = line.rfind(after)?;
         let start = line[..end].rfind(before)? + before.len();
         let digits = line[start..end].replace(',', "");
         digits.trim().parse().ok()
     };
-    let found = output.lines().rev().find_map(number);
-    found.with_context(|| {
+    let rate = output.lines().rev().find_map(parse_line);
+    rate.with_context(|| {
         format!("no number between `{before}` and `{after}` in the output: {output}")
     })
 }

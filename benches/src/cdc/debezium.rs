@@ -23,10 +23,10 @@ pub(super) struct DebeziumRunner {
 
 impl DebeziumRunner {
     pub(super) fn find() -> Option<Self> {
-        let classes = std::env::var(CLASSPATH_VARIABLE)
+        let classpath = std::env::var(CLASSPATH_VARIABLE)
             .ok()
             .filter(|path| !path.is_empty())?;
-        Some(Self { classpath: classes })
+        Some(Self { classpath })
     }
 
     /// Captures a fraction of `rows` changes and returns the changes per second.
@@ -49,7 +49,7 @@ impl DebeziumRunner {
         settings: &[(&str, String)],
         count: u64,
     ) -> anyhow::Result<Duration> {
-        let mut text = format!(
+        let mut properties = format!(
             "name=bench\ntopic.prefix=bench\noffset.storage=org.apache.kafka.connect.storage.FileOffsetBackingStore\n\
              offset.storage.file.filename={0}/offsets\noffset.flush.interval.ms=1000\n\
              schema.history.internal=io.debezium.storage.file.history.FileSchemaHistory\n\
@@ -58,10 +58,10 @@ impl DebeziumRunner {
             dir.display()
         );
         for (name, value) in settings {
-            text.push_str(&format!("{name}={value}\n"));
+            properties.push_str(&format!("{name}={value}\n"));
         }
         let file = dir.join("peer.properties");
-        fs::write(&file, text)?;
+        fs::write(&file, properties)?;
         let output = Command::new("java")
             .args(["-cp", &self.classpath, "Peer"])
             .arg(&file)
@@ -72,10 +72,10 @@ impl DebeziumRunner {
         let stderr = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "Debezium failed: {stderr}");
         let seconds = String::from_utf8(output.stdout)?;
-        let last = seconds.lines().last().unwrap_or_default();
-        let seconds: f64 = last
+        let last_line = seconds.lines().last().unwrap_or_default();
+        let seconds: f64 = last_line
             .parse()
-            .with_context(|| format!("`{last}` is not a valid number of seconds"))?;
+            .with_context(|| format!("`{last_line}` is not a valid number of seconds"))?;
         Ok(Duration::from_secs_f64(seconds))
     }
 }

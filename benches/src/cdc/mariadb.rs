@@ -33,7 +33,7 @@ fn insert(server: &MariaDbTestServer, rows: u64) {
 pub(super) fn stream(
     options: &BenchOptions,
     report: &mut BenchReport,
-    peer: Option<&DebeziumRunner>,
+    debezium: Option<&DebeziumRunner>,
 ) -> anyhow::Result<()> {
     let rows: u64 = options.pick(100_000, 1_000_000);
     let runtime = tokio::runtime::Runtime::new()?;
@@ -41,7 +41,7 @@ pub(super) fn stream(
     for _ in 0..options.runs {
         let server = MariaDbTestServer::start();
         server.sql(TABLE);
-        let (dir, home) = (report.fresh_dir()?, report.fresh_dir()?);
+        let (dir, debezium_dir) = (report.fresh_dir()?, report.fresh_dir()?);
         let workflow = CdcWorkflow {
             runtime: &runtime,
             kind: "mysql_cdc",
@@ -69,20 +69,23 @@ pub(super) fn stream(
             ("table.include.list", "test.orders".to_owned()),
             ("include.schema.changes", "false".to_owned()),
         ];
-        if let Some(peer) = peer {
-            peer.capture(home.path(), &settings, 1)?;
+        if let Some(debezium) = debezium {
+            debezium.capture(debezium_dir.path(), &settings, 1)?;
         }
         server.sql("FLUSH BINARY LOGS");
-        let first = binlog_files(&server).len() - 1;
+        let first_file = binlog_files(&server).len() - 1;
         insert(&server, rows);
-        let files = binlog_files(&server).split_off(first);
+        let files = binlog_files(&server).split_off(first_file);
         let rate = |elapsed: std::time::Duration| rows as f64 / elapsed.as_secs_f64();
         let mut arguments = vec!["-vv", "--base64-output=decode-rows"];
         arguments.extend(files.iter().filter_map(|file| file.to_str()));
         case.sample(READER, rate(time_client(READER, &arguments)?));
         case.sample("hermod", rate(workflow.capture(rows, || {})?));
-        if let Some(peer) = peer {
-            case.sample(DEBEZIUM, peer.rate(home.path(), &settings, rows)?);
+        if let Some(debezium) = debezium {
+            case.sample(
+                DEBEZIUM,
+                debezium.rate(debezium_dir.path(), &settings, rows)?,
+            );
         }
     }
     report.add(&case)
@@ -90,7 +93,7 @@ pub(super) fn stream(
 
 /// Returns the binlog files in order.
 fn binlog_files(server: &MariaDbTestServer) -> Vec<PathBuf> {
-    let listed = server.sql("SHOW BINARY LOGS");
-    let names = listed.lines().filter_map(|line| line.split('\t').next());
+    let listing = server.sql("SHOW BINARY LOGS");
+    let names = listing.lines().filter_map(|line| line.split('\t').next());
     names.map(|name| server.data_dir().join(name)).collect()
 }

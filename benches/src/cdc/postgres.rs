@@ -74,7 +74,7 @@ fn cdc_workflow<'a>(
 pub(super) fn stream(
     options: &BenchOptions,
     report: &mut BenchReport,
-    peer: Option<&DebeziumRunner>,
+    debezium: Option<&DebeziumRunner>,
 ) -> anyhow::Result<()> {
     let rows: u64 = options.pick(100_000, 1_000_000);
     let runtime = tokio::runtime::Runtime::new()?;
@@ -82,25 +82,25 @@ pub(super) fn stream(
     for _ in 0..options.runs {
         let server = PostgresTestServer::start_with(SETTINGS);
         server.psql(TABLE);
-        let (dir, home) = (report.fresh_dir()?, report.fresh_dir()?);
+        let (dir, debezium_dir) = (report.fresh_dir()?, report.fresh_dir()?);
         // Each reader captures one change first, so that its slot exists and streaming has started.
         let workflow = cdc_workflow(&server, &runtime, dir.path(), "never");
-        let mark = |id: i32| server.psql(&format!("INSERT INTO orders VALUES ({id})"));
+        let insert_row = |id: i32| server.psql(&format!("INSERT INTO orders VALUES ({id})"));
         workflow.capture(1, || {
             while server.psql("SELECT count(*) FROM pg_replication_slots WHERE active") == "0" {}
-            mark(-1);
+            insert_row(-1);
         })?;
         let mut settings = debezium_settings(&server);
         settings.extend([
             ("slot.name", "peer".to_owned()),
             ("snapshot.mode", "initial".to_owned()),
         ]);
-        if let Some(peer) = peer {
-            peer.capture(home.path(), &settings, 1)?;
+        if let Some(debezium) = debezium {
+            debezium.capture(debezium_dir.path(), &settings, 1)?;
         }
         server.psql("SELECT pg_create_logical_replication_slot('theirs', 'pgoutput')");
         insert(&server, rows);
-        let end = server.psql("SELECT pg_current_wal_lsn()");
+        let end_lsn = server.psql("SELECT pg_current_wal_lsn()");
         let rate = |elapsed: std::time::Duration| rows as f64 / elapsed.as_secs_f64();
         let url = server.url();
         let elapsed = time_client(
@@ -112,7 +112,7 @@ pub(super) fn stream(
                 "theirs",
                 "--start",
                 "--endpos",
-                &end,
+                &end_lsn,
                 "--file",
                 "/dev/null",
                 "--option",
@@ -123,8 +123,11 @@ pub(super) fn stream(
         )?;
         case.sample(RECEIVER, rate(elapsed));
         case.sample("hermod", rate(workflow.capture(rows, || {})?));
-        if let Some(peer) = peer {
-            case.sample(DEBEZIUM, peer.rate(home.path(), &settings, rows)?);
+        if let Some(debezium) = debezium {
+            case.sample(
+                DEBEZIUM,
+                debezium.rate(debezium_dir.path(), &settings, rows)?,
+            );
         }
     }
     report.add(&case)
@@ -134,7 +137,7 @@ pub(super) fn stream(
 pub(super) fn snapshot(
     options: &BenchOptions,
     report: &mut BenchReport,
-    peer: Option<&DebeziumRunner>,
+    debezium: Option<&DebeziumRunner>,
 ) -> anyhow::Result<()> {
     let rows: u64 = options.pick(300_000, 5_000_000);
     let runtime = tokio::runtime::Runtime::new()?;
@@ -150,14 +153,17 @@ pub(super) fn snapshot(
         let dir = report.fresh_dir()?;
         let workflow = cdc_workflow(&server, &runtime, dir.path(), "initial");
         case.sample("hermod", rate(workflow.capture(rows, || {})?));
-        if let Some(peer) = peer {
-            let home = report.fresh_dir()?;
+        if let Some(debezium) = debezium {
+            let debezium_dir = report.fresh_dir()?;
             let mut settings = debezium_settings(&server);
             settings.extend([
                 ("slot.name", "peer".to_owned()),
                 ("snapshot.mode", "initial".to_owned()),
             ]);
-            case.sample(DEBEZIUM, peer.rate(home.path(), &settings, rows)?);
+            case.sample(
+                DEBEZIUM,
+                debezium.rate(debezium_dir.path(), &settings, rows)?,
+            );
         }
         server.psql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots");
     }

@@ -45,20 +45,20 @@ impl CdcWorkflow<'_> {
             log: Some(log.clone()),
             ..EngineOptions::default()
         });
-        let null = Arc::new(NullSinkFactory::default());
+        let null_sink = Arc::new(NullSinkFactory::default());
         let plan = plan(
             BufferPlan::FILE,
             AcknowledgmentLevel::Delivered,
             self.factory()?,
-            null.clone(),
+            null_sink.clone(),
         );
         let started = Instant::now();
         let elapsed = self.runtime.block_on(async {
             let workflow = engine.start(plan).await?;
             on_start();
-            while null.count() < count {
+            while null_sink.count() < count {
                 tokio::select! {
-                    ended = workflow.ended() => match ended {
+                    outcome = workflow.ended() => match outcome {
                         WorkflowOutcome::Failed { error } => bail!("the CDC workflow failed: {error}"),
                         _ => bail!("the CDC workflow stopped unexpectedly"),
                     },
@@ -70,9 +70,9 @@ impl CdcWorkflow<'_> {
             Ok(elapsed)
         })?;
         ensure!(
-            null.count() == count,
+            null_sink.count() == count,
             "received {} messages, expected {count}",
-            null.count()
+            null_sink.count()
         );
         drop(engine);
         log.close()?;

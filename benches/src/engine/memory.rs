@@ -60,9 +60,9 @@ pub(crate) enum SourceLimit {
 pub(crate) struct MemorySourceFactory {
     messages: Arc<Vec<Message>>,
     limit: SourceLimit,
-    in_flight_max: u64,
+    max_in_flight: u64,
     counts: Arc<SourceCounters>,
-    opened: OnceLock<Instant>,
+    opened_at: OnceLock<Instant>,
 }
 
 #[derive(Default)]
@@ -72,14 +72,14 @@ struct SourceCounters {
 }
 
 impl MemorySourceFactory {
-    pub(crate) fn new(messages: Arc<Vec<Message>>, limit: SourceLimit, in_flight_max: u64) -> Self {
-        let (counts, opened) = (Arc::default(), OnceLock::new());
+    pub(crate) fn new(messages: Arc<Vec<Message>>, limit: SourceLimit, max_in_flight: u64) -> Self {
+        let (counts, opened_at) = (Arc::default(), OnceLock::new());
         Self {
             messages,
             limit,
-            in_flight_max,
+            max_in_flight,
             counts,
-            opened,
+            opened_at,
         }
     }
 
@@ -89,8 +89,8 @@ impl MemorySourceFactory {
             messages: self.messages.clone(),
             next: 0,
             limit: self.limit,
-            opened: *self.opened.get_or_init(Instant::now),
-            in_flight_max: self.in_flight_max,
+            opened_at: *self.opened_at.get_or_init(Instant::now),
+            max_in_flight: self.max_in_flight,
             counts: self.counts.clone(),
         }
     }
@@ -105,7 +105,7 @@ impl MemorySourceFactory {
 
     /// Returns when the source was opened.
     pub(crate) fn opened_at(&self) -> anyhow::Result<Instant> {
-        self.opened
+        self.opened_at
             .get()
             .copied()
             .context("the source was never opened")
@@ -135,8 +135,8 @@ struct MemorySource {
     messages: Arc<Vec<Message>>,
     next: u64,
     limit: SourceLimit,
-    opened: Instant,
-    in_flight_max: u64,
+    opened_at: Instant,
+    max_in_flight: u64,
     counts: Arc<SourceCounters>,
 }
 
@@ -145,7 +145,7 @@ impl MemorySource {
     fn remaining(&self) -> u64 {
         match self.limit {
             SourceLimit::Messages(count) => count - self.next,
-            SourceLimit::Time(duration) if self.opened.elapsed() >= duration => 0,
+            SourceLimit::Time(duration) if self.opened_at.elapsed() >= duration => 0,
             SourceLimit::Time(_) => u64::MAX,
         }
     }
@@ -159,20 +159,20 @@ impl Source for MemorySource {
             return Ok(ReadOutcome::End);
         }
         let in_flight = self.next - self.counts.acknowledged.load(Ordering::Acquire);
-        let capacity = self.in_flight_max - in_flight;
+        let capacity = self.max_in_flight - in_flight;
         if capacity == 0 {
             // Only an acknowledgment frees capacity, and it is delivered to this same source, so
             // the caller has to cancel this read first.
             std::future::pending::<()>().await;
         }
         let size = self.messages[0].size();
-        let batch_max = limit.messages.min((limit.bytes / size).max(1)) as u64;
+        let max_batch = limit.messages.min((limit.bytes / size).max(1)) as u64;
         // Emit the window in chunks as it frees up, so that one chunk is written while another is
         // synced.
-        let chunk = (self.in_flight_max / 4).max(1);
-        let end = self.next + batch_max.min(capacity).min(chunk).min(remaining);
-        let at = |n: u64| self.messages[n as usize % self.messages.len()].clone();
-        let messages = (self.next..end).map(at).collect();
+        let chunk = (self.max_in_flight / 4).max(1);
+        let end = self.next + max_batch.min(capacity).min(chunk).min(remaining);
+        let message_at = |index: u64| self.messages[index as usize % self.messages.len()].clone();
+        let messages = (self.next..end).map(message_at).collect();
         self.next = end;
         self.counts.emitted.store(end, Ordering::Release);
         Ok(ReadOutcome::Batch(SourceBatch {

@@ -37,7 +37,7 @@ impl IngestSubject {
 /// Hermod under test, with the path of its sink's output.
 pub(super) struct HermodSubject {
     pub(super) subject: IngestSubject,
-    delivered: PathBuf,
+    output_path: PathBuf,
 }
 
 /// Starts nginx with one worker that reads and discards the body.
@@ -76,12 +76,12 @@ pub(super) fn redis_is_installed() -> bool {
 /// Starts Redis with an fsync before each reply, behind webdis with two threads and eight
 /// connections.
 pub(super) fn redis(dir: TempDir) -> anyhow::Result<IngestSubject> {
-    let (port, store_port) = (free_port()?, free_port()?);
+    let (port, redis_port) = (free_port()?, free_port()?);
     let mut command = Command::new("redis-server");
     command
         .args([
             "--port",
-            &store_port.to_string(),
+            &redis_port.to_string(),
             "--bind",
             "127.0.0.1",
             "--save",
@@ -89,9 +89,9 @@ pub(super) fn redis(dir: TempDir) -> anyhow::Result<IngestSubject> {
         ])
         .args(["--appendonly", "yes", "--appendfsync", "always", "--dir"])
         .arg(dir.path());
-    let store = BenchServer::start("redis", command, dir.path(), store_port)?;
+    let redis = BenchServer::start("redis", command, dir.path(), redis_port)?;
     let config = json!({
-        "redis_host": "127.0.0.1", "redis_port": store_port, "redis_auth": null,
+        "redis_host": "127.0.0.1", "redis_port": redis_port, "redis_auth": null,
         "http_host": "127.0.0.1", "http_port": port, "threads": 2, "pool_size": 8,
         "daemonize": false, "websockets": false, "database": 0, "verbosity": 0,
         "acl": [{"enabled": ["*"]}],
@@ -100,12 +100,12 @@ pub(super) fn redis(dir: TempDir) -> anyhow::Result<IngestSubject> {
     fs::write(&file, config.to_string())?;
     let mut command = Command::new("webdis");
     command.arg(&file);
-    let front = BenchServer::start("webdis", command, dir.path(), port)?;
+    let webdis = BenchServer::start("webdis", command, dir.path(), port)?;
     Ok(IngestSubject {
         name: "redis",
         method: "PUT",
         path: "/XADD/s/*/d",
-        servers: vec![front, store],
+        servers: vec![webdis, redis],
         dir,
     })
 }
@@ -113,7 +113,7 @@ pub(super) fn redis(dir: TempDir) -> anyhow::Result<IngestSubject> {
 /// Starts Hermod with a webhook source, a file sink and acknowledgment level `durable`.
 pub(super) fn hermod(dir: TempDir, binary: &Path) -> anyhow::Result<HermodSubject> {
     let port = free_port()?;
-    let delivered = dir.path().canonicalize()?.join("delivered.ndjson");
+    let output_path = dir.path().canonicalize()?.join("delivered.ndjson");
     let bundle = json!({
         "workflow": {
             "id": "bench", "name": "bench", "acknowledge": "durable",
@@ -124,7 +124,7 @@ pub(super) fn hermod(dir: TempDir, binary: &Path) -> anyhow::Result<HermodSubjec
             "edges": [{"id": "e1", "source_id": "in", "target_id": "out"}],
         },
         "sources": [{"id": "webhook", "type": "webhook", "config": {"path": "bench"}}],
-        "sinks": [{"id": "file", "type": "file", "config": {"filename": delivered}}],
+        "sinks": [{"id": "file", "type": "file", "config": {"filename": output_path}}],
     });
     fs::write(dir.path().join("bundle.json"), bundle.to_string())?;
     let mut command = Command::new(binary);
@@ -146,7 +146,10 @@ pub(super) fn hermod(dir: TempDir, binary: &Path) -> anyhow::Result<HermodSubjec
         servers,
         dir,
     };
-    Ok(HermodSubject { subject, delivered })
+    Ok(HermodSubject {
+        subject,
+        output_path,
+    })
 }
 
 impl HermodSubject {
@@ -154,7 +157,7 @@ impl HermodSubject {
     /// returns the number of distinct messages in the file.
     pub(super) fn drain(&mut self, acknowledged: u64) -> anyhow::Result<u64> {
         let started = Instant::now();
-        while line_count(&self.delivered)? < acknowledged && started.elapsed() < DRAIN_TIMEOUT {
+        while line_count(&self.output_path)? < acknowledged && started.elapsed() < DRAIN_TIMEOUT {
             std::thread::sleep(Duration::from_millis(100));
         }
         let status = self.subject.servers[0].terminate()?;
@@ -165,7 +168,7 @@ impl HermodSubject {
             fs::read_to_string(log).unwrap_or_default()
         );
         let mut ids = HashSet::new();
-        for line in BufReader::new(File::open(&self.delivered)?).lines() {
+        for line in BufReader::new(File::open(&self.output_path)?).lines() {
             let line = line?;
             let id = line
                 .strip_prefix(r#"{"id":""#)

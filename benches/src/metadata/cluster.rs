@@ -22,12 +22,12 @@ pub(super) struct RaftBenchCluster {
 
 /// Starts a cluster with the default settings.
 pub(super) async fn start(dir: &Path) -> anyhow::Result<RaftBenchCluster> {
-    let mut founders = Vec::new();
+    let mut initial_members = Vec::new();
     for index in 0..NODES {
-        founders.push((format!("n{index}"), format!("127.0.0.1:{}", free_port()?)));
+        initial_members.push((format!("n{index}"), format!("127.0.0.1:{}", free_port()?)));
     }
     let (mut nodes, mut listeners) = (Vec::new(), JoinSet::new());
-    for (name, address) in &founders {
+    for (name, address) in &initial_members {
         let identity = NodeTlsIdentity::from_secret(b"the secret of the bench's cluster", name)?;
         let router = Arc::new(RpcRouter::new());
         let listener = RpcListener::bind(address, &identity, Arc::clone(&router) as _).await?;
@@ -35,7 +35,7 @@ pub(super) async fn start(dir: &Path) -> anyhow::Result<RaftBenchCluster> {
         let channel = Arc::new(RpcConnectionPool::new(&identity));
         let options = RaftOptions {
             address: Some(address.clone()),
-            founders: founders.clone(),
+            founders: initial_members.clone(),
             ..RaftOptions::new(dir.join(name), name, channel)
         };
         let node = RaftStore::open(options).await?;
@@ -60,8 +60,8 @@ impl RaftBenchCluster {
     }
 
     /// Checks that each key holds its last acknowledged value.
-    pub(super) async fn check(&self, last: &[u64]) -> anyhow::Result<()> {
-        for (index, number) in last.iter().enumerate() {
+    pub(super) async fn check(&self, last_acknowledged: &[u64]) -> anyhow::Result<()> {
+        for (index, number) in last_acknowledged.iter().enumerate() {
             let node = &self.nodes[(index + 1) % NODES];
             let key = ObjectKey::new(ObjectKind::Setting, key(index));
             let object = node.get(&key, ReadConsistency::Latest).await?;

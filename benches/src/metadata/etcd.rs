@@ -29,13 +29,13 @@ pub(super) fn start(dir: TempDir) -> anyhow::Result<EtcdCluster> {
     let peers: Vec<_> = ports
         .iter()
         .enumerate()
-        .map(|(index, (_, peer))| format!("n{index}=http://127.0.0.1:{peer}"))
+        .map(|(index, (_, peer_port))| format!("n{index}=http://127.0.0.1:{peer_port}"))
         .collect();
     let mut servers = Vec::new();
-    for (index, (client, peer)) in ports.into_iter().enumerate() {
+    for (index, (client_port, peer_port)) in ports.into_iter().enumerate() {
         let (client_url, peer_url) = (
-            format!("http://127.0.0.1:{client}"),
-            format!("http://127.0.0.1:{peer}"),
+            format!("http://127.0.0.1:{client_port}"),
+            format!("http://127.0.0.1:{peer_port}"),
         );
         let mut command = Command::new("etcd");
         command
@@ -55,7 +55,7 @@ pub(super) fn start(dir: TempDir) -> anyhow::Result<EtcdCluster> {
         std::fs::create_dir(&directory)?;
         // etcd accepts clients only after joining the cluster, so spawn all members before waiting
         // for any.
-        let server = BenchServer::spawn("etcd", command, &directory, client)
+        let server = BenchServer::spawn("etcd", command, &directory, client_port)
             .context("cannot start etcd, the reference; on Debian: apt-get install etcd-server")?;
         servers.push(server);
     }
@@ -116,19 +116,19 @@ impl EtcdConnection {
         &mut self,
         prefix: &str,
         limit: u8,
-        times: usize,
+        repetitions: usize,
     ) -> anyhow::Result<Vec<f64>> {
         // etcdserverpb.RangeRequest: key = 1, range_end = 2, limit = 3.
         let mut message = Vec::new();
         encode_field(&mut message, 1, prefix.as_bytes());
-        let mut end = prefix.as_bytes().to_vec();
-        if let Some(last) = end.last_mut() {
+        let mut range_end = prefix.as_bytes().to_vec();
+        if let Some(last) = range_end.last_mut() {
             *last += 1;
         }
-        encode_field(&mut message, 2, &end);
+        encode_field(&mut message, 2, &range_end);
         message.extend([3 << 3, limit & 0x7f | 0x80, limit >> 7]);
         let mut latencies = Vec::new();
-        for _ in 0..times {
+        for _ in 0..repetitions {
             let started = Instant::now();
             let response = self.call("Range", &message).await?;
             latencies.push(started.elapsed().as_secs_f64() * 1e3);
@@ -165,8 +165,8 @@ impl EtcdConnection {
 }
 
 /// Appends a length-delimited Protobuf field.
-fn encode_field(message: &mut Vec<u8>, number: u8, value: &[u8]) {
-    message.push(number << 3 | 2);
+fn encode_field(message: &mut Vec<u8>, field_number: u8, value: &[u8]) {
+    message.push(field_number << 3 | 2);
     let mut length = value.len();
     while length >= 0x80 {
         message.push(length as u8 | 0x80);

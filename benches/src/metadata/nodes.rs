@@ -60,7 +60,7 @@ pub(super) async fn start(dir: TempDir, binary: &Path) -> anyhow::Result<Process
         server.wait_until_listening()?;
         wait_until_ready(server.port).await?;
     }
-    let client = |arguments: &[&str], port: u16| {
+    let run_cli = |arguments: &[&str], port: u16| {
         let mut command = Command::new(binary);
         command
             .args(arguments)
@@ -74,8 +74,8 @@ pub(super) async fn start(dir: TempDir, binary: &Path) -> anyhow::Result<Process
         Ok(())
     };
     let port = servers[0].port;
-    client(&["setup"], port)?;
-    client(&["login", "--user", "admin"], port)?;
+    run_cli(&["setup"], port)?;
+    run_cli(&["login", "--user", "admin"], port)?;
     let client_config = fs::read_to_string(dir.path().join("hermod/client.toml"))?;
     let token = client_config.lines().find_map(|line| {
         let value = line.strip_prefix("token = ")?;
@@ -129,9 +129,9 @@ impl ProcessCluster {
     pub(super) async fn check(&self, clients: Vec<ApiConnection>) -> anyhow::Result<()> {
         for (index, client) in clients.into_iter().enumerate() {
             let port = self.servers[(index + 1) % NODES].port;
-            let mut other = ApiConnection::open(port, &self.token).await?;
+            let mut verifier = ApiConnection::open(port, &self.token).await?;
             let path = format!("/api/sources/{}", key(index));
-            let response = other.send(Method::GET, &path, None, None).await?;
+            let response = verifier.send(Method::GET, &path, None, None).await?;
             let etag = response.expect(StatusCode::OK)?.etag;
             ensure!(
                 etag.as_ref() == Some(&client.etag),
@@ -161,9 +161,9 @@ impl ProcessCluster {
     }
 
     /// Repeatedly fetches one page of workflows and returns each latency in milliseconds.
-    pub(super) async fn list(&self, times: usize, total: usize) -> anyhow::Result<Vec<f64>> {
+    pub(super) async fn list(&self, repetitions: usize, total: usize) -> anyhow::Result<Vec<f64>> {
         let mut latencies = Vec::new();
-        for index in 0..times {
+        for index in 0..repetitions {
             let mut client =
                 ApiConnection::open(self.servers[index % NODES].port, &self.token).await?;
             let started = Instant::now();

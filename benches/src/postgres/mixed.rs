@@ -19,7 +19,7 @@ use crate::{case::BenchCase, options::BenchOptions, report::BenchReport};
 
 const PGBENCH: &str = "pgbench";
 
-/// Every nth change is a delete.
+/// One in this many changes is a delete.
 const DELETE_EVERY: usize = 5;
 /// Approximate number of changes per row.
 const CHANGES_PER_ROW: usize = 4;
@@ -29,18 +29,18 @@ const FILL: &str = "a row of a hundred characters or so, as tables have them, wi
 
 /// Runs the `mixed` workload.
 pub(super) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
-    let size = DeliveryPlan::default().batch.messages;
-    let batches = options.pick(50, 300);
-    let rows = batches * size / CHANGES_PER_ROW;
-    let changes = changes(batches, size, rows);
+    let batch_size = DeliveryPlan::default().batch.messages;
+    let batch_count = options.pick(50, 300);
+    let rows = batch_count * batch_size / CHANGES_PER_ROW;
+    let changes = changes(batch_count, batch_size, rows);
     let dir = report.fresh_dir()?;
     let script = dir.path().canonicalize()?.join("changes.sql");
-    std::fs::write(&script, statements(size, rows))?;
+    std::fs::write(&script, statements(batch_size, rows))?;
     let server = PostgresTestServer::start();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
-    let count = (batches * size) as f64;
+    let count = (batch_count * batch_size) as f64;
     let mut case = BenchCase::new("mixed", "rows/s", PGBENCH);
     for _ in 0..options.runs {
         server.psql(&format!(
@@ -52,7 +52,7 @@ pub(super) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
         server.psql("VACUUM ANALYZE theirs, ours");
         server.psql("CHECKPOINT");
         let started = Instant::now();
-        pgbench(&server, &script, batches)?;
+        pgbench(&server, &script, batch_count)?;
         case.sample(PGBENCH, count / started.elapsed().as_secs_f64());
         server.psql("CHECKPOINT");
         let factory = factory(&server, &json!({"mapping": "auto"}))?;
@@ -77,13 +77,13 @@ fn is_delete(number: usize) -> bool {
     number % DELETE_EVERY == DELETE_EVERY - 1
 }
 
-fn changes(batches: usize, size: usize, rows: usize) -> Vec<Batch> {
+fn changes(batch_count: usize, batch_size: usize, rows: usize) -> Vec<Batch> {
     let mut key = Column::new("id", ColumnKind::Integer);
     (key.key, key.nullable, key.size) = (true, false, Some(64));
     let schema = RowSchema::new(vec![key, Column::new("note", ColumnKind::Text)]);
     let record = |number: usize| {
         let id = number * STRIDE % rows;
-        let (operation, payload) = if is_delete(number % size) {
+        let (operation, payload) = if is_delete(number % batch_size) {
             (Operation::Delete, format!(r#"{{"id":{id}}}"#))
         } else {
             let payload = format!(r#"{{"id":{id},"note":"{FILL}{number}"}}"#);
@@ -98,35 +98,37 @@ fn changes(batches: usize, size: usize, rows: usize) -> Vec<Batch> {
         }
     };
     let batch = |first: usize| Batch {
-        records: (first..first + size).map(record).collect(),
+        records: (first..first + batch_size).map(record).collect(),
         token: BatchToken {
             stream: Text::from_static("bench/1"),
             epoch: 1,
             first: first as u64,
-            last: (first + size - 1) as u64,
+            last: (first + batch_size - 1) as u64,
             position: None,
         },
     };
-    (0..batches).map(|index| batch(index * size)).collect()
+    (0..batch_count)
+        .map(|index| batch(index * batch_size))
+        .collect()
 }
 
 /// Returns a `pgbench` script for one batch, which advances the counter in `:first`.
-fn statements(size: usize, rows: usize) -> String {
-    let mut text = String::from("\\startpipeline\nBEGIN;\n");
-    for index in 0..size {
+fn statements(batch_size: usize, rows: usize) -> String {
+    let mut script = String::from("\\startpipeline\nBEGIN;\n");
+    for index in 0..batch_size {
         let id = format!("(:first::bigint + {index}) * {STRIDE} % {rows}");
-        let written = if is_delete(index) {
-            writeln!(text, "DELETE FROM theirs WHERE id = {id};")
+        let result = if is_delete(index) {
+            writeln!(script, "DELETE FROM theirs WHERE id = {id};")
         } else {
             writeln!(
-                text,
+                script,
                 "INSERT INTO theirs VALUES ({id}, '{FILL}' || :first::bigint + {index}) ON CONFLICT (id) DO UPDATE SET note = EXCLUDED.note;"
             )
         };
         // Writing to a `String` cannot fail.
-        written.ok();
+        result.ok();
     }
-    text + &format!("COMMIT;\n\\endpipeline\n\\set first :first + {size}\n")
+    script + &format!("COMMIT;\n\\endpipeline\n\\set first :first + {batch_size}\n")
 }
 
 fn pgbench(server: &PostgresTestServer, script: &Path, batches: usize) -> anyhow::Result<()> {
@@ -139,7 +141,7 @@ fn pgbench(server: &PostgresTestServer, script: &Path, batches: usize) -> anyhow
         .arg("postgres")
         .output()
         .context("cannot run `pgbench`")?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "pgbench: {errors}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "pgbench: {stderr}");
     Ok(())
 }

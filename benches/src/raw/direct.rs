@@ -18,7 +18,7 @@ const BLOCK_BYTES: usize = 4096;
 /// A preallocated file opened with `O_DIRECT`, and its write offset.
 pub(crate) struct DirectIoFile {
     file: File,
-    bytes: u64,
+    capacity: u64,
     offset: u64,
     /// One block larger than the largest group, so that it contains an aligned slice to write from.
     buffer: Vec<u8>,
@@ -30,17 +30,17 @@ impl DirectIoFile {
         Self::with_size(dir, FILE_BYTES)
     }
 
-    fn with_size(dir: &Path, bytes: u64) -> io::Result<Self> {
+    fn with_size(dir: &Path, capacity: u64) -> io::Result<Self> {
         let path = dir.join("raw-direct");
         // Evict the cached pages now, or each write would have to invalidate them.
-        fadvise(zero_filled(&path, bytes)?, 0, None, Advice::DontNeed)?;
+        fadvise(zero_filled(&path, capacity)?, 0, None, Advice::DontNeed)?;
         let file = OpenOptions::new()
             .write(true)
             .custom_flags(OFlags::DIRECT.bits() as i32)
             .open(path)?;
         Ok(Self {
             file,
-            bytes,
+            capacity,
             offset: 0,
             buffer: Vec::new(),
         })
@@ -48,19 +48,19 @@ impl DirectIoFile {
 
     /// Writes a group, zero-padded to whole blocks, and syncs it.
     pub(crate) fn commit(&mut self, group: &[u8]) -> io::Result<()> {
-        let padded = group.len().next_multiple_of(BLOCK_BYTES);
-        if self.buffer.len() < padded + BLOCK_BYTES {
-            self.buffer.resize(padded + BLOCK_BYTES, 0);
+        let padded_len = group.len().next_multiple_of(BLOCK_BYTES);
+        if self.buffer.len() < padded_len + BLOCK_BYTES {
+            self.buffer.resize(padded_len + BLOCK_BYTES, 0);
         }
-        let from = self.buffer.as_ptr().align_offset(BLOCK_BYTES);
-        let aligned = &mut self.buffer[from..from + padded];
+        let start = self.buffer.as_ptr().align_offset(BLOCK_BYTES);
+        let aligned = &mut self.buffer[start..start + padded_len];
         aligned[..group.len()].copy_from_slice(group);
         aligned[group.len()..].fill(0);
-        if self.offset + padded as u64 > self.bytes {
+        if self.offset + padded_len as u64 > self.capacity {
             self.offset = 0;
         }
         self.file.write_all_at(aligned, self.offset)?;
-        self.offset += padded as u64;
+        self.offset += padded_len as u64;
         self.file.sync_data()
     }
 }

@@ -35,8 +35,8 @@ use crate::{
 };
 
 /// Limits on memory, in MB, and on the time until the step resumes after a restart, in seconds.
-const MEMORY_MB_MAX: f64 = 500.0;
-const RESTART_SECONDS_MAX: f64 = 2.0;
+const MAX_MEMORY_MB: f64 = 500.0;
+const MAX_RESTART_SECONDS: f64 = 2.0;
 
 type OrderSourceFuture<'a, T> =
     Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
@@ -46,24 +46,24 @@ pub(super) fn run(
     (options, report): (&BenchOptions, &mut BenchReport),
 ) -> anyhow::Result<()> {
     let count = options.pick(200_000, 1_000_000);
-    let mut memory = BenchCase::new("aggregate", "MB", "limit");
-    let mut restart = BenchCase::new("restart", "s", "limit");
-    let before = resident_memory_mb()?;
+    let mut memory_case = BenchCase::new("aggregate", "MB", "limit");
+    let mut restart_case = BenchCase::new("restart", "s", "limit");
+    let baseline_mb = resident_memory_mb()?;
     for _ in 0..options.runs {
         let dir = report.fresh_dir()?;
         let orders = OrderSourceFactory(Arc::new(AtomicU64::new(count)));
         let resident_mb = runtime.block_on(count_all(dir.path(), &orders))?;
-        memory.sample("limit", MEMORY_MB_MAX);
-        memory.sample("hermod", resident_mb - before);
+        memory_case.sample("limit", MAX_MEMORY_MB);
+        memory_case.sample("hermod", resident_mb - baseline_mb);
         // Add one order that the step has not seen yet.
         orders.0.fetch_add(1, Ordering::Release);
         let started = Instant::now();
         runtime.block_on(count_all(dir.path(), &orders))?;
-        restart.sample("limit", RESTART_SECONDS_MAX);
-        restart.sample("hermod", started.elapsed().as_secs_f64());
+        restart_case.sample("limit", MAX_RESTART_SECONDS);
+        restart_case.sample("hermod", started.elapsed().as_secs_f64());
     }
-    report.add(&memory)?;
-    report.add(&restart)
+    report.add(&memory_case)?;
+    report.add(&restart_case)
 }
 
 /// Runs the workflow until the step has counted all orders and returns the resident memory at that

@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 use crate::{case::BenchCase, options::BenchOptions, report::BenchReport};
 
 /// Allowed maximum per message, in µs.
-const MICROS_MAX: f64 = 2.0;
+const MAX_MICROS: f64 = 2.0;
 
 type RateLookupFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
@@ -32,10 +32,10 @@ pub(super) fn run(
     };
     let mut case = BenchCase::new("lookup", "µs", "limit");
     for _ in 0..options.runs {
-        let one = measure(std::slice::from_ref(&lookup))?;
-        let nine = measure(&vec![lookup.clone(); 9])?;
-        case.sample("limit", MICROS_MAX);
-        case.sample("hermod", (nine - one) / 8.0);
+        let one_step_us = measure(std::slice::from_ref(&lookup))?;
+        let nine_steps_us = measure(&vec![lookup.clone(); 9])?;
+        case.sample("limit", MAX_MICROS);
+        case.sample("hermod", (nine_steps_us - one_step_us) / 8.0);
     }
     report.add(&case)
 }
@@ -50,10 +50,10 @@ struct StaticRateLookup;
 #[async_trait]
 impl Lookup for StaticRateLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
-        let facts = keys
+        let results = keys
             .iter()
             .map(|_| LookupResult::Found(json!({"rate": 19.5})));
-        Ok(facts.collect())
+        Ok(results.collect())
     }
 }
 

@@ -12,7 +12,7 @@ use anyhow::anyhow;
 use hermod_wal::{Batch, Log, LogOptions, StreamId};
 use tempfile::TempDir;
 
-use crate::steady::{self, CALLS_IN_FLIGHT};
+use crate::steady::{self, MAX_BATCHES_IN_FLIGHT};
 
 /// Size of a metadata store entry.
 const ENTRY_BYTES: usize = 512;
@@ -31,30 +31,30 @@ pub(super) enum BackgroundLoad {
 
 /// A WAL and a metadata store log on the same disk.
 pub(super) struct ColocatedLogs {
-    data: Log,
-    messages: StreamId,
-    store: Log,
-    entries: StreamId,
+    wal: Log,
+    wal_stream: StreamId,
+    store_log: Log,
+    store_stream: StreamId,
     records: &'static [Vec<u8>],
     _dir: TempDir,
 }
 
 impl ColocatedLogs {
     pub(super) fn recycling(dir: TempDir, records: &'static [Vec<u8>]) -> anyhow::Result<Self> {
-        let data = Log::open(LogOptions::new(dir.path().join("log")))?;
-        let messages = data.stream("bench")?;
-        steady::warm_up(&data, messages, records)?;
-        let store = Log::open(LogOptions {
+        let wal = Log::open(LogOptions::new(dir.path().join("log")))?;
+        let wal_stream = wal.stream("bench")?;
+        steady::warm_up(&wal, wal_stream, records)?;
+        let store_log = Log::open(LogOptions {
             segment_bytes: 4 << 20,
             spare_segments: 2,
             ..LogOptions::new(dir.path().join("store"))
         })?;
-        let entries = store.stream("raft")?;
+        let store_stream = store_log.stream("raft")?;
         Ok(Self {
-            data,
-            messages,
-            store,
-            entries,
+            wal,
+            wal_stream,
+            store_log,
+            store_stream,
             records,
             _dir: dir,
         })
@@ -62,7 +62,7 @@ impl ColocatedLogs {
 
     /// Returns the p99 latency until an entry is durable, in microseconds.
     pub(super) fn p99_us(&self, load: BackgroundLoad, window: Duration) -> anyhow::Result<f64> {
-        steady::trim_all(&self.data, self.messages)?;
+        steady::trim_all(&self.wal, self.wal_stream)?;
         let done = AtomicBool::new(load == BackgroundLoad::Idle);
         let mut latencies = thread::scope(|scope| {
             let load_thread = scope.spawn(|| self.generate_load(load, &done));
@@ -84,27 +84,27 @@ impl ColocatedLogs {
         let (started, mut latencies) = (Instant::now(), Vec::new());
         while started.elapsed() < window {
             thread::sleep(PAUSE);
-            let before = Instant::now();
+            let append_started = Instant::now();
             let mut batch = Batch::new();
-            batch.append(self.entries, &[7; ENTRY_BYTES]);
-            steady::wait(self.store.append(batch)?)?;
-            latencies.push(before.elapsed());
+            batch.append(self.store_stream, &[7; ENTRY_BYTES]);
+            steady::wait(self.store_log.append(batch)?)?;
+            latencies.push(append_started.elapsed());
         }
         Ok(latencies)
     }
 
     fn generate_load(&self, load: BackgroundLoad, done: &AtomicBool) -> anyhow::Result<()> {
-        let (mut tickets, mut call) = (VecDeque::new(), 0);
+        let (mut tickets, mut batch_index) = (VecDeque::new(), 0);
         while !done.load(Ordering::Acquire) {
-            steady::wait_for_capacity(&mut tickets, CALLS_IN_FLIGHT)?;
-            let mut batch = steady::batch(self.messages, self.records, call);
+            steady::wait_for_capacity(&mut tickets, MAX_BATCHES_IN_FLIGHT)?;
+            let mut batch = steady::batch(self.wal_stream, self.records, batch_index);
             if load == BackgroundLoad::Recycled
-                && let Some(bounds) = self.data.bounds(self.messages)
+                && let Some(bounds) = self.wal.bounds(self.wal_stream)
             {
-                batch.trim(self.messages, bounds.durable);
+                batch.trim(self.wal_stream, bounds.durable);
             }
-            tickets.push_back(self.data.append(batch)?);
-            call += 1;
+            tickets.push_back(self.wal.append(batch)?);
+            batch_index += 1;
         }
         tickets.into_iter().try_for_each(steady::wait)
     }

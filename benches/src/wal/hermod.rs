@@ -16,7 +16,7 @@ use super::cold;
 use crate::{
     drive::{measure_latencies, median_us, megabytes_per_second, run_concurrently},
     records::RECORD_BYTES,
-    steady::{self, CALLS_IN_FLIGHT, OPERATION_BYTES, wait, wait_for_capacity},
+    steady::{self, MAX_BATCHES_IN_FLIGHT, OPERATION_BYTES, wait, wait_for_capacity},
 };
 
 /// The log under test, with a single stream.
@@ -38,14 +38,14 @@ impl BenchLog {
     }
 
     /// Opens a log and warms it up, so that it writes to recycled segments.
-    pub(super) fn recycling(dir: TempDir, records: &[Vec<u8>]) -> anyhow::Result<Self> {
-        Self::fresh(dir)?.warmed(records)
+    pub(super) fn warmed_up(dir: TempDir, records: &[Vec<u8>]) -> anyhow::Result<Self> {
+        Self::fresh(dir)?.warm_up(records)
     }
 
     /// Opens and warms up a log that does not sync each group and has spare files for at least 256
     /// MiB.
-    pub(super) fn recycling_unsynced(dir: TempDir, records: &[Vec<u8>]) -> anyhow::Result<Self> {
-        Self::fresh_unsynced(dir)?.warmed(records)
+    pub(super) fn warmed_up_unsynced(dir: TempDir, records: &[Vec<u8>]) -> anyhow::Result<Self> {
+        Self::fresh_unsynced(dir)?.warm_up(records)
     }
 
     /// Opens a log in `dir` that syncs only whole segments and therefore fills faster.
@@ -61,7 +61,7 @@ impl BenchLog {
         Ok(Self { log, stream, dir })
     }
 
-    fn warmed(self, records: &[Vec<u8>]) -> anyhow::Result<Self> {
+    fn warm_up(self, records: &[Vec<u8>]) -> anyhow::Result<Self> {
         steady::warm_up(&self.log, self.stream, records)?;
         Ok(self)
     }
@@ -92,33 +92,32 @@ impl BenchLog {
         window: Duration,
     ) -> anyhow::Result<f64> {
         self.trim_all()?;
-        let latencies = measure_latencies(window, |call| {
-            let mut batch = steady::batch_of(self.stream, records, count, call);
-            self.trim_if_due(&mut batch, call * count, count);
+        let latencies = measure_latencies(window, |batch_index| {
+            let mut batch = steady::batch_of(self.stream, records, count, batch_index);
+            self.trim_if_due(&mut batch, batch_index * count, count);
             self.log.append(batch)?.wait()?;
             Ok(())
         })?;
         Ok(median_us(latencies))
     }
 
-    /// Runs `untrimmed`: batches of 64, each awaited, written to new files only. First writes
-    /// `before` records to use up the files that a new log has prepared. Returns records per
-    /// second.
+    /// Runs `untrimmed`: batches of 64, each awaited, written to new files only. First writes some
+    /// records to use up the files that a new log has prepared. Returns records per second.
     pub(super) fn untrimmed(
         dir: TempDir,
         records: &[Vec<u8>],
-        before: usize,
+        prefill_count: usize,
         window: Duration,
     ) -> anyhow::Result<f64> {
         let subject = Self::fresh(dir)?;
-        steady::fill(&subject.log, subject.stream, records, before)?;
+        steady::fill(&subject.log, subject.stream, records, prefill_count)?;
         let started = Instant::now();
-        let awaited = measure_latencies(window, |call| {
-            let batch = steady::batch(subject.stream, records, call);
+        let latencies = measure_latencies(window, |batch_index| {
+            let batch = steady::batch(subject.stream, records, batch_index);
             subject.log.append(batch)?.wait()?;
             Ok(())
         })?;
-        let rate = (awaited.len() * 64) as f64 / started.elapsed().as_secs_f64();
+        let rate = (latencies.len() * 64) as f64 / started.elapsed().as_secs_f64();
         subject.close()?;
         Ok(rate)
     }
@@ -153,16 +152,16 @@ impl BenchLog {
         while started.elapsed() < window {
             let durable = self.log.watermark().get();
             // Waiting for the first new batch also waits for all earlier ones.
-            let mut first = None;
+            let mut first_ticket = None;
             while end.saturating_sub(durable) < max_in_flight as u64 {
                 let mut batch = self.single_record_batch(&records[appended % records.len()]);
                 self.trim_if_due(&mut batch, appended, 1);
                 let ticket = self.log.append(batch)?;
                 end = ticket.lsn().get() + 1;
-                first.get_or_insert(ticket);
+                first_ticket.get_or_insert(ticket);
                 appended += 1;
             }
-            first.map_or(Ok(()), wait)?;
+            first_ticket.map_or(Ok(()), wait)?;
         }
         // An empty batch becomes durable only after all earlier batches.
         wait(self.log.append(Batch::new())?)?;
@@ -171,13 +170,20 @@ impl BenchLog {
     }
 
     /// Runs `w3`: bulk writes with one sync at the end.
-    pub(super) fn bulk(self, records: &[Vec<u8>], calls: usize) -> anyhow::Result<(Self, f64)> {
+    pub(super) fn bulk(
+        self,
+        records: &[Vec<u8>],
+        batch_count: usize,
+    ) -> anyhow::Result<(Self, f64)> {
         self.trim_all()?;
         let started = Instant::now();
         let mut tickets = VecDeque::new();
-        for call in 0..calls {
-            wait_for_capacity(&mut tickets, CALLS_IN_FLIGHT)?;
-            tickets.push_back(self.log.append(steady::batch(self.stream, records, call))?);
+        for batch_index in 0..batch_count {
+            wait_for_capacity(&mut tickets, MAX_BATCHES_IN_FLIGHT)?;
+            tickets.push_back(
+                self.log
+                    .append(steady::batch(self.stream, records, batch_index))?,
+            );
         }
         tickets.into_iter().try_for_each(wait)?;
         // With `SyncPolicy::Os`, closing the log is what syncs it.
@@ -185,7 +191,7 @@ impl BenchLog {
         let elapsed = started.elapsed();
         Ok((
             Self::open(self.dir, unsynced)?,
-            megabytes_per_second(calls * 64, elapsed),
+            megabytes_per_second(batch_count * 64, elapsed),
         ))
     }
 
@@ -200,16 +206,16 @@ impl BenchLog {
             .log
             .bounds(self.stream)
             .map_or(Seq::ZERO, |bounds| bounds.next);
-        let (started, produced) = (Instant::now(), AtomicBool::new(false));
+        let (started, producer_done) = (Instant::now(), AtomicBool::new(false));
         let count = thread::scope(|scope| {
-            let consumer = scope.spawn(|| self.read_and_trim(from, &produced));
-            let appended = measure_latencies(window, |call| {
+            let consumer = scope.spawn(|| self.read_and_trim(from, &producer_done));
+            let appended = measure_latencies(window, |batch_index| {
                 self.log
-                    .append(steady::batch(self.stream, records, call))?
+                    .append(steady::batch(self.stream, records, batch_index))?
                     .wait()?;
                 Ok(())
             });
-            produced.store(true, Ordering::Release);
+            producer_done.store(true, Ordering::Release);
             let count = consumer
                 .join()
                 .map_err(|_| anyhow!("the consumer panicked"))??;
@@ -222,39 +228,40 @@ impl BenchLog {
         Ok(count as f64 / started.elapsed().as_secs_f64())
     }
 
-    fn read_and_trim(&self, from: Seq, produced: &AtomicBool) -> anyhow::Result<usize> {
+    fn read_and_trim(&self, from: Seq, producer_finished: &AtomicBool) -> anyhow::Result<usize> {
         let mut reader = self.log.reader(self.stream, from);
-        let (mut count, mut trimmed) = (0, None);
+        let (mut count, mut last_trim) = (0, None);
         loop {
-            let producer_done = produced.load(Ordering::Acquire);
-            let read = reader.read(LogReadLimit {
+            let producer_done = producer_finished.load(Ordering::Acquire);
+            let records = reader.read(LogReadLimit {
                 records: 512,
                 bytes: 1 << 20,
             })?;
-            if read.is_empty() {
+            if records.is_empty() {
                 if producer_done {
-                    return trimmed.map_or(Ok(count), |ticket| wait(ticket).map(|()| count));
+                    return last_trim.map_or(Ok(count), |ticket| wait(ticket).map(|()| count));
                 }
                 let arrival = self.log.arrival(self.stream, reader.position());
                 arrival.wait_timeout(Duration::from_millis(10))?;
                 continue;
             }
             ensure!(
-                read.iter()
+                records
+                    .iter()
                     .all(|record| record.payload.len() == RECORD_BYTES)
             );
-            count += read.len();
+            count += records.len();
             let mut batch = Batch::with_capacity(OPERATION_BYTES);
             batch.trim(self.stream, reader.position());
-            trimmed = Some(self.log.append(batch)?);
+            last_trim = Some(self.log.append(batch)?);
         }
     }
 
     /// Adds a trim of the durable records, like a caught-up consumer, whenever `count` more records
     /// cross a 16 MiB boundary.
-    fn trim_if_due(&self, batch: &mut Batch, before: usize, count: usize) {
-        let reached = |records| records / steady::RECORDS_PER_TRIM;
-        if reached(before) < reached(before + count)
+    fn trim_if_due(&self, batch: &mut Batch, appended: usize, count: usize) {
+        let trim_period = |records| records / steady::RECORDS_PER_TRIM;
+        if trim_period(appended) < trim_period(appended + count)
             && let Some(bounds) = self.log.bounds(self.stream)
         {
             batch.trim(self.stream, bounds.durable);
@@ -290,12 +297,15 @@ impl ClosedBenchLog {
         let mut reader = subject.log.reader(subject.stream, Seq::ZERO);
         let mut scanned = 0;
         while scanned < count {
-            let read = reader.read(LogReadLimit {
+            let records = reader.read(LogReadLimit {
                 records: 4096,
                 bytes: 1 << 20,
             })?;
-            ensure!(!read.is_empty(), "the log has {scanned} of {count} records");
-            scanned += read.len();
+            ensure!(
+                !records.is_empty(),
+                "the log has {scanned} of {count} records"
+            );
+            scanned += records.len();
         }
         let rate = megabytes_per_second(count, started.elapsed());
         drop(reader);

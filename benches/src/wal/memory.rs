@@ -46,12 +46,12 @@ pub(crate) fn serve(dir: &Path) -> anyhow::Result<u64> {
     let mut readers: Vec<_> = starts.map(|from| log.reader(stream, from)).collect();
     for _ in 0..READS {
         for reader in &mut readers {
-            let read = reader.read(LogReadLimit {
+            let records = reader.read(LogReadLimit {
                 records: usize::MAX,
                 bytes: READ_BYTES,
             })?;
             ensure!(
-                !read.is_empty(),
+                !records.is_empty(),
                 "a reader reached the end of the log too early"
             );
         }

@@ -55,17 +55,15 @@ impl PeerCatalog {
             .output()
             .with_context(|| format!("cannot run `{}` ({BINARY_VARIABLE})", binary.display()))?;
         ensure!(output.status.success(), "`{}` failed", binary.display());
-        let offers = parse_supported(&String::from_utf8(output.stdout)?)?;
-        Ok(Some(Self {
-            binary,
-            supported: offers,
-        }))
+        let supported = parse_supported(&String::from_utf8(output.stdout)?)?;
+        Ok(Some(Self { binary, supported }))
     }
 
     /// Returns the peers that support `workload`.
     pub(super) fn supporting(&self, workload: &str) -> impl Iterator<Item = &'static str> {
-        let supports =
-            move |(name, offered): &(&'static str, String)| (offered == workload).then_some(*name);
+        let supports = move |(name, supported_workload): &(&'static str, String)| {
+            (supported_workload == workload).then_some(*name)
+        };
         self.supported.iter().filter_map(supports)
     }
 

@@ -19,8 +19,8 @@ pub(super) fn groups(
     mut commit: impl FnMut(&[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<f64> {
     let mut frames = Vec::new();
-    let latencies = measure_latencies(window, |call| {
-        frame_group(&mut frames, records, count, call);
+    let latencies = measure_latencies(window, |group_index| {
+        frame_group(&mut frames, records, count, group_index);
         commit(&frames)
     })?;
     Ok(median_us(latencies))
@@ -30,16 +30,16 @@ pub(super) fn groups(
 pub(super) fn bulk(
     raw: &mut PreallocatedFile,
     records: &[Vec<u8>],
-    calls: usize,
+    batch_count: usize,
 ) -> anyhow::Result<f64> {
     let started = Instant::now();
     let mut frames = Vec::new();
-    for call in 0..calls {
-        frame_group(&mut frames, records, 64, call);
+    for batch_index in 0..batch_count {
+        frame_group(&mut frames, records, 64, batch_index);
         raw.write(&frames)?;
     }
     raw.sync()?;
-    Ok(megabytes_per_second(calls * 64, started.elapsed()))
+    Ok(megabytes_per_second(batch_count * 64, started.elapsed()))
 }
 
 /// Runs `w5`: batches of 64, each synced.
@@ -50,12 +50,12 @@ pub(super) fn batches(
 ) -> anyhow::Result<f64> {
     let started = Instant::now();
     let mut frames = Vec::new();
-    let synced = measure_latencies(window, |call| {
-        frame_group(&mut frames, records, 64, call);
+    let latencies = measure_latencies(window, |batch_index| {
+        frame_group(&mut frames, records, 64, batch_index);
         raw.write(&frames)?;
         Ok(raw.sync()?)
     })?;
-    Ok((synced.len() * 64) as f64 / started.elapsed().as_secs_f64())
+    Ok((latencies.len() * 64) as f64 / started.elapsed().as_secs_f64())
 }
 
 /// Writes the records for the `w4` workload.
@@ -65,8 +65,8 @@ pub(super) fn fill(
     count: usize,
 ) -> anyhow::Result<()> {
     let mut frames = Vec::new();
-    for call in 0..count / 64 {
-        frame_group(&mut frames, records, 64, call);
+    for batch_index in 0..count / 64 {
+        frame_group(&mut frames, records, 64, batch_index);
         raw.write(&frames)?;
     }
     Ok(raw.sync()?)

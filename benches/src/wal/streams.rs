@@ -21,7 +21,7 @@ const RECORDS_PER_TRIM: usize = 64;
 /// A log with one stream per producer.
 pub(super) struct MultiStreamLog {
     log: Log,
-    ids: Vec<StreamId>,
+    stream_ids: Vec<StreamId>,
     records: &'static [Vec<u8>],
     runtime: Runtime,
     _dir: TempDir,
@@ -29,20 +29,20 @@ pub(super) struct MultiStreamLog {
 
 impl MultiStreamLog {
     /// Opens a log and brings it into its steady state.
-    pub(super) fn recycling(
+    pub(super) fn warmed_up(
         dir: TempDir,
         records: &'static [Vec<u8>],
         count: usize,
     ) -> anyhow::Result<Self> {
         let log = Log::open(LogOptions::new(dir.path().join("log")))?;
-        let ids: Result<Vec<_>, _> = (0..count)
+        let stream_ids: Result<Vec<_>, _> = (0..count)
             .map(|n| log.stream(&format!("bench-{n}")))
             .collect();
-        let ids = ids?;
-        steady::warm_up(&log, ids[0], records)?;
+        let stream_ids = stream_ids?;
+        steady::warm_up(&log, stream_ids[0], records)?;
         Ok(Self {
             log,
-            ids,
+            stream_ids,
             records,
             runtime: Runtime::new()?,
             _dir: dir,
@@ -56,9 +56,9 @@ impl MultiStreamLog {
         let started = Instant::now();
         let total = self.runtime.block_on(async {
             let mut producers = JoinSet::new();
-            for producer in 0..self.ids.len() {
+            for producer in 0..self.stream_ids.len() {
                 let (log, records) = (self.log.clone(), self.records);
-                let stream = self.ids[producer % stream_count];
+                let stream = self.stream_ids[producer % stream_count];
                 producers.spawn(async move {
                     let mut count = 0;
                     while started.elapsed() < window {

@@ -20,7 +20,7 @@ use crate::{
 /// Number of streams and producers in `streams-1000`.
 const STREAMS: usize = 1000;
 /// Memory limit for a process that serves a 20 GiB backlog, in MB.
-const MEMORY_MAX_MB: f64 = 64.0;
+const MAX_MEMORY_MB: f64 = 64.0;
 
 impl WalBench {
     /// Runs `w1`: single records, each awaited.
@@ -29,7 +29,7 @@ impl WalBench {
         case: &mut BenchCase,
         report: &BenchReport,
     ) -> anyhow::Result<()> {
-        self.awaited(case, report, 1, None)
+        self.measure_awaited_groups(case, report, 1, None)
     }
 
     /// Runs `group`: groups of as many records as fit in `bytes`. Also measures direct I/O.
@@ -41,10 +41,10 @@ impl WalBench {
     ) -> anyhow::Result<()> {
         let dir = report.fresh_dir()?;
         let direct = DirectIoFile::create(dir.path())?;
-        self.awaited(case, report, framed_within(bytes), Some(direct))
+        self.measure_awaited_groups(case, report, framed_within(bytes), Some(direct))
     }
 
-    fn awaited(
+    fn measure_awaited_groups(
         &mut self,
         case: &mut BenchCase,
         report: &BenchReport,
@@ -141,11 +141,12 @@ impl WalBench {
         let (records, window) = (self.records, self.window);
         let dir = report.fresh_dir()?;
         let mut raw = PreallocatedFile::create(dir.path())?;
-        let before = self.options.pick(steady::RECORDS / 8, steady::RECORDS);
+        let prefill_count = self.options.pick(steady::RECORDS / 8, steady::RECORDS);
         let subjects: &mut [WalSubject<'_>] = &mut [
             (RAW, &mut || reference::batches(&mut raw, records, window)),
             (HERMOD, &mut || {
-                let rate = BenchLog::untrimmed(report.fresh_dir()?, records, before, window)?;
+                let rate =
+                    BenchLog::untrimmed(report.fresh_dir()?, records, prefill_count, window)?;
                 settle();
                 Ok(rate)
             }),
@@ -161,7 +162,7 @@ impl WalBench {
     ) -> anyhow::Result<()> {
         self.steady = None;
         let window = self.window;
-        let log = MultiStreamLog::recycling(report.fresh_dir()?, self.records, STREAMS)?;
+        let log = MultiStreamLog::warmed_up(report.fresh_dir()?, self.records, STREAMS)?;
         let subjects: &mut [WalSubject<'_>] = &mut [
             ("one-stream", &mut || log.produce(1, window)),
             (HERMOD, &mut || log.produce(STREAMS, window)),
@@ -199,17 +200,19 @@ impl WalBench {
     ) -> anyhow::Result<()> {
         self.steady = None;
         let mib = self.options.pick(64, 256);
-        let calls = (mib << 20) / (64 * RECORD_BYTES);
+        let batch_count = (mib << 20) / (64 * RECORD_BYTES);
         let dir = report.fresh_dir()?;
         let mut raw = PreallocatedFile::with_size(dir.path(), 288 << 20)?;
-        let mut hermod = Some(BenchLog::recycling_unsynced(
+        let mut hermod = Some(BenchLog::warmed_up_unsynced(
             report.fresh_dir()?,
             self.records,
         )?);
         let subjects: &mut [WalSubject<'_>] = &mut [
-            (RAW, &mut || reference::bulk(&mut raw, self.records, calls)),
+            (RAW, &mut || {
+                reference::bulk(&mut raw, self.records, batch_count)
+            }),
             (HERMOD, &mut || {
-                measure_by_value(&mut hermod, |hermod| hermod.bulk(self.records, calls))
+                measure_by_value(&mut hermod, |hermod| hermod.bulk(self.records, batch_count))
             }),
         ];
         self.interleave(case, report, mib as f64, subjects)
@@ -238,8 +241,8 @@ impl WalBench {
                 measure_by_value(&mut hermod, |hermod| hermod.scan(count))
             }),
         ];
-        for (_, warm) in &mut *subjects {
-            warm()?;
+        for (_, warm_up) in &mut *subjects {
+            warm_up()?;
         }
         self.interleave(case, report, mib as f64, subjects)
     }
@@ -273,7 +276,7 @@ impl WalBench {
         hermod.fill(self.records, (mib << 20) / RECORD_BYTES)?;
         let closed = hermod.close_and_keep()?;
         let subjects: &mut [WalSubject<'_>] = &mut [
-            (LIMIT, &mut || Ok(MEMORY_MAX_MB)),
+            (LIMIT, &mut || Ok(MAX_MEMORY_MB)),
             (HERMOD, &mut || memory::measure_peak_mb(&closed.log_dir())),
         ];
         self.interleave(case, report, mib as f64, subjects)
@@ -285,7 +288,7 @@ impl WalBench {
         }
         let dir = report.fresh_dir()?;
         let raw = Some(PreallocatedFile::create(dir.path())?);
-        let hermod = BenchLog::recycling(report.fresh_dir()?, self.records)?;
+        let hermod = BenchLog::warmed_up(report.fresh_dir()?, self.records)?;
         Ok(SteadyState {
             raw,
             hermod,

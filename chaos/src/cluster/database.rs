@@ -61,21 +61,21 @@ impl ChaosDatabase {
         if let Some((user, group)) = owner {
             chown(dir.path(), Some(user), Some(group))?;
         }
-        let data = dir.path().join("data");
+        let data_dir = dir.path().join("data");
         let command = |name: &str| {
             let mut command = Command::new(bin_dir.join(name));
             if let Some((user, group)) = owner {
                 command.uid(user).gid(group);
             }
-            command.current_dir(dir.path()).arg("-D").arg(&data);
+            command.current_dir(dir.path()).arg("-D").arg(&data_dir);
             command
         };
-        let initialize = ["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C"];
-        process::run(command("initdb").args(initialize), "")?;
-        let conf = data.join("pg_hba.conf");
-        let mut hosts = fs::read_to_string(&conf)?;
-        hosts.push_str("host all all samenet trust\n");
-        fs::write(&conf, hosts)?;
+        let initdb_args = ["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C"];
+        process::run(command("initdb").args(initdb_args), "")?;
+        let hba_path = data_dir.join("pg_hba.conf");
+        let mut hba_rules = fs::read_to_string(&hba_path)?;
+        hba_rules.push_str("host all all samenet trust\n");
+        fs::write(&hba_path, hba_rules)?;
         let port = crate::prove::node::free_port()?;
         let settings = [
             format!("port={port}"),
@@ -131,13 +131,13 @@ impl ChaosDatabase {
     }
 
     /// Runs SQL statements and returns the rows with tab-separated columns.
-    pub(super) fn sql(&self, text: &str) -> anyhow::Result<String> {
+    pub(super) fn sql(&self, statements: &str) -> anyhow::Result<String> {
         let mut command = Command::new(self.bin_dir.join("psql"));
         command
             .args(["-X", "-A", "-t", "-q", "-F", "\t", "-v", "ON_ERROR_STOP=1"])
             .args(["-f", "-"])
             .arg(self.url());
-        process::run(&mut command, text)
+        process::run(&mut command, statements)
     }
 }
 

@@ -23,13 +23,13 @@ const DRAIN_TIMEOUT: Duration = Duration::from_mins(4);
 const QUIET_PERIOD: Duration = Duration::from_secs(20);
 
 /// Maximum number of IDs that a report lists per kind of violation.
-const LISTED_IDS_MAX: usize = 20;
+const MAX_LISTED_IDS: usize = 20;
 
 /// Waits until all messages are delivered, then compares the effects with the recorded history.
 pub(super) fn drain_and_verify(
     cluster: &mut ChaosCluster,
-    sent: &PushHistory,
-    written: &RegisterHistory,
+    push_history: &PushHistory,
+    register_history: &RegisterHistory,
 ) -> anyhow::Result<ChaosReport> {
     for node in &mut cluster.nodes {
         node.wait_ready()?;
@@ -38,22 +38,22 @@ pub(super) fn drain_and_verify(
     cluster
         .balanced_client()
         .post("/api/workflows/generated/stop", &json!({}))?;
-    let (pushed, generated, dead) = drain(cluster, sent)?;
-    let registers = registers::check(written, &last_values(cluster)?);
-    let acknowledged = sent
+    let (pushed, generated, dead_letters) = drain(cluster, push_history)?;
+    let registers = registers::check(register_history, &last_values(cluster)?);
+    let acknowledged = push_history
         .pushes
         .iter()
-        .filter(|push| push.acknowledged.is_some())
+        .filter(|push| push.acknowledged_at.is_some())
         .count();
     let truncated = |lists: [&Vec<String>; 2]| -> Vec<String> {
         lists
             .into_iter()
             .flatten()
-            .take(LISTED_IDS_MAX)
+            .take(MAX_LISTED_IDS)
             .cloned()
             .collect()
     };
-    let acknowledged_writes = written
+    let acknowledged_writes = register_history
         .writes
         .iter()
         .filter(|write| write.outcome == registers::RegisterWriteOutcome::Acknowledged)
@@ -61,15 +61,19 @@ pub(super) fn drain_and_verify(
     Ok(ChaosReport {
         nemesis: "",
         rounds: 0,
-        sent: sent.pushes.len() as u64,
+        sent: push_history.pushes.len() as u64,
         acknowledged: acknowledged as u64,
         delivered: pushed.delivered,
         lost: (pushed.lost.len() + generated.lost.len()) as u64,
         lost_ids: truncated([&pushed.lost, &generated.lost]),
-        dead_lettered: dead as u64,
+        dead_lettered: dead_letters as u64,
         duplicated: pushed.duplicated,
-        duplicated_by_platform: (pushed.unexplained.len() + generated.unexplained.len()) as u64,
-        duplicated_ids: truncated([&pushed.unexplained, &generated.unexplained]),
+        duplicated_by_platform: (pushed.unexplained_duplicates.len()
+            + generated.unexplained_duplicates.len()) as u64,
+        duplicated_ids: truncated([
+            &pushed.unexplained_duplicates,
+            &generated.unexplained_duplicates,
+        ]),
         generated: generated.delivered,
         stale_effects: pushed.stale + generated.stale,
         inversions: (pushed.inversions.len() + generated.inversions.len()) as u64,
@@ -79,7 +83,7 @@ pub(super) fn drain_and_verify(
         metadata_faults: registers
             .violations
             .into_iter()
-            .take(LISTED_IDS_MAX)
+            .take(MAX_LISTED_IDS)
             .collect(),
         stale_reads: registers.stale_reads,
         api_back_ms: super::DurationSummary::default(),
@@ -87,8 +91,8 @@ pub(super) fn drain_and_verify(
         workflow_restarted_ms: super::DurationSummary::default(),
         api_gap_ms: super::DurationSummary::default(),
         workflow_gap_ms: super::DurationSummary::default(),
-        push_answers: sent.status_counts.clone(),
-        write_answers: written.status_counts.clone(),
+        push_answers: push_history.status_counts.clone(),
+        write_answers: register_history.status_counts.clone(),
         victims: std::collections::BTreeMap::new(),
         seed: 0,
         duration_s: 0,
@@ -97,7 +101,7 @@ pub(super) fn drain_and_verify(
 
 fn drain(
     cluster: &mut ChaosCluster,
-    sent: &PushHistory,
+    push_history: &PushHistory,
 ) -> anyhow::Result<(DeliveryVerdict, DeliveryVerdict, usize)> {
     let started = Instant::now();
     let mut quiet_since = None;
@@ -107,17 +111,17 @@ fn drain(
         }
         let backlog = remaining_backlog(cluster);
         if matches!(&backlog, Ok(None)) {
-            let since = *quiet_since.get_or_insert_with(Instant::now);
-            let (pushed, generated, dead) = compare(cluster, sent)?;
+            let quiet_start = *quiet_since.get_or_insert_with(Instant::now);
+            let (pushed, generated, dead_letters) = compare(cluster, push_history)?;
             let nothing_lost = pushed.lost.is_empty() && generated.lost.is_empty();
-            if nothing_lost || since.elapsed() > QUIET_PERIOD {
-                return Ok((pushed, generated, dead));
+            if nothing_lost || quiet_start.elapsed() > QUIET_PERIOD {
+                return Ok((pushed, generated, dead_letters));
             }
         } else {
             quiet_since = None;
         }
         if started.elapsed() > DRAIN_TIMEOUT {
-            let (pushed, generated, _) = compare(cluster, sent)?;
+            let (pushed, generated, _) = compare(cluster, push_history)?;
             bail!(
                 "the cluster did not drain: {}; {} pushed and {} generated messages are missing",
                 match backlog {
@@ -155,25 +159,25 @@ fn remaining_backlog(cluster: &ChaosCluster) -> anyhow::Result<Option<String>> {
 
 fn compare(
     cluster: &ChaosCluster,
-    sent: &PushHistory,
+    push_history: &PushHistory,
 ) -> anyhow::Result<(DeliveryVerdict, DeliveryVerdict, usize)> {
-    let mut dead = HashSet::new();
-    collect_dead_letters(cluster, "pushed", &mut dead)?;
-    collect_dead_letters(cluster, "generated", &mut dead)?;
+    let mut dead_letters = HashSet::new();
+    collect_dead_letters(cluster, "pushed", &mut dead_letters)?;
+    collect_dead_letters(cluster, "generated", &mut dead_letters)?;
     let database = &cluster.database;
     let pushed = SinkEffects::read(database, "pushed", "pushed", "key")?;
     let generated = SinkEffects::read(database, "generated", "generated", "'g'")?;
     Ok((
-        pushed.verify_pushed(&sent.pushes, &dead),
-        generated.verify_generated(&dead),
-        dead.len(),
+        pushed.verify_pushed(&push_history.pushes, &dead_letters),
+        generated.verify_generated(&dead_letters),
+        dead_letters.len(),
     ))
 }
 
 fn collect_dead_letters(
     cluster: &ChaosCluster,
     workflow: &str,
-    dead: &mut HashSet<String>,
+    dead_letters: &mut HashSet<String>,
 ) -> anyhow::Result<()> {
     let path = format!("/api/workflows/{workflow}/dead-letters?closed=true&limit=1000");
     let page = cluster.balanced_client().get(&path)?;
@@ -195,7 +199,7 @@ fn collect_dead_letters(
     let ids = entries
         .iter()
         .filter_map(|entry| entry["message_id"].as_str());
-    dead.extend(ids.map(str::to_owned));
+    dead_letters.extend(ids.map(str::to_owned));
     Ok(())
 }
 
@@ -203,7 +207,7 @@ fn collect_dead_letters(
 fn last_values(cluster: &ChaosCluster) -> anyhow::Result<Vec<u64>> {
     let started = Instant::now();
     loop {
-        let mut all = Vec::new();
+        let mut values_by_node = Vec::new();
         for node in 0..NODES {
             let mut client = cluster.node_client(node);
             let values = (0..REGISTERS)
@@ -212,14 +216,17 @@ fn last_values(cluster: &ChaosCluster) -> anyhow::Result<Vec<u64>> {
                     registers::value(&client.get(&path)?)
                 })
                 .collect::<anyhow::Result<Vec<u64>>>()?;
-            all.push(values);
+            values_by_node.push(values);
         }
-        if all.iter().all(|values| *values == all[0]) {
-            return Ok(all.swap_remove(0));
+        if values_by_node
+            .iter()
+            .all(|values| *values == values_by_node[0])
+        {
+            return Ok(values_by_node.swap_remove(0));
         }
         ensure!(
             started.elapsed() < OPERATION_TIMEOUT,
-            "the nodes disagree on the register values: {all:?}"
+            "the nodes disagree on the register values: {values_by_node:?}"
         );
         std::thread::sleep(Duration::from_millis(100));
     }

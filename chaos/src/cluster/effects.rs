@@ -31,7 +31,7 @@ pub(super) struct OffsetUpdate {
 #[derive(Default)]
 pub(super) struct SinkEffects {
     pub(super) rows: Vec<SinkRow>,
-    pub(super) changes: Vec<OffsetUpdate>,
+    pub(super) offset_updates: Vec<OffsetUpdate>,
 }
 
 /// Result of checking one workflow's output.
@@ -44,7 +44,7 @@ pub(super) struct DeliveryVerdict {
     /// Number of duplicate rows.
     pub(super) duplicated: u64,
     /// Messages with more rows than requests, whose duplicates the sender cannot have caused.
-    pub(super) unexplained: Vec<String>,
+    pub(super) unexplained_duplicates: Vec<String>,
     /// Rows written under a superseded epoch of their stream, or under no epoch.
     pub(super) stale: u64,
     /// Messages that appear after a later message with the same key in the same stream.
@@ -64,7 +64,7 @@ impl SinkEffects {
         let rows = database.sql(&format!(
             "SELECT seq, xact, {key}, n FROM {table} ORDER BY seq"
         ))?;
-        let row = |line: &str| {
+        let parse_row = |line: &str| {
             let mut columns = line.split('\t');
             Some(SinkRow {
                 seq: columns.next()?.parse().ok()?,
@@ -73,10 +73,10 @@ impl SinkEffects {
                 n: columns.next()?.parse().ok()?,
             })
         };
-        let changes = database.sql(&format!(
+        let offset_updates = database.sql(&format!(
             "SELECT xact, epoch, stream FROM token_history WHERE workflow = '{workflow}' AND stream <> '' ORDER BY serial"
         ))?;
-        let change = |line: &str| {
+        let parse_update = |line: &str| {
             let mut columns = line.split('\t');
             Some(OffsetUpdate {
                 xact: columns.next()?.parse().ok()?,
@@ -87,12 +87,12 @@ impl SinkEffects {
         Ok(Self {
             rows: rows
                 .lines()
-                .map(row)
+                .map(parse_row)
                 .collect::<Option<_>>()
                 .context("cannot parse the sink's rows")?,
-            changes: changes
+            offset_updates: offset_updates
                 .lines()
-                .map(change)
+                .map(parse_update)
                 .collect::<Option<_>>()
                 .context("cannot parse the offset history")?,
         })
@@ -100,24 +100,24 @@ impl SinkEffects {
 
     /// Counts the rows from stale writers and groups the rows by stream in commit order.
     fn by_stream(&self, verdict: &mut DeliveryVerdict) -> HashMap<&str, Vec<&SinkRow>> {
-        let mut highest: HashMap<&str, u64> = HashMap::new();
-        let mut written: HashMap<u64, (usize, &str)> = HashMap::new();
-        let mut stale: HashSet<u64> = HashSet::new();
-        for (index, change) in self.changes.iter().enumerate() {
-            let current_epoch = highest.entry(&change.stream).or_default();
+        let mut highest_epochs: HashMap<&str, u64> = HashMap::new();
+        let mut stream_by_transaction: HashMap<u64, (usize, &str)> = HashMap::new();
+        let mut stale_transactions: HashSet<u64> = HashSet::new();
+        for (index, update) in self.offset_updates.iter().enumerate() {
+            let current_epoch = highest_epochs.entry(&update.stream).or_default();
             // I5: once an epoch has committed a write, all older epochs are fenced.
-            if change.epoch < *current_epoch {
-                stale.insert(change.xact);
+            if update.epoch < *current_epoch {
+                stale_transactions.insert(update.xact);
             }
-            *current_epoch = change.epoch.max(*current_epoch);
-            written.insert(change.xact, (index, &change.stream));
+            *current_epoch = update.epoch.max(*current_epoch);
+            stream_by_transaction.insert(update.xact, (index, &update.stream));
         }
         let mut streams: HashMap<&str, Vec<(usize, &SinkRow)>> = HashMap::new();
         for row in &self.rows {
-            match written.get(&row.xact) {
+            match stream_by_transaction.get(&row.xact) {
                 None => verdict.stale += 1,
                 Some((index, stream)) => {
-                    verdict.stale += u64::from(stale.contains(&row.xact));
+                    verdict.stale += u64::from(stale_transactions.contains(&row.xact));
                     streams.entry(stream).or_default().push((*index, row));
                 }
             }
@@ -130,11 +130,11 @@ impl SinkEffects {
         ordered
     }
 
-    /// Verifies the pushed messages. `dead` holds the IDs of the dead letters.
+    /// Verifies the pushed messages, given the IDs of the dead letters.
     pub(super) fn verify_pushed(
         &self,
         pushes: &[PushRecord],
-        dead: &HashSet<String>,
+        dead_letters: &HashSet<String>,
     ) -> DeliveryVerdict {
         let mut verdict = DeliveryVerdict::default();
         let mut counts: HashMap<String, u64> = HashMap::new();
@@ -146,10 +146,10 @@ impl SinkEffects {
         for push in pushes {
             let id = pushes::message_id(push.key, push.n);
             let count = counts.remove(&id).unwrap_or(0);
-            if count == 0 && push.acknowledged.is_some() && !dead.contains(&id) {
+            if count == 0 && push.acknowledged_at.is_some() && !dead_letters.contains(&id) {
                 verdict.lost.push(id);
             } else if count > u64::from(push.attempts) {
-                verdict.unexplained.push(id);
+                verdict.unexplained_duplicates.push(id);
             }
         }
         verdict.unexpected = counts.into_keys().collect();
@@ -169,20 +169,22 @@ impl SinkEffects {
 
     /// Verifies the generated messages. Their numbers must run from 0 without gaps or duplicates,
     /// because the source position is committed in the sink.
-    pub(super) fn verify_generated(&self, dead: &HashSet<String>) -> DeliveryVerdict {
+    pub(super) fn verify_generated(&self, dead_letters: &HashSet<String>) -> DeliveryVerdict {
         let mut verdict = DeliveryVerdict::default();
         let numbers: HashSet<u64> = self.rows.iter().map(|row| row.n).collect();
         verdict.delivered = numbers.len() as u64;
         verdict.duplicated = self.rows.len() as u64 - verdict.delivered;
         let end = numbers.iter().max().map_or(0, |last| last + 1);
         verdict.lost = (0..end)
-            .filter(|n| !numbers.contains(n) && !dead.contains(&format!("gen-0-{n}")))
+            .filter(|n| !numbers.contains(n) && !dead_letters.contains(&format!("gen-0-{n}")))
             .map(|n| format!("gen-0-{n}"))
             .collect();
         let mut seen = HashSet::new();
         for row in &self.rows {
             if !seen.insert(row.n) {
-                verdict.unexplained.push(format!("gen-0-{}", row.n));
+                verdict
+                    .unexplained_duplicates
+                    .push(format!("gen-0-{}", row.n));
             }
         }
         for rows in self.by_stream(&mut verdict).into_values() {

@@ -29,18 +29,19 @@ pub(super) struct RecoveryTracker(Mutex<RecoveryState>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct RecoveryState {
-    since: Micros,
-    first: Option<Micros>,
-    latest: Micros,
-    gap: Micros,
+    armed_at: Micros,
+    first_success: Option<Micros>,
+    last_success: Micros,
+    longest_gap: Micros,
 }
 
 impl RecoveryTracker {
-    /// Resets the tracker. Only requests that start at or after `since` count as the first success.
-    pub(super) fn arm(&self, since: Micros) {
+    /// Resets the tracker. Only requests that start at or after the given time count as the first
+    /// success.
+    pub(super) fn arm(&self, armed_at: Micros) {
         *self.lock() = RecoveryState {
-            since,
-            latest: since,
+            armed_at,
+            last_success: armed_at,
             ..RecoveryState::default()
         };
     }
@@ -48,30 +49,36 @@ impl RecoveryTracker {
     /// Records a successful request.
     pub(super) fn record_success(&self, started: Micros, ended: Micros) {
         let mut state = self.lock();
-        state.gap = state.gap.max(ended.saturating_sub(state.latest));
-        state.latest = state.latest.max(ended);
-        if started >= state.since
+        state.longest_gap = state
+            .longest_gap
+            .max(ended.saturating_sub(state.last_success));
+        state.last_success = state.last_success.max(ended);
+        if started >= state.armed_at
             && state
-                .first
+                .first_success
                 .is_none_or(|first_success| ended < first_success)
         {
-            state.first = Some(ended);
+            state.first_success = Some(ended);
         }
     }
 
     /// Returns the time from arming the tracker to the end of the first success.
     pub(super) fn recovery_time(&self) -> Option<Duration> {
         let state = *self.lock();
-        let first_success = state.first?;
+        let first_success = state.first_success?;
         Some(Duration::from_micros(
-            first_success.saturating_sub(state.since),
+            first_success.saturating_sub(state.armed_at),
         ))
     }
 
     /// Returns the longest gap between successes from arming the tracker until `now`.
     pub(super) fn longest_gap(&self, now: Micros) -> Duration {
         let state = *self.lock();
-        Duration::from_micros(state.gap.max(now.saturating_sub(state.latest)))
+        Duration::from_micros(
+            state
+                .longest_gap
+                .max(now.saturating_sub(state.last_success)),
+        )
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, RecoveryState> {

@@ -63,32 +63,32 @@ pub(super) struct RoundPlan {
     pub(super) victim: VictimSelector,
     pub(super) fault: NodeFault,
     /// Time that the fault lasts beyond its required minimum.
-    pub(super) hold: Duration,
+    pub(super) extra_duration: Duration,
 }
 
 impl RoundPlan {
-    pub(super) fn sample(nemesis: Nemesis, nodes: usize, random: &mut StdRng) -> Self {
-        let millis = |from: u64, to: u64, random: &mut StdRng| {
-            Duration::from_millis(random.random_range(from..to))
+    pub(super) fn sample(nemesis: Nemesis, nodes: usize, rng: &mut StdRng) -> Self {
+        let millis = |min: u64, max: u64, rng: &mut StdRng| {
+            Duration::from_millis(rng.random_range(min..max))
         };
-        let quiet_period = millis(200, 1500, random);
-        let victim = match random.random_range(0..4) {
+        let quiet_period = millis(200, 1500, rng);
+        let victim = match rng.random_range(0..4) {
             0 => VictimSelector::Leader,
             1 | 2 => VictimSelector::Owner,
-            _ => VictimSelector::Any(random.random_range(0..nodes)),
+            _ => VictimSelector::Any(rng.random_range(0..nodes)),
         };
-        let which = match nemesis {
+        let fault_index = match nemesis {
             Nemesis::Kill => 0,
             Nemesis::Pause => 1,
             Nemesis::Partition => 2,
-            Nemesis::Mix => random.random_range(0..3),
+            Nemesis::Mix => rng.random_range(0..3),
         };
-        let fault = match which {
+        let fault = match fault_index {
             0 => NodeFault::Kill {
-                until_taken_over: random.random_range(0..2) == 0,
+                until_taken_over: rng.random_range(0..2) == 0,
             },
             1 => NodeFault::Pause,
-            _ => NodeFault::Partition(match random.random_range(0..4) {
+            _ => NodeFault::Partition(match rng.random_range(0..4) {
                 0 | 1 => PartitionKind::Peers,
                 2 => PartitionKind::All,
                 _ => PartitionKind::Inbound,
@@ -98,7 +98,7 @@ impl RoundPlan {
             quiet_period,
             victim,
             fault,
-            hold: millis(0, 2000, random),
+            extra_duration: millis(0, 2000, rng),
         }
     }
 }
@@ -112,9 +112,9 @@ mod tests {
     #[test]
     fn rounds_are_deterministic_and_cover_all_faults_and_victims() {
         let draw = |seed| {
-            let mut random = StdRng::seed_from_u64(seed);
+            let mut rng = StdRng::seed_from_u64(seed);
             (0..200)
-                .map(|_| RoundPlan::sample(Nemesis::Mix, 3, &mut random))
+                .map(|_| RoundPlan::sample(Nemesis::Mix, 3, &mut rng))
                 .collect::<Vec<_>>()
         };
         let rounds = draw(3);
@@ -131,7 +131,7 @@ mod tests {
                 "{victim:?}"
             );
         }
-        for cut in [
+        for partition in [
             PartitionKind::Peers,
             PartitionKind::All,
             PartitionKind::Inbound,
@@ -139,8 +139,8 @@ mod tests {
             assert!(
                 rounds
                     .iter()
-                    .any(|round| round.fault == NodeFault::Partition(cut)),
-                "{cut:?}"
+                    .any(|round| round.fault == NodeFault::Partition(partition)),
+                "{partition:?}"
             );
         }
         assert!(rounds.iter().any(|round| round.fault == NodeFault::Pause));

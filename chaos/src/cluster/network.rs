@@ -88,8 +88,8 @@ impl ChaosNetwork {
             bail!("cannot partition a node on the loopback interface");
         };
         let peers: Vec<String> = (0..namespaces.nodes)
-            .filter(|other| *other != index)
-            .map(|other| namespaces.address(other as u8 + 1).to_string())
+            .filter(|peer| *peer != index)
+            .map(|peer| namespaces.address(peer as u8 + 1).to_string())
             .collect();
         let peers = peers.join(", ");
         let input_rule = match partition {

@@ -37,9 +37,9 @@ pub(super) struct PushRecord {
     pub(super) n: u64,
     /// Number of send attempts.
     pub(super) attempts: u32,
-    pub(super) began: Micros,
+    pub(super) started_at: Micros,
     /// Time of the acknowledgment.
-    pub(super) acknowledged: Option<Micros>,
+    pub(super) acknowledged_at: Option<Micros>,
 }
 
 /// The history that the senders recorded.
@@ -97,15 +97,15 @@ impl PushLoad {
     /// Stops each sender once its last message is acknowledged and returns the combined history.
     pub(super) fn finish(mut self) -> anyhow::Result<PushHistory> {
         self.shared.stopping.store(true, Ordering::Release);
-        let mut all = PushHistory::default();
+        let mut combined = PushHistory::default();
         for sender in std::mem::take(&mut self.senders) {
-            let part = sender.join().map_err(|_| anyhow!("a sender panicked"))??;
-            all.pushes.extend(part.pushes);
-            for (status, count) in part.status_counts {
-                *all.status_counts.entry(status).or_default() += count;
+            let history = sender.join().map_err(|_| anyhow!("a sender panicked"))??;
+            combined.pushes.extend(history.pushes);
+            for (status, count) in history.status_counts {
+                *combined.status_counts.entry(status).or_default() += count;
             }
         }
-        Ok(all)
+        Ok(combined)
     }
 }
 
@@ -117,20 +117,20 @@ impl Drop for PushLoad {
 
 impl PushLoadState {
     fn send(&self, keys: &[u32]) -> anyhow::Result<PushHistory> {
-        let mut sent = PushHistory::default();
+        let mut history = PushHistory::default();
         let mut client = ChaosApiClient::new(self.balancer, "").with_timeout(RESPONSE_TIMEOUT);
         for n in 1.. {
             for key in keys {
                 if self.stopping.load(Ordering::Acquire) || self.abandoned.load(Ordering::Acquire) {
-                    return Ok(sent);
+                    return Ok(history);
                 }
                 let push =
-                    self.send_until_acknowledged(*key, n, &mut client, &mut sent.status_counts)?;
-                sent.pushes.push(push);
+                    self.send_until_acknowledged(*key, n, &mut client, &mut history.status_counts)?;
+                history.pushes.push(push);
                 std::thread::sleep(SEND_INTERVAL);
             }
         }
-        Ok(sent)
+        Ok(history)
     }
 
     fn send_until_acknowledged(
@@ -146,15 +146,15 @@ impl PushLoadState {
             key,
             n,
             attempts: 0,
-            began: self.clock.now(),
-            acknowledged: None,
+            started_at: self.clock.now(),
+            acknowledged_at: None,
         };
         let mut stopping_since = None;
         while !self.abandoned.load(Ordering::Acquire) {
             if self.stopping.load(Ordering::Acquire) {
-                let since = *stopping_since.get_or_insert_with(Instant::now);
+                let stop_requested_at = *stopping_since.get_or_insert_with(Instant::now);
                 ensure!(
-                    since.elapsed() < FINISH_TIMEOUT,
+                    stop_requested_at.elapsed() < FINISH_TIMEOUT,
                     "message `{}` was not acknowledged although the cluster is healthy",
                     message_id(key, n)
                 );
@@ -166,7 +166,7 @@ impl PushLoadState {
             *status_counts.entry(status).or_default() += 1;
             if status == 200 {
                 let now = self.clock.now();
-                push.acknowledged = Some(now);
+                push.acknowledged_at = Some(now);
                 self.recovery.record_success(started, now);
                 self.acknowledged.fetch_add(1, Ordering::Release);
                 break;

@@ -48,8 +48,8 @@ pub(super) struct RegisterWrite {
     pub(super) register: usize,
     pub(super) value: u64,
     pub(super) based_on: u64,
-    pub(super) began: Micros,
-    pub(super) ended: Micros,
+    pub(super) started_at: Micros,
+    pub(super) ended_at: Micros,
     pub(super) outcome: RegisterWriteOutcome,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct RegisterWrite {
 pub(super) struct RegisterRead {
     pub(super) register: usize,
     pub(super) value: u64,
-    pub(super) began: Micros,
+    pub(super) started_at: Micros,
 }
 
 /// The history that the writers recorded.
@@ -81,7 +81,7 @@ struct RegisterLoadState {
     token: String,
     clock: RunClock,
     recovery: RecoveryTracker,
-    next: AtomicU64,
+    next_value: AtomicU64,
     registers: usize,
     stopping: AtomicBool,
 }
@@ -113,7 +113,7 @@ impl RegisterLoad {
             token: token.to_owned(),
             clock,
             recovery: RecoveryTracker::default(),
-            next: AtomicU64::new(1),
+            next_value: AtomicU64::new(1),
             registers,
             stopping: AtomicBool::new(false),
         });
@@ -132,16 +132,16 @@ impl RegisterLoad {
 
     pub(super) fn finish(mut self) -> anyhow::Result<RegisterHistory> {
         self.shared.stopping.store(true, Ordering::Release);
-        let mut all = RegisterHistory::default();
+        let mut combined = RegisterHistory::default();
         for writer in std::mem::take(&mut self.writers) {
-            let part = writer.join().map_err(|_| anyhow!("a writer panicked"))?;
-            all.writes.extend(part.writes);
-            all.reads.extend(part.reads);
-            for (status, count) in part.status_counts {
-                *all.status_counts.entry(status).or_default() += count;
+            let history = writer.join().map_err(|_| anyhow!("a writer panicked"))?;
+            combined.writes.extend(history.writes);
+            combined.reads.extend(history.reads);
+            for (status, count) in history.status_counts {
+                *combined.status_counts.entry(status).or_default() += count;
             }
         }
-        Ok(all)
+        Ok(combined)
     }
 }
 
@@ -152,12 +152,12 @@ impl Drop for RegisterLoad {
 }
 
 impl RegisterLoadState {
-    fn write(&self, mut random: StdRng) -> RegisterHistory {
+    fn write(&self, mut rng: StdRng) -> RegisterHistory {
         let mut history = RegisterHistory::default();
         let mut client =
             ChaosApiClient::new(self.balancer, &self.token).with_timeout(RESPONSE_TIMEOUT);
         while !self.stopping.load(Ordering::Acquire) {
-            let register = random.random_range(0..self.registers);
+            let register = rng.random_range(0..self.registers);
             match self.read_modify_write(register, &mut client, &mut history) {
                 Some(RegisterWriteOutcome::Acknowledged) => std::thread::sleep(WRITE_INTERVAL),
                 _ => std::thread::sleep(RETRY_DELAY),
@@ -184,9 +184,9 @@ impl RegisterLoadState {
         history.reads.push(RegisterRead {
             register,
             value: based_on,
-            began: started,
+            started_at: started,
         });
-        let value = self.next.fetch_add(1, Ordering::Relaxed);
+        let value = self.next_value.fetch_add(1, Ordering::Relaxed);
         document["description"] = value.to_string().into();
         let started = self.clock.now();
         let headers = format!("\r\nIf-Match: {etag}");
@@ -206,8 +206,8 @@ impl RegisterLoadState {
             register,
             value,
             based_on,
-            began: started,
-            ended,
+            started_at: started,
+            ended_at: ended,
             outcome,
         });
         Some(outcome)
@@ -226,9 +226,9 @@ pub(super) struct RegisterVerdict {
 }
 
 /// Checks the history of all registers against their final values.
-pub(super) fn check(history: &RegisterHistory, last: &[u64]) -> RegisterVerdict {
+pub(super) fn check(history: &RegisterHistory, final_values: &[u64]) -> RegisterVerdict {
     let mut verdict = RegisterVerdict::default();
-    for (register, last) in last.iter().enumerate() {
+    for (register, final_values) in final_values.iter().enumerate() {
         let writes: HashMap<u64, &RegisterWrite> = history
             .writes
             .iter()
@@ -239,7 +239,7 @@ pub(super) fn check(history: &RegisterHistory, last: &[u64]) -> RegisterVerdict 
             .reads
             .iter()
             .filter(|read| read.register == register);
-        check_register(&writes, reads, *last, &mut verdict);
+        check_register(&writes, reads, *final_values, &mut verdict);
     }
     verdict
 }
@@ -247,11 +247,11 @@ pub(super) fn check(history: &RegisterHistory, last: &[u64]) -> RegisterVerdict 
 fn check_register<'a>(
     writes: &HashMap<u64, &RegisterWrite>,
     reads: impl Iterator<Item = &'a RegisterRead>,
-    last: u64,
+    final_value: u64,
     verdict: &mut RegisterVerdict,
 ) {
     let mut chain = Vec::new();
-    let mut value = last;
+    let mut value = final_value;
     while value != 0 && chain.len() <= writes.len() {
         let Some(write) = writes.get(&value) else {
             verdict
@@ -272,7 +272,7 @@ fn check_register<'a>(
     let positions: HashMap<u64, usize> = chain
         .iter()
         .enumerate()
-        .map(|(index, v)| (*v, index))
+        .map(|(index, chain_value)| (*chain_value, index))
         .collect();
     for write in writes
         .values()
@@ -286,23 +286,24 @@ fn check_register<'a>(
     }
     // Finds the highest chain position acknowledged before a given time, using the acknowledged
     // writes sorted by end time.
-    let mut ends: Vec<(Micros, usize)> = writes
+    let mut positions_by_end: Vec<(Micros, usize)> = writes
         .values()
         .filter(|write| write.outcome == RegisterWriteOutcome::Acknowledged)
-        .filter_map(|write| Some((write.ended, *positions.get(&write.value)?)))
+        .filter_map(|write| Some((write.ended_at, *positions.get(&write.value)?)))
         .collect();
-    ends.sort_unstable();
+    positions_by_end.sort_unstable();
     let mut highest = 0;
-    for end in &mut ends {
-        highest = highest.max(end.1);
-        end.1 = highest;
+    for entry in &mut positions_by_end {
+        highest = highest.max(entry.1);
+        entry.1 = highest;
     }
-    let acknowledged_before = |time: Micros| match ends.partition_point(|(end, _)| *end < time) {
-        0 => 0,
-        n => ends[n - 1].1,
-    };
+    let acknowledged_before =
+        |time: Micros| match positions_by_end.partition_point(|(entry, _)| *entry < time) {
+            0 => 0,
+            count => positions_by_end[count - 1].1,
+        };
     for (index, value) in chain.iter().enumerate().skip(1) {
-        if index <= acknowledged_before(writes[value].began) {
+        if index <= acknowledged_before(writes[value].started_at) {
             verdict.violations.push(format!(
                 "value {value} is ordered before a write that was acknowledged before it started"
             ));
@@ -310,7 +311,9 @@ fn check_register<'a>(
     }
     for read in reads {
         match positions.get(&read.value) {
-            Some(index) if *index < acknowledged_before(read.began) => verdict.stale_reads += 1,
+            Some(index) if *index < acknowledged_before(read.started_at) => {
+                verdict.stale_reads += 1;
+            }
             Some(_) => {}
             None => verdict.violations.push(format!(
                 "value {} was read but is not in the final history",

@@ -19,16 +19,16 @@ pub struct DurationSummary {
 
 impl DurationSummary {
     /// Summarizes the samples using nearest-rank percentiles.
-    pub(super) fn from_samples(mut times: Vec<Duration>) -> Self {
-        times.sort_unstable();
+    pub(super) fn from_samples(mut durations: Vec<Duration>) -> Self {
+        durations.sort_unstable();
         let percentile = |percent: usize| {
-            let rank = (times.len() * percent).div_ceil(100).max(1);
-            times
+            let rank = (durations.len() * percent).div_ceil(100).max(1);
+            durations
                 .get(rank - 1)
                 .map_or(0, |time| time.as_millis() as u64)
         };
         Self {
-            n: times.len(),
+            n: durations.len(),
             p50: percentile(50),
             p99: percentile(99),
             max: percentile(100),
@@ -124,14 +124,14 @@ mod tests {
 
     #[test]
     fn percentiles_use_nearest_rank() {
-        let times =
+        let summary =
             DurationSummary::from_samples((1..=200).rev().map(Duration::from_millis).collect());
         assert_eq!(
-            (times.p50, times.p99, times.max, times.n),
+            (summary.p50, summary.p99, summary.max, summary.n),
             (100, 198, 200, 200)
         );
-        let one = DurationSummary::from_samples(vec![Duration::from_millis(7)]);
-        assert_eq!((one.p50, one.p99, one.max), (7, 7, 7));
+        let single = DurationSummary::from_samples(vec![Duration::from_millis(7)]);
+        assert_eq!((single.p50, single.p99, single.max), (7, 7, 7));
         assert_eq!(
             DurationSummary::from_samples(vec![]),
             DurationSummary::default()

@@ -79,12 +79,8 @@ impl<'a> RoundRunner<'a> {
     }
 
     /// Runs one round.
-    pub(super) fn run_round(
-        &mut self,
-        nemesis: Nemesis,
-        random: &mut StdRng,
-    ) -> anyhow::Result<()> {
-        let round = RoundPlan::sample(nemesis, NODES, random);
+    pub(super) fn run_round(&mut self, nemesis: Nemesis, rng: &mut StdRng) -> anyhow::Result<()> {
+        let round = RoundPlan::sample(nemesis, NODES, rng);
         std::thread::sleep(round.quiet_period);
         let roles = self.roles()?;
         let victim = match round.victim {
@@ -109,23 +105,25 @@ impl<'a> RoundRunner<'a> {
                 if until_taken_over && is_owner {
                     self.wait_for(self.pushes.recovery(), "the workflow was not taken over")?;
                 }
-                std::thread::sleep(round.hold);
+                std::thread::sleep(round.extra_duration);
             }
             NodeFault::Pause | NodeFault::Partition(_) => {
-                let lease = self.cluster.settings.lease_ttl;
-                std::thread::sleep(lease + LEASE_MARGIN + round.hold);
+                let lease_ttl = self.cluster.settings.lease_ttl;
+                std::thread::sleep(lease_ttl + LEASE_MARGIN + round.extra_duration);
             }
         }
         self.clear_fault(round.fault, victim)?;
-        let api = self.wait_for(self.registers.recovery(), "no document write succeeded")?;
-        let workflow = self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
-        self.measurements.api_recovery.push(api);
+        let api_recovery =
+            self.wait_for(self.registers.recovery(), "no document write succeeded")?;
+        let workflow_recovery =
+            self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
+        self.measurements.api_recovery.push(api_recovery);
         if is_owner && restarted_immediately {
-            self.measurements.workflow_restarted.push(workflow);
+            self.measurements.workflow_restarted.push(workflow_recovery);
         } else if is_owner {
-            self.measurements.workflow_recovery.push(workflow);
+            self.measurements.workflow_recovery.push(workflow_recovery);
         }
-        let ready = self.cluster.nodes[victim].wait_ready()?;
+        let ready_time = self.cluster.nodes[victim].wait_ready()?;
         let now = self.clock.now();
         self.measurements
             .api_gap
@@ -147,10 +145,10 @@ impl<'a> RoundRunner<'a> {
             victim + 1,
             if is_owner { ", owner" } else { "" },
             if is_leader { ", leader" } else { "" },
-            api.as_millis(),
-            workflow.as_millis(),
+            api_recovery.as_millis(),
+            workflow_recovery.as_millis(),
             gap.as_millis(),
-            ready.as_millis(),
+            ready_time.as_millis(),
             self.pushes.acknowledged(),
         );
         Ok(())
@@ -170,7 +168,7 @@ impl<'a> RoundRunner<'a> {
         match fault {
             NodeFault::Kill { .. } => self.cluster.nodes[victim].kill(),
             NodeFault::Pause => self.cluster.nodes[victim].signal(Signal::STOP),
-            NodeFault::Partition(cut) => self.cluster.network.partition(victim, cut),
+            NodeFault::Partition(partition) => self.cluster.network.partition(victim, partition),
         }
     }
 

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::message::{RunMessageKey, RunMessages};
 
 /// Maximum number of IDs that a verdict lists per kind of violation.
-const LISTED_IDS_MAX: usize = 20;
+const MAX_LISTED_IDS: usize = 20;
 
 /// The sender's progress for one key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,11 +41,11 @@ pub(super) struct OutputChecker {
     messages: RunMessages,
     keys: Vec<KeyCheckState>,
     missing: u64,
-    partial: CrashTestVerdict,
+    verdict: CrashTestVerdict,
 }
 
 struct KeyCheckState {
-    sent: KeyProgress,
+    progress: KeyProgress,
     seen: Vec<u64>,
     largest: u64,
 }
@@ -57,9 +57,9 @@ impl KeyCheckState {
         if word >= self.seen.len() {
             self.seen.resize(word + 1, 0);
         }
-        let new = self.seen[word] & bit == 0;
+        let is_new = self.seen[word] & bit == 0;
         self.seen[word] |= bit;
-        new
+        is_new
     }
 
     fn has_seen(&self, n: u64) -> bool {
@@ -71,18 +71,21 @@ impl KeyCheckState {
 
 impl OutputChecker {
     pub(super) fn new(messages: RunMessages, keys: &[KeyProgress]) -> Self {
-        let missing = keys.iter().map(|key| key.acknowledged).sum();
-        let key = |sent: &KeyProgress| KeyCheckState {
-            sent: *sent,
+        let missing = keys
+            .iter()
+            .map(|initial_state| initial_state.acknowledged)
+            .sum();
+        let initial_state = |progress: &KeyProgress| KeyCheckState {
+            progress: *progress,
             seen: Vec::new(),
             largest: 0,
         };
-        let keys = keys.iter().map(key).collect();
+        let keys = keys.iter().map(initial_state).collect();
         Self {
             messages,
             keys,
             missing,
-            partial: CrashTestVerdict::default(),
+            verdict: CrashTestVerdict::default(),
         }
     }
 
@@ -90,24 +93,24 @@ impl OutputChecker {
     pub(super) fn check_line(&mut self, line: &[u8]) {
         let matched = self.messages.identify(line).and_then(|identity| {
             let key = self.keys.get_mut(identity.key)?;
-            (1..=key.sent.sent)
+            (1..=key.progress.sent)
                 .contains(&identity.n)
                 .then_some((identity, key))
         });
         let Some((identity, key)) = matched else {
-            self.partial.altered += 1;
+            self.verdict.altered += 1;
             return;
         };
         if !key.mark_seen(identity.n) {
-            self.partial.duplicated += 1;
+            self.verdict.duplicated += 1;
             return;
         }
-        self.partial.delivered += 1;
-        self.missing -= u64::from(identity.n <= key.sent.acknowledged);
+        self.verdict.delivered += 1;
+        self.missing -= u64::from(identity.n <= key.progress.acknowledged);
         if identity.n < key.largest {
-            self.partial.order_inversions += 1;
-            if self.partial.inverted_ids.len() < LISTED_IDS_MAX {
-                self.partial.inverted_ids.push(self.messages.id(identity));
+            self.verdict.order_inversions += 1;
+            if self.verdict.inverted_ids.len() < MAX_LISTED_IDS {
+                self.verdict.inverted_ids.push(self.messages.id(identity));
             }
         }
         key.largest = key.largest.max(identity.n);
@@ -121,16 +124,16 @@ impl OutputChecker {
     /// Returns the verdict for the lines checked so far.
     pub(super) fn verdict(mut self) -> CrashTestVerdict {
         for (index, key) in self.keys.iter().enumerate() {
-            for n in (1..=key.sent.acknowledged).filter(|n| !key.has_seen(*n)) {
-                self.partial.lost += 1;
-                if self.partial.lost_ids.len() < LISTED_IDS_MAX {
-                    self.partial
+            for n in (1..=key.progress.acknowledged).filter(|n| !key.has_seen(*n)) {
+                self.verdict.lost += 1;
+                if self.verdict.lost_ids.len() < MAX_LISTED_IDS {
+                    self.verdict
                         .lost_ids
                         .push(self.messages.id(RunMessageKey { key: index, n }));
                 }
             }
         }
-        self.partial
+        self.verdict
     }
 }
 
@@ -238,6 +241,6 @@ mod tests {
             }],
             &[(0, 50)],
         );
-        assert_eq!((verdict.lost, verdict.lost_ids.len()), (99, LISTED_IDS_MAX));
+        assert_eq!((verdict.lost, verdict.lost_ids.len()), (99, MAX_LISTED_IDS));
     }
 }

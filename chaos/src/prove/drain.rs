@@ -25,7 +25,7 @@ pub(super) struct SinkFileReader {
     file: Option<File>,
     /// The incomplete last line.
     partial_line: Vec<u8>,
-    bytes: u64,
+    bytes_read: u64,
 }
 
 impl SinkFileReader {
@@ -34,7 +34,7 @@ impl SinkFileReader {
             path,
             file: None,
             partial_line: Vec::new(),
-            bytes: 0,
+            bytes_read: 0,
         }
     }
 
@@ -52,17 +52,17 @@ impl SinkFileReader {
         let Some(file) = &mut self.file else {
             return Ok(false);
         };
-        let before = self.bytes;
+        let bytes_before = self.bytes_read;
         let mut chunk = vec![0; 1 << 20];
         loop {
-            let n = file
+            let bytes_read = file
                 .read(&mut chunk)
                 .with_context(|| "cannot read the sink's file")?;
-            if n == 0 {
-                return Ok(self.bytes > before);
+            if bytes_read == 0 {
+                return Ok(self.bytes_read > bytes_before);
             }
-            self.bytes += n as u64;
-            let mut lines = chunk[..n].split(|byte| *byte == b'\n').peekable();
+            self.bytes_read += bytes_read as u64;
+            let mut lines = chunk[..bytes_read].split(|byte| *byte == b'\n').peekable();
             while let Some(part) = lines.next() {
                 self.partial_line.extend_from_slice(part);
                 if lines.peek().is_some() {
@@ -87,14 +87,14 @@ impl SinkFileReader {
 /// unknown.
 pub(super) fn wait(
     node: &CrashTestNode<'_>,
-    delivered: &mut SinkFileReader,
+    sink_file: &mut SinkFileReader,
     checker: &mut OutputChecker,
     stuck_after: Duration,
 ) -> anyhow::Result<()> {
     let started = Instant::now();
     let mut quiet_since = Instant::now();
     loop {
-        if delivered.read(checker)? {
+        if sink_file.read(checker)? {
             quiet_since = Instant::now();
         }
         if checker.missing() == 0 {
@@ -164,9 +164,9 @@ mod tests {
                 acknowledged: 3,
             }],
         );
-        let mut delivered = SinkFileReader::open(path.clone());
+        let mut sink_file = SinkFileReader::open(path.clone());
         assert!(
-            !delivered.read(&mut checker).unwrap(),
+            !sink_file.read(&mut checker).unwrap(),
             "there is no file yet"
         );
         let text: String = (1..=3)
@@ -175,13 +175,13 @@ mod tests {
         let mut file = File::create(&path).unwrap();
         for (index, byte) in text.bytes().enumerate() {
             file.write_all(&[byte]).unwrap();
-            assert!(delivered.read(&mut checker).unwrap(), "{index}");
+            assert!(sink_file.read(&mut checker).unwrap(), "{index}");
         }
-        assert!(!delivered.read(&mut checker).unwrap());
-        assert!(!delivered.has_partial_line());
+        assert!(!sink_file.read(&mut checker).unwrap());
+        assert!(!sink_file.has_partial_line());
         file.write_all(b"{\"key\":0,").unwrap();
-        assert!(delivered.read(&mut checker).unwrap());
-        assert!(delivered.has_partial_line());
+        assert!(sink_file.read(&mut checker).unwrap());
+        assert!(sink_file.has_partial_line());
         let verdict = checker.verdict();
         assert_eq!(
             (verdict.delivered, verdict.lost, verdict.altered),

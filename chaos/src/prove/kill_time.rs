@@ -16,14 +16,14 @@ pub(super) enum KillTime {
 impl KillTime {
     /// Picks a random kill time: 25% during startup and recovery, 25% in the first milliseconds of
     /// work, when streams and files are created, and the rest anywhere in the first 300 ms.
-    pub(super) fn sample(random: &mut StdRng) -> Self {
-        let micros = |from: u64, to: u64, random: &mut StdRng| {
-            Duration::from_micros(random.random_range(from..to))
+    pub(super) fn sample(rng: &mut StdRng) -> Self {
+        let micros = |min: u64, max: u64, rng: &mut StdRng| {
+            Duration::from_micros(rng.random_range(min..max))
         };
-        match random.random_range(0..4) {
-            0 => Self::AfterStart(micros(0, 80_000, random)),
-            1 => Self::UnderLoad(micros(0, 10_000, random)),
-            _ => Self::UnderLoad(micros(0, 300_000, random)),
+        match rng.random_range(0..4) {
+            0 => Self::AfterStart(micros(0, 80_000, rng)),
+            1 => Self::UnderLoad(micros(0, 10_000, rng)),
+            _ => Self::UnderLoad(micros(0, 300_000, rng)),
         }
     }
 }
@@ -37,18 +37,18 @@ mod tests {
     #[test]
     fn kill_times_are_deterministic_and_cover_both_kinds() {
         let draw = |seed| {
-            let mut random = StdRng::seed_from_u64(seed);
+            let mut rng = StdRng::seed_from_u64(seed);
             (0..200)
-                .map(|_| KillTime::sample(&mut random))
+                .map(|_| KillTime::sample(&mut rng))
                 .collect::<Vec<_>>()
         };
         let kill_times = draw(7);
         assert_eq!(kill_times, draw(7));
         assert_ne!(kill_times, draw(8));
-        let in_start = kill_times
+        let during_startup = kill_times
             .iter()
-            .filter(|m| matches!(m, KillTime::AfterStart(_)))
+            .filter(|time| matches!(time, KillTime::AfterStart(_)))
             .count();
-        assert!((20..80).contains(&in_start), "{in_start}");
+        assert!((20..80).contains(&during_startup), "{during_startup}");
     }
 }

@@ -41,7 +41,7 @@ pub(super) struct SendHistory {
     /// Progress of each key, indexed by key.
     pub(super) keys: Vec<KeyProgress>,
     /// Number of retried requests.
-    pub(super) repeated: u64,
+    pub(super) retries: u64,
 }
 
 impl SendHistory {
@@ -69,7 +69,7 @@ struct CrashTestLoadState {
 
 struct SenderProgress {
     keys: Vec<(usize, KeyProgress)>,
-    repeated: u64,
+    retries: u64,
 }
 
 impl CrashTestLoad {
@@ -86,7 +86,7 @@ impl CrashTestLoad {
             let keys = (index..options.keys).step_by(options.connections);
             let progress = SenderProgress {
                 keys: keys.map(|key| (key, KeyProgress::default())).collect(),
-                repeated: 0,
+                retries: 0,
             };
             let shared = shared.clone();
             std::thread::spawn(move || {
@@ -117,16 +117,16 @@ impl CrashTestLoad {
         self.shared.stopping.store(true, Ordering::Release);
         let mut history = SendHistory {
             keys: Vec::new(),
-            repeated: 0,
+            retries: 0,
         };
         for sender in std::mem::take(&mut self.senders) {
             let progress = sender.join().map_err(|_| anyhow!("a sender panicked"))??;
-            history.repeated += progress.repeated;
-            for (key, sent) in progress.keys {
+            history.retries += progress.retries;
+            for (key, key_progress) in progress.keys {
                 history
                     .keys
                     .resize(history.keys.len().max(key + 1), KeyProgress::default());
-                history.keys[key] = sent;
+                history.keys[key] = key_progress;
             }
         }
         Ok(history)
@@ -142,23 +142,23 @@ impl Drop for CrashTestLoad {
 impl CrashTestLoadState {
     /// Sends messages round-robin over the sender's keys, retrying each until it is acknowledged.
     fn send(&self, mut progress: SenderProgress) -> anyhow::Result<SenderProgress> {
-        let SenderProgress { keys, repeated } = &mut progress;
+        let SenderProgress { keys, retries } = &mut progress;
         let mut connection = None;
-        for turn in (0..keys.len()).cycle() {
+        for index in (0..keys.len()).cycle() {
             if self.stopping.load(Ordering::Acquire) || self.abandoned.load(Ordering::Acquire) {
                 break;
             }
-            let (key, sent) = &mut keys[turn];
-            sent.sent += 1;
+            let (key, key_progress) = &mut keys[index];
+            key_progress.sent += 1;
             let attempts = self.send_until_acknowledged(
                 RunMessageKey {
                     key: *key,
-                    n: sent.sent,
+                    n: key_progress.sent,
                 },
                 &mut connection,
             )?;
-            *repeated += attempts - 1;
-            sent.acknowledged = sent.sent;
+            *retries += attempts - 1;
+            key_progress.acknowledged = key_progress.sent;
             self.acknowledged.fetch_add(1, Ordering::Release);
         }
         Ok(progress)
@@ -170,7 +170,7 @@ impl CrashTestLoadState {
         identity: RunMessageKey,
         connection: &mut Option<KeepAliveConnection>,
     ) -> anyhow::Result<u64> {
-        let (id, text) = (self.messages.id(identity), self.messages.text(identity));
+        let (id, payload) = (self.messages.id(identity), self.messages.text(identity));
         let head = format!(
             "POST /api/webhooks/prove HTTP/1.1\r\nContent-Type: application/json\r\nIdempotency-Key: {id}"
         );
@@ -180,21 +180,21 @@ impl CrashTestLoadState {
                 bail!("the run was aborted");
             }
             if self.stopping.load(Ordering::Acquire) {
-                let since = *stopping_since.get_or_insert_with(Instant::now);
+                let stop_requested_at = *stopping_since.get_or_insert_with(Instant::now);
                 ensure!(
-                    since.elapsed() < FINISH_TIMEOUT,
+                    stop_requested_at.elapsed() < FINISH_TIMEOUT,
                     "message `{id}` was not acknowledged"
                 );
             }
             if connection.is_none() {
                 *connection = KeepAliveConnection::open(self.node_port).ok();
             }
-            let Some(open) = connection else {
+            let Some(open_connection) = connection else {
                 std::thread::sleep(RECONNECT_DELAY);
                 continue;
             };
             attempts += 1;
-            let Ok(response) = open.request(&head, &text) else {
+            let Ok(response) = open_connection.request(&head, &payload) else {
                 // The outcome is unknown: the node may or may not have stored the message, so
                 // resend it.
                 *connection = None;

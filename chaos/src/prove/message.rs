@@ -45,10 +45,10 @@ impl RunMessages {
             self.id(identity)
         );
         // The padding differs between messages, so misplaced bytes cannot pass as a valid payload.
-        let mut digit = n.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ self.run;
+        let mut state = n.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ self.run;
         while text.len() < PAYLOAD_BYTES - 2 {
-            digit = digit.rotate_left(5).wrapping_add(n);
-            text.push(char::from(b'a' + (digit % 26) as u8));
+            state = state.rotate_left(5).wrapping_add(n);
+            text.push(char::from(b'a' + (state % 26) as u8));
         }
         text.push_str("\"}");
         text

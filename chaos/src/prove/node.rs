@@ -23,9 +23,9 @@ const PORTS: std::ops::Range<u16> = 20_000..32_000;
 
 /// Returns a port that is currently free.
 pub(crate) fn free_port() -> anyhow::Result<u16> {
-    let mut random = rand::rng();
+    let mut rng = rand::rng();
     for _ in 0..100 {
-        let port = random.random_range(PORTS);
+        let port = rng.random_range(PORTS);
         if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
             return Ok(port);
         }

@@ -43,18 +43,18 @@ fn life() {
         pending: Mutex::default(),
     });
     let listener = TcpListener::bind(("127.0.0.1", port.parse().unwrap())).unwrap();
-    let accepting = sink.clone();
+    let accept_sink = sink.clone();
     std::thread::spawn(move || {
         for stream in listener.incoming() {
-            let sink = accepting.clone();
+            let sink = accept_sink.clone();
             std::thread::spawn(move || sink.serve(stream.unwrap()));
         }
     });
-    let writing = sink.clone();
+    let flush_sink = sink.clone();
     std::thread::spawn(move || {
         loop {
             std::thread::sleep(Duration::from_millis(40));
-            writing.flush_pending();
+            flush_sink.flush_pending();
         }
     });
     let runtime = tokio::runtime::Builder::new_current_thread()

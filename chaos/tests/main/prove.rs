@@ -12,10 +12,10 @@ use crate::fake_node::{FAULT, LIFE};
 fn prove(fault: &str) -> anyhow::Result<CrashTestReport> {
     let dir = tempfile::tempdir().unwrap();
     let program = dir.path().join("node");
-    let tests = std::env::current_exe().unwrap();
+    let test_binary = std::env::current_exe().unwrap();
     let script = format!(
         "#!/bin/sh\n{FAULT}={fault} {LIFE}=\"$*\" exec '{}' --exact fake_node::life --nocapture\n",
-        tests.display()
+        test_binary.display()
     );
     fs::write(&program, script).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();

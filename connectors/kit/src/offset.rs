@@ -46,8 +46,8 @@ impl LockedSqlOffset {
 
     /// Returns the records of a batch that have not been written yet.
     pub fn unwritten<'a>(&self, batch: &'a Batch) -> Vec<&'a SinkRecord> {
-        let is_fresh = |record: &&SinkRecord| self.last.is_none_or(|last| record.seq > last);
-        batch.records.iter().filter(is_fresh).collect()
+        let is_new = |record: &&SinkRecord| self.last.is_none_or(|last| record.seq > last);
+        batch.records.iter().filter(is_new).collect()
     }
 }
 

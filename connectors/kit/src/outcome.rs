@@ -24,7 +24,7 @@ pub struct RejectedSqlRecord {
 pub fn offset_to_commit<'a>(
     batch: &'a Batch,
     committed: Option<u64>,
-    fresh: &[&'a SinkRecord],
+    new_records: &[&'a SinkRecord],
     progress: &TransactionProgress,
 ) -> Option<(u64, Option<&'a Position>)> {
     let Some(rejected) = &progress.rejected else {
@@ -33,11 +33,11 @@ pub fn offset_to_commit<'a>(
     };
     // Nothing after a rejected message is written until its dead letter is durable, so the offset
     // stops just before it. Sequence numbers with no record were filtered out on purpose.
-    let done = &fresh[..progress.count];
-    let rejected = fresh.get(rejected.index)?;
-    let mut latest = done.iter().rev();
-    let position = latest.find_map(|record| record.message.position.as_ref());
-    (!done.is_empty()).then(|| (rejected.seq - 1, position))
+    let written = &new_records[..progress.count];
+    let rejected = new_records.get(rejected.index)?;
+    let mut newest_first = written.iter().rev();
+    let position = newest_first.find_map(|record| record.message.position.as_ref());
+    (!written.is_empty()).then(|| (rejected.seq - 1, position))
 }
 
 /// Returns the outcome of each message.
@@ -49,12 +49,12 @@ pub fn batch_outcome(
     let Some(rejected) = &progress.rejected else {
         return SinkWriteResult::All;
     };
-    let mut fresh = 0..;
+    let mut new_indexes = 0..;
     let outcomes = batch.records.iter().map(|record| {
         if committed.is_some_and(|last| record.seq <= last) {
             return RecordOutcome::Written;
         }
-        match fresh.next() {
+        match new_indexes.next() {
             Some(index) if index < progress.count => RecordOutcome::Written,
             Some(index) if index == rejected.index => RecordOutcome::Rejected {
                 reason: rejected.reason.clone(),
@@ -81,8 +81,8 @@ pub fn seq_group_start(records: &[&SinkRecord], mut index: usize) -> usize {
 /// Returns the index just past the last record with the same sequence number.
 pub fn seq_group_end(records: &[&SinkRecord], index: usize) -> usize {
     let seq = records[index].seq;
-    let more = records[index..]
+    let group = records[index..]
         .iter()
         .take_while(|record| record.seq == seq);
-    index + more.count()
+    index + group.count()
 }

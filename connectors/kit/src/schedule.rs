@@ -57,8 +57,8 @@ impl CronSchedule {
     }
 
     /// Formats a time as RFC 3339 in the schedule's time zone.
-    pub fn format_time(&self, at: Timestamp) -> String {
-        at.to_zoned_datetime(self.zone.clone())
+    pub fn format_time(&self, time: Timestamp) -> String {
+        time.to_zoned_datetime(self.zone.clone())
             .strftime("%Y-%m-%dT%H:%M:%S%:z")
             .to_string()
     }
@@ -70,11 +70,11 @@ mod tests {
 
     fn times(cron: &str, zone: &str, after: &str, count: usize) -> Vec<String> {
         let schedule = CronSchedule::new(cron, zone).unwrap();
-        let mut at: Timestamp = after.parse().unwrap();
+        let mut time: Timestamp = after.parse().unwrap();
         let mut next = || {
-            at = schedule.next(at)?;
-            assert_eq!(schedule.latest(at), Some(at));
-            Some(schedule.format_time(at))
+            time = schedule.next(time)?;
+            assert_eq!(schedule.latest(time), Some(time));
+            Some(schedule.format_time(time))
         };
         std::iter::from_fn(&mut next).take(count).collect()
     }

@@ -43,11 +43,11 @@ pub(crate) struct MysqlSession {
 
 impl MysqlSession {
     /// Connects and sets the session to UTF-8 and UTC.
-    pub(crate) async fn connect(address: &MysqlConnectOptions) -> Result<Self, MysqlSessionError> {
-        let time_limit = address.timeout;
-        let connected = timeout(time_limit, auth::connect(address)).await;
+    pub(crate) async fn connect(options: &MysqlConnectOptions) -> Result<Self, MysqlSessionError> {
+        let time_limit = options.timeout;
+        let connected = timeout(time_limit, auth::connect(options)).await;
         let (mut packets, version) = connected.map_err(|_| MysqlSessionError::Timeout {
-            server: address.to_string(),
+            server: options.to_string(),
             limit: time_limit,
         })??;
         let mut session = Self {
@@ -173,13 +173,13 @@ impl MysqlSession {
                 .packets
                 .protocol_error("an invalid response to a statement"));
         };
-        let number = |at: usize| u16::from_le_bytes([header[at], header[at + 1]]);
-        let (columns, parameters) = (number(5), number(7));
-        if parameters > 0 {
+        let u16_at = |offset: usize| u16::from_le_bytes([header[offset], header[offset + 1]]);
+        let (column_count, parameter_count) = (u16_at(5), u16_at(7));
+        if parameter_count > 0 {
             while !rows::is_eof(&self.packets.receive().await?) {}
         }
-        let mut described = Vec::with_capacity(columns.into());
-        if columns > 0 {
+        let mut definitions = Vec::with_capacity(column_count.into());
+        if column_count > 0 {
             loop {
                 let packet = self.packets.receive().await?;
                 if rows::is_eof(&packet) {
@@ -188,14 +188,14 @@ impl MysqlSession {
                 let column = ParseBuf(&packet).parse::<Column>(());
                 let column = column
                     .map_err(|_| self.packets.protocol_error("a malformed column definition"));
-                described.push(column?);
+                definitions.push(column?);
             }
         }
         // This command has no response.
         self.packets
             .command(Command::COM_STMT_CLOSE as u8, &header[1..5])
             .await?;
-        Ok((parameters, described))
+        Ok((parameter_count, definitions))
     }
 
     /// Reads the next row of the result of [`query`](Self::query), or returns `None` after the last
@@ -268,17 +268,17 @@ mod tests {
             version: String::new(),
             query_timeout: Duration::from_secs(1),
         };
-        let sends = async {
+        let send_slowly = async {
             server.write_all(&[100, 0, 0, 0]).await.unwrap();
             for _ in 0..100 {
                 sleep(Duration::from_secs(1)).await;
                 server.write_all(&[0]).await.unwrap();
             }
         };
-        let silence = Duration::from_secs(30);
-        let (event, ()) = tokio::join!(session.next_event(silence), sends);
+        let idle_timeout = Duration::from_secs(30);
+        let (event, ()) = tokio::join!(session.next_event(idle_timeout), send_slowly);
         assert_eq!(event.unwrap().unwrap().len(), 99);
-        let error = session.next_event(silence).await.unwrap_err();
+        let error = session.next_event(idle_timeout).await.unwrap_err();
         assert_eq!(error.to_string(), "`db:1` did not respond within 30 s");
     }
 }

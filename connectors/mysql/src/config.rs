@@ -74,27 +74,27 @@ const DEFAULT_PORT: u16 = 3306;
 impl MysqlConnectOptions {
     /// Builds the options, loading the configured certificates.
     pub(crate) fn from_params(
-        parts: MysqlConnectParams,
+        params: MysqlConnectParams,
         timeout: Duration,
     ) -> Result<Self, ConnectorError> {
         let invalid = |message: String| ConnectorError::new(ErrorKind::Auth, message);
-        let url = parts.url.as_deref().map(parse_url).transpose();
-        let parts = match url.map_err(invalid)? {
-            Some(url) => parts.with_url(&url),
-            None => parts,
+        let url = params.url.as_deref().map(parse_url).transpose();
+        let params = match url.map_err(invalid)? {
+            Some(url) => params.with_url(&url),
+            None => params,
         };
-        let mode = parts.mode.unwrap_or_default();
-        let ca_file = parts.ca_file.or(parts.tls.ca_file.clone());
-        let tls = tls_config(mode, ca_file.as_deref(), parts.tls.identity().as_ref())?;
+        let mode = params.mode.unwrap_or_default();
+        let ca_file = params.ca_file.or(params.tls.ca_file.clone());
+        let tls = tls_config(mode, ca_file.as_deref(), params.tls.identity().as_ref())?;
         Ok(Self {
-            host: parts.host.unwrap_or_else(|| "localhost".to_owned()),
-            port: parts.port.unwrap_or(DEFAULT_PORT),
-            user: parts.user.unwrap_or_else(|| "root".to_owned()),
-            password: parts.password,
-            database: parts.database,
+            host: params.host.unwrap_or_else(|| "localhost".to_owned()),
+            port: params.port.unwrap_or(DEFAULT_PORT),
+            user: params.user.unwrap_or_else(|| "root".to_owned()),
+            password: params.password,
+            database: params.database,
             mode,
             tls: tls.map(Arc::new),
-            proxy: parts.proxy,
+            proxy: params.proxy,
             timeout,
         })
     }
@@ -134,17 +134,17 @@ pub fn connection_targets(
     text: &str,
     port: Option<u16>,
 ) -> Option<hermod_connectors_kit::connection::ConnectionTargets> {
-    let parts = MysqlConnectParams::default().with_url(&parse_url(text).ok()?);
-    let port = port.or(parts.port).unwrap_or(DEFAULT_PORT);
-    let server = (parts.host.unwrap_or_default(), port);
-    Some((vec![server], parts.ca_file.into_iter().collect()))
+    let params = MysqlConnectParams::default().with_url(&parse_url(text).ok()?);
+    let port = port.or(params.port).unwrap_or(DEFAULT_PORT);
+    let server = (params.host.unwrap_or_default(), port);
+    Some((vec![server], params.ca_file.into_iter().collect()))
 }
 
 impl MysqlConnectParams {
     /// Fills in unset options from a URL. Options that are set separately take precedence.
     fn with_url(self, url: &Url) -> Self {
-        let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-        let non_empty = |text: &str| (!text.is_empty()).then(|| decoded(text));
+        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        let non_empty = |text: &str| (!text.is_empty()).then(|| decode(text));
         let parameter = |names: &[&str]| {
             let mut pairs = url.query_pairs();
             pairs.find_map(|(name, value)| names.contains(&&*name).then(|| value.into_owned()))
@@ -155,7 +155,7 @@ impl MysqlConnectParams {
             host: self.host.or(socket).or_else(|| non_empty(host?)),
             port: self.port.or(url.port()),
             user: self.user.or_else(|| non_empty(url.username())),
-            password: self.password.or_else(|| url.password().map(decoded)),
+            password: self.password.or_else(|| url.password().map(decode)),
             database: self
                 .database
                 .or_else(|| non_empty(url.path().trim_start_matches('/'))),
@@ -212,14 +212,14 @@ fn tls_config(
 mod tests {
     use super::*;
 
-    fn address(parts: MysqlConnectParams) -> MysqlConnectOptions {
-        MysqlConnectOptions::from_params(parts, Duration::from_secs(1)).unwrap()
+    fn connect_options(params: MysqlConnectParams) -> MysqlConnectOptions {
+        MysqlConnectOptions::from_params(params, Duration::from_secs(1)).unwrap()
     }
 
     #[test]
     fn separate_options_override_connection_string() {
         let url = "mysql://us%40er:p%3Ass@db.example.com:3307/shop?ssl-mode=REQUIRED";
-        let from_url = address(MysqlConnectParams {
+        let from_url = connect_options(MysqlConnectParams {
             url: Some(url.to_owned()),
             ..MysqlConnectParams::default()
         });
@@ -228,7 +228,7 @@ mod tests {
         assert_eq!(from_url.password.as_deref(), Some("p:ss"));
         assert_eq!(from_url.database.as_deref(), Some("shop"));
         assert_eq!(from_url.mode, MysqlTlsMode::Require);
-        let overridden = address(MysqlConnectParams {
+        let overridden = connect_options(MysqlConnectParams {
             url: Some(url.to_owned()),
             host: Some("::1".to_owned()),
             mode: Some(MysqlTlsMode::Disable),
@@ -241,12 +241,12 @@ mod tests {
     #[test]
     fn socket_parameter_replaces_host() {
         let url = "mysql://root@localhost/?socket=/run/mysqld/mysqld.sock".to_owned();
-        let address = address(MysqlConnectParams {
+        let options = connect_options(MysqlConnectParams {
             url: Some(url),
             ..MysqlConnectParams::default()
         });
-        assert!(address.is_local());
-        assert_eq!(address.database, None);
+        assert!(options.is_local());
+        assert_eq!(options.database, None);
     }
 
     #[test]

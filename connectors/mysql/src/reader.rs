@@ -54,8 +54,8 @@ pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
     }
 }
 
-fn address(config: &SqlReaderConfig) -> Result<MysqlConnectOptions, ConnectorError> {
-    let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+fn connect_options(config: &SqlReaderConfig) -> Result<MysqlConnectOptions, ConnectorError> {
+    let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
     let mode = config.sslmode.map(|mode| match mode {
         PostgresTlsMode::Disable => MysqlTlsMode::Disable,
         PostgresTlsMode::Allow | PostgresTlsMode::Prefer => MysqlTlsMode::Prefer,
@@ -64,26 +64,26 @@ fn address(config: &SqlReaderConfig) -> Result<MysqlConnectOptions, ConnectorErr
         // `verify-full`, and any mode added later, gets the strictest checks.
         _ => MysqlTlsMode::VerifyFull,
     });
-    let parts = MysqlConnectParams {
-        url: resolved(&config.connection_string)?,
+    let params = MysqlConnectParams {
+        url: resolve(&config.connection_string)?,
         host: config.host.clone(),
         port: config.port,
         user: config.user.clone(),
-        password: resolved(&config.password)?,
+        password: resolve(&config.password)?,
         database: config.dbname.clone(),
         mode,
         ca_file: config.sslrootcert.clone(),
         tls: config.tls.clone().unwrap_or_default(),
         proxy: config.proxy.as_ref().map(ProxySettings::open).transpose()?,
     };
-    MysqlConnectOptions::from_params(parts, Duration::from_millis(config.connect_timeout_ms))
+    MysqlConnectOptions::from_params(params, Duration::from_millis(config.connect_timeout_ms))
 }
 
 /// Converts a server error and adds a suggested fix.
 ///
 /// Source: server error references of MySQL 8.4 and MariaDB 10.11.
 fn with_hint(error: MysqlSessionError) -> ConnectorError {
-    let fix = match error.code() {
+    let hint = match error.code() {
         Some(1146 | 1051) => "correct `table` or `query`",
         Some(1054 | 1052) => "correct `query`, `key` or `incremental_column`",
         Some(1060) => "give each column in `query` a unique name",
@@ -102,10 +102,10 @@ fn with_hint(error: MysqlSessionError) -> ConnectorError {
     let is_denied = matches!(error.code(), Some(1044 | 1045 | 1142 | 1143 | 1698));
     ConnectorError::new(ErrorKind::Auth, error.to_string())
         .denied_if(is_denied)
-        .with_remedy(fix)
+        .with_remedy(hint)
 }
 
-fn mark(kind: ColumnKind, value: &[u8]) -> SqlCursorValue {
+fn cursor_value(kind: ColumnKind, value: &[u8]) -> SqlCursorValue {
     match kind {
         ColumnKind::Bytes => SqlCursorValue::from_bytes(value),
         _ => SqlCursorValue::from_text(kind, value),
@@ -115,10 +115,10 @@ fn mark(kind: ColumnKind, value: &[u8]) -> SqlCursorValue {
 impl MysqlReader {
     /// Connects to the server and prepares the session for reading.
     pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
-        let address = address(config)?;
-        let mut session = MysqlSession::connect(&address).await.map_err(with_hint)?;
+        let options = connect_options(config)?;
+        let mut session = MysqlSession::connect(&options).await.map_err(with_hint)?;
         // Have the server cancel a query after the client has timed out.
-        let limit = if session.is_mariadb() {
+        let timeout_setting = if session.is_mariadb() {
             format!("max_statement_time = {}", config.timeout_ms.div_ceil(1000))
         } else {
             format!("max_execution_time = {}", config.timeout_ms)
@@ -127,7 +127,7 @@ impl MysqlReader {
             "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY".to_owned(),
             // I11: a transaction left open between polls would block DDL and all writers queued
             // behind it.
-            format!("SET SESSION {limit}, autocommit = 1"),
+            format!("SET SESSION {timeout_setting}, autocommit = 1"),
         ] {
             session.run(&sql).await.map_err(with_hint)?;
         }
@@ -234,7 +234,7 @@ impl SqlQueryReader for MysqlReader {
         self.columns.clear();
         for metadata in &metadata {
             let name = metadata.name_str().into_owned();
-            let (source_table, original) = match origin {
+            let (source_table, original_name) = match origin {
                 SqlQueryOrigin::Table(_) => {
                     let source_table = (
                         description.database.to_string(),
@@ -254,13 +254,14 @@ impl SqlQueryReader for MysqlReader {
                 let catalog = self.column_types(&source_table.0, &source_table.1).await?;
                 catalogs.insert(source_table.clone(), catalog);
             }
-            let found = catalogs
+            let catalog_entry = catalogs
                 .get(&source_table)
-                .and_then(|catalog| catalog.get(&original));
+                .and_then(|catalog| catalog.get(&original_name));
             // An outer join can yield NULL for a NOT NULL column.
-            let is_nullable = found.is_none_or(|(_, is_nullable)| *is_nullable)
+            let is_nullable = catalog_entry.is_none_or(|(_, is_nullable)| *is_nullable)
                 || matches!(origin, SqlQueryOrigin::Query(_));
-            let described = found.and_then(|(native, _)| column(name.clone(), native, is_nullable));
+            let described =
+                catalog_entry.and_then(|(native, _)| column(name.clone(), native, is_nullable));
             let described = described.or_else(|| {
                 // Computed columns are not in the catalog.
                 column(name.clone(), &native::type_name(metadata), is_nullable)
@@ -315,7 +316,7 @@ impl SqlQueryReader for MysqlReader {
             // Send values hex-encoded and bind them, so that their text never appears in a
             // statement.
             let (mut set, mut using) = (Vec::new(), Vec::new());
-            for (at, value) in select.values.iter().enumerate() {
+            for (index, value) in select.values.iter().enumerate() {
                 let value = match value {
                     SqlCursorValue::Bytes(digits) => format!("x'{digits}'"),
                     value => {
@@ -323,8 +324,8 @@ impl SqlQueryReader for MysqlReader {
                         format!("CONVERT(x'{}' USING utf8mb4)", digits.text())
                     }
                 };
-                set.push(format!("@hermod_{at} = {value}"));
-                using.push(format!("@hermod_{at}"));
+                set.push(format!("@hermod_{index} = {value}"));
+                using.push(format!("@hermod_{index}"));
             }
             self.fetch_all(&format!("SET {}", set.join(", "))).await?;
             let prepare = format!("PREPARE hermod_page FROM {}", quote_literal(&select.sql));
@@ -339,7 +340,10 @@ impl SqlQueryReader for MysqlReader {
                 match value {
                     None => rows.null(),
                     Some(value) => {
-                        rows.value(|| mark(*kind, value), |out| writer.write(out, value));
+                        rows.value(
+                            || cursor_value(*kind, value),
+                            |out| writer.write(out, value),
+                        );
                     }
                 }
             }
@@ -355,7 +359,7 @@ impl SqlQueryReader for MysqlReader {
     ) -> Result<Option<SqlCursorValue>, ConnectorError> {
         let rows = self.fetch_all(&select.sql).await?;
         let value = rows.first().and_then(|row| row.fields().next().flatten());
-        Ok(value.map(|value| mark(column.kind, value)))
+        Ok(value.map(|value| cursor_value(column.kind, value)))
     }
 
     async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {

@@ -83,9 +83,9 @@ impl SinkConnector for MysqlSink {
     type Config = MysqlOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let limit = Duration::from_millis(options.timeout_ms);
-        let server = MysqlSinkTarget::new(&options)?;
-        let tables = SqlTableSink::open(server, options.rules()?, cx, limit).await?;
+        let timeout = Duration::from_millis(options.timeout_ms);
+        let target = MysqlSinkTarget::new(&options)?;
+        let tables = SqlTableSink::open(target, options.write_settings()?, cx, timeout).await?;
         Ok(Self(tables))
     }
 
@@ -94,7 +94,7 @@ impl SinkConnector for MysqlSink {
     }
 
     fn terms(options: &Self::Config) -> SinkCapabilities {
-        let rules = options.rules();
+        let rules = options.write_settings();
         rules.map_or_else(|_| SinkCapabilities::new(), |rules| rules.terms())
     }
 
@@ -105,10 +105,13 @@ impl SinkConnector for MysqlSink {
     async fn read_back(
         options: &Self::Config,
     ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
-        let limit = Duration::from_millis(options.timeout_ms);
-        let documents =
-            DocumentTableReader::new(MysqlSinkTarget::new(options)?, &options.rules()?, limit)?;
-        Ok(Some(Box::new(documents)))
+        let timeout = Duration::from_millis(options.timeout_ms);
+        let reader = DocumentTableReader::new(
+            MysqlSinkTarget::new(options)?,
+            &options.write_settings()?,
+            timeout,
+        )?;
+        Ok(Some(Box::new(reader)))
     }
 
     async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {

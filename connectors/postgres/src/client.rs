@@ -66,7 +66,7 @@ async fn connect_any(
     statement_timeout_ms: u64,
 ) -> Result<PgClientHandle, ConnectorError> {
     let mut servers: Vec<_> = settings.servers.iter().collect();
-    if settings.is_random {
+    if settings.shuffle_servers {
         let random = RandomState::new();
         servers.sort_by_cached_key(|server| random.hash_one(server.display_name()));
     }
@@ -134,9 +134,10 @@ async fn connect_to(
         }
     };
     if access_mode == PgAccessMode::ReadOnly {
-        let limit = format!("SET statement_timeout = {statement_timeout_ms}; {READ_ONLY_SETTINGS}");
-        let set = client.batch_execute(&limit).await;
-        set.map_err(connector_error)?;
+        let session_sql =
+            format!("SET statement_timeout = {statement_timeout_ms}; {READ_ONLY_SETTINGS}");
+        let result = client.batch_execute(&session_sql).await;
+        result.map_err(connector_error)?;
         return Ok((client, task));
     }
     ensure_writable(&client, server).await?;

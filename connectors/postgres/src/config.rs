@@ -53,19 +53,19 @@ pub(crate) fn default_connect_timeout_ms() -> u64 {
 impl<'a> PgConnectionFields<'a> {
     /// Returns the path of the CA file used to verify the server.
     pub(crate) fn ca_file(&self) -> Option<&'a Path> {
-        let other = self.tls.and_then(|tls| tls.ca_file.as_deref());
-        self.sslrootcert.or(other)
+        let from_tls = self.tls.and_then(|tls| tls.ca_file.as_deref());
+        self.sslrootcert.or(from_tls)
     }
 
     /// Validates the settings without resolving secrets.
     pub(crate) fn check(&self, problems: &mut ConfigProblems) {
-        let verifies = [
+        let verifying_modes = [
             PostgresTlsMode::Require,
             PostgresTlsMode::VerifyCa,
             PostgresTlsMode::VerifyFull,
         ];
         let may_verify = match self.sslmode {
-            Some(mode) => verifies.contains(&mode),
+            Some(mode) => verifying_modes.contains(&mode),
             // The connection string may set the mode.
             None => self.connection_string.is_some(),
         };

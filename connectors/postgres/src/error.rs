@@ -32,7 +32,7 @@ pub(crate) fn transaction_error(error: tokio_postgres::Error) -> SqlTransactionE
     if *db.code() == SqlState::T_R_DEADLOCK_DETECTED && !is_raised(db) {
         return SqlTransactionError::NeedsFallback;
     }
-    let fault = classify(db.code().code(), is_raised(db), db.where_().is_some());
+    let cause = classify(db.code().code(), is_raised(db), db.where_().is_some());
     let null_column = match (db.schema(), db.table(), db.column()) {
         (Some(schema), Some(table), Some(column)) if *db.code() == SqlState::NOT_NULL_VIOLATION => {
             let table = format!("{}.{}", quoted(schema), quoted(table));
@@ -42,12 +42,12 @@ pub(crate) fn transaction_error(error: tokio_postgres::Error) -> SqlTransactionE
     };
     // A missing partition is the only check violation without a constraint name.
     let has_no_partition = *db.code() == SqlState::CHECK_VIOLATION && db.constraint().is_none();
-    let doubt = match fault {
+    let ambiguous = match cause {
         PgErrorCause::Server => return SqlTransactionError::Other(connector_error(error)),
         PgErrorCause::Row if null_column.is_none() && !has_no_partition => None,
         PgErrorCause::Row | PgErrorCause::LikelyRow | PgErrorCause::Table => {
             Some(AmbiguousSqlError {
-                is_row_level: fault != PgErrorCause::Table,
+                is_row_level: cause != PgErrorCause::Table,
                 null_column,
                 kind: error_kind(db.code()),
                 is_denied: is_denial(db.code().code()),
@@ -57,8 +57,8 @@ pub(crate) fn transaction_error(error: tokio_postgres::Error) -> SqlTransactionE
     };
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: *db.code() == SqlState::UNIQUE_VIOLATION,
-        reason: rejection_reason(db, fault),
-        ambiguous: doubt,
+        reason: rejection_reason(db, cause),
+        ambiguous,
     })
 }
 
@@ -147,7 +147,7 @@ fn error_kind(state: &SqlState) -> ErrorKind {
 
 /// Describes why a row was rejected. The server's message is used only if it cannot contain row
 /// values.
-fn rejection_reason(db: &DbError, fault: PgErrorCause) -> String {
+fn rejection_reason(db: &DbError, cause: PgErrorCause) -> String {
     let code = db.code().code();
     let description = match code {
         "22P02" | "22P03" => "a value is invalid for its column's type",
@@ -161,10 +161,10 @@ fn rejection_reason(db: &DbError, fault: PgErrorCause) -> String {
         _ if code.starts_with("22") => "a value is invalid",
         _ if code.starts_with("54") => "a value is too long or nested too deeply",
         // A function's messages and dynamic statements may contain any data.
-        _ if fault == PgErrorCause::LikelyRow && code != "42501" => {
+        _ if cause == PgErrorCause::LikelyRow && code != "42501" => {
             "a trigger on the table rejected the row"
         }
-        _ if db.where_().is_some() && fault == PgErrorCause::Table => {
+        _ if db.where_().is_some() && cause == PgErrorCause::Table => {
             "a trigger on the table fails for this row but not for others"
         }
         // These messages name only tables, columns and constraints. Values are in the detail, which
@@ -201,7 +201,7 @@ mod tests {
     fn classifies_sqlstates() {
         use ErrorKind::{Auth, Internal, Unavailable};
         use PgErrorCause::{LikelyRow, Row, Server, Table};
-        for (code, expected, expected_fault) in [
+        for (code, expected, expected_cause) in [
             ("28P01", Auth, Server),
             ("3D000", Auth, Server),
             ("42501", Auth, LikelyRow),
@@ -221,7 +221,7 @@ mod tests {
             ("XX000", Unavailable, Table),
         ] {
             assert_eq!(error_kind(&SqlState::from_code(code)), expected, "{code}");
-            assert_eq!(classify(code, false, false), expected_fault, "{code}");
+            assert_eq!(classify(code, false, false), expected_cause, "{code}");
         }
         for code in [
             "21000", "22P02", "23505", "23502", "23514", "44000", "54000",

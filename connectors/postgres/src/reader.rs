@@ -63,7 +63,7 @@ fn with_connection_fields<T>(
 
 /// Validates the connection settings.
 pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
-    with_connection_fields(config, |access| access.check(problems));
+    with_connection_fields(config, |fields| fields.check(problems));
 }
 
 /// Converts a query error, adding a remedy where one is known.
@@ -74,7 +74,7 @@ fn query_error(error: Error) -> ConnectorError {
         return connector_error(error);
     };
     let code = db.code().code().to_owned();
-    let remedy = match &*code {
+    let hint = match &*code {
         "42P01" => "correct `table` or `query`; names are case-sensitive",
         "42703" => "correct `query`, `key` or `incremental_column`",
         "42501" => "grant the user SELECT on the table and USAGE on its schema",
@@ -86,14 +86,14 @@ fn query_error(error: Error) -> ConnectorError {
         _ => return connector_error(error),
     };
     let message = format!("PostgreSQL error: {} ({code})", db.message());
-    connector_error(error).reworded(message).with_remedy(remedy)
+    connector_error(error).reworded(message).with_remedy(hint)
 }
 
 impl PostgresReader {
     /// Connects to the server with a read-only session.
     pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
-        let address = with_connection_fields(config, PgConnectSettings::resolve)?;
-        let (client, connection) = connect_read_only(&address, config.timeout_ms).await?;
+        let settings = with_connection_fields(config, PgConnectSettings::resolve)?;
+        let (client, connection) = connect_read_only(&settings, config.timeout_ms).await?;
         Ok(Self {
             client,
             _connection: connection,
@@ -183,7 +183,7 @@ fn text(row: &SimpleQueryRow, index: usize) -> String {
     row.get(index).unwrap_or_default().to_owned()
 }
 
-fn mark(kind: ColumnKind, value: &str) -> SqlCursorValue {
+fn cursor_value(kind: ColumnKind, value: &str) -> SqlCursorValue {
     match kind {
         // Hex digits sort in the same order as the bytes they encode.
         ColumnKind::Uuid | ColumnKind::Bytes => SqlCursorValue::Plain(value.to_owned()),
@@ -228,9 +228,9 @@ impl SqlQueryReader for PostgresReader {
                     type_name,
                 )
             });
-        let (columns, encoder): (Vec<Column>, Vec<PgValueEncoder>) = described.unzip();
+        let (columns, encoders): (Vec<Column>, Vec<PgValueEncoder>) = described.unzip();
         let kinds = columns.iter().map(|column| column.kind);
-        self.columns = kinds.zip(encoder).collect();
+        self.columns = kinds.zip(encoders).collect();
         let server = self
             .rows("SELECT current_database(), pg_is_in_recovery()")
             .await?;
@@ -323,7 +323,7 @@ impl SqlQueryReader for PostgresReader {
                     continue;
                 };
                 rows.value(
-                    || mark(*kind, value),
+                    || cursor_value(*kind, value),
                     |out| {
                         buffer.clear();
                         let is_json_null = encoder.write(&mut buffer, value.as_bytes());
@@ -350,7 +350,7 @@ impl SqlQueryReader for PostgresReader {
     ) -> Result<Option<SqlCursorValue>, ConnectorError> {
         let rows = self.rows(&select.sql).await?;
         let value = rows.first().and_then(|row| row.get(0));
-        Ok(value.map(|value| mark(column.kind, value)))
+        Ok(value.map(|value| cursor_value(column.kind, value)))
     }
 
     /// A transaction that inserts into a table holds a lock on it from before the row gets its

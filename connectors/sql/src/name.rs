@@ -25,10 +25,10 @@ impl fmt::Display for SqlTableName {
 
 impl SqlTableName {
     /// Returns the name quoted for use in SQL.
-    pub fn quoted(&self, quoted: impl Fn(&str) -> String) -> String {
+    pub fn quoted(&self, quote: impl Fn(&str) -> String) -> String {
         match &self.schema {
-            Some(schema) => format!("{}.{}", quoted(schema), quoted(&self.table)),
-            None => quoted(&self.table),
+            Some(schema) => format!("{}.{}", quote(schema), quote(&self.table)),
+            None => quote(&self.table),
         }
     }
 }
@@ -46,15 +46,15 @@ const PLACEHOLDERS: [&str; 3] = ["{database}", "{schema}", "{table}"];
 impl TableNameTemplate {
     /// Parses `table` or `schema.table`. Parts that contain dots must be double-quoted.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let invalid = || {
+        let invalid_name = || {
             format!(
                 "`{text}` is not a valid table name; use `table` or `schema.table`, and \
                  double-quote parts that contain dots; `{{schema}}` and `{{table}}` are replaced \
                  with values from the message"
             )
         };
-        let (first, rest) = split_identifier(text).ok_or_else(invalid)?;
-        let route = match rest.strip_prefix('.').map(split_identifier) {
+        let (first, rest) = split_identifier(text).ok_or_else(invalid_name)?;
+        let template = match rest.strip_prefix('.').map(split_identifier) {
             None if rest.is_empty() => Self {
                 schema: None,
                 table: first,
@@ -63,9 +63,9 @@ impl TableNameTemplate {
                 schema: Some(first),
                 table,
             },
-            _ => return Err(invalid()),
+            _ => return Err(invalid_name()),
         };
-        let parts = route.schema.iter().chain([&route.table]);
+        let parts = template.schema.iter().chain([&template.table]);
         for part in parts {
             let rest = PLACEHOLDERS.iter().fold(part.clone(), |rest, placeholder| {
                 rest.replace(placeholder, "")
@@ -77,7 +77,7 @@ impl TableNameTemplate {
                 ));
             }
         }
-        Ok(route)
+        Ok(template)
     }
 
     /// Returns whether all messages go to the same table.
@@ -152,9 +152,9 @@ pub fn split_identifier(text: &str) -> Option<(String, &str)> {
         name.push_str(&rest[..end]);
         rest = &rest[end + 1..];
         match rest.strip_prefix('"') {
-            Some(more) => {
+            Some(after_quote) => {
                 name.push('"');
-                rest = more;
+                rest = after_quote;
             }
             None => return (!name.is_empty() && !name.contains('\0')).then_some((name, rest)),
         }
@@ -173,18 +173,18 @@ mod tests {
 
     #[test]
     fn fills_placeholders_from_message() {
-        for (route, schema, table, expected) in [
+        for (template, schema, table, expected) in [
             ("{schema}.{table}", "shop", "orders", "shop.orders"),
             ("{schema}.{table}", "", "orders", "orders"),
             ("copy.{schema}_{table}", "shop", "a.b", "copy.shop_a.b"),
             ("public.orders", "shop", "lines", "public.orders"),
         ] {
-            let route = TableNameTemplate::parse(route).unwrap();
-            let name = route.render(&message(schema, table)).unwrap();
+            let template = TableNameTemplate::parse(template).unwrap();
+            let name = template.render(&message(schema, table)).unwrap();
             assert_eq!(name.to_string(), expected);
         }
-        let route = TableNameTemplate::parse("{table}").unwrap();
-        assert!(route.render(&message("shop", "")).is_err());
+        let template = TableNameTemplate::parse("{table}").unwrap();
+        assert!(template.render(&message("shop", "")).is_err());
     }
 
     #[test]

@@ -36,18 +36,18 @@ async fn missed_ticks_follow_catch_up_policy() {
     assert_eq!(last.take_due(now, LIMIT), []);
 
     let mut all = open(CronCatchUp::All, until).await;
-    let two = ReadLimit {
+    let two_messages = ReadLimit {
         messages: 2,
         ..LIMIT
     };
-    assert_eq!(ids(&all.take_due(now, two)), [hour(1), hour(2)]);
-    assert_eq!(ids(&all.take_due(now, two)), [hour(3)]);
+    assert_eq!(ids(&all.take_due(now, two_messages)), [hour(1), hour(2)]);
+    assert_eq!(ids(&all.take_due(now, two_messages)), [hour(3)]);
     let mut all = open(CronCatchUp::All, until).await;
-    let short = ReadLimit { bytes: 1, ..LIMIT };
-    assert_eq!(ids(&all.take_due(now, short)), [hour(1)]);
+    let one_byte = ReadLimit { bytes: 1, ..LIMIT };
+    assert_eq!(ids(&all.take_due(now, one_byte)), [hour(1)]);
 
-    let mut none = open(CronCatchUp::Skip, until).await;
-    assert_eq!(none.take_due(Timestamp::now(), LIMIT), []);
+    let mut skip = open(CronCatchUp::Skip, until).await;
+    assert_eq!(skip.take_due(Timestamp::now(), LIMIT), []);
 }
 
 #[tokio::test]
@@ -72,10 +72,10 @@ async fn position_is_stored_before_first_message() {
 #[tokio::test]
 async fn payload_is_configured_value_or_tick_time() {
     let mut source = open(CronCatchUp::Last, None).await;
-    let at = "2026-01-01T00:00:00Z".parse().unwrap();
+    let tick = "2026-01-01T00:00:00Z".parse().unwrap();
     let mut body = |payload: Value| {
         source.payload = payload;
-        let message = source.message(at);
+        let message = source.message(tick);
         assert_eq!(message.event_time_ms, Some(1_767_225_600_000));
         message.payload.bytes()
     };

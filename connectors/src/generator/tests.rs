@@ -32,11 +32,11 @@ async fn messages_are_determined_by_seed_and_index() {
         rate: 0,
         ..GeneratorConfig::default()
     };
-    let mut one = open(&config, None).await;
-    let first = batch(&mut one, LIMIT).await;
+    let mut source = open(&config, None).await;
+    let first = batch(&mut source, LIMIT).await;
     let middle = first.messages[39].position.clone();
-    let mut other = open(&config, middle).await;
-    let second = batch(&mut other, LIMIT).await;
+    let mut resumed = open(&config, middle).await;
+    let second = batch(&mut resumed, LIMIT).await;
     assert_eq!(first.messages[40..], second.messages[..60]);
     assert_eq!(first.messages[40].id, "gen-0-40");
     let mut seeded = open(&GeneratorConfig { seed: 1, ..config }, None).await;

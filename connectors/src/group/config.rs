@@ -127,8 +127,8 @@ impl SinkGroup for FailoverConfig {
     const SPEC: ConnectorSpec = FAILOVER;
 
     fn members(&self) -> Vec<SinkMemberRef> {
-        let first = SinkMemberRef::new("/primary_id", self.primary_id.as_str());
-        let mut members = vec![first];
+        let primary = SinkMemberRef::new("/primary_id", self.primary_id.as_str());
+        let mut members = vec![primary];
         members.extend(member_ids("fallback_ids", &self.fallback_ids));
         members
     }

@@ -16,7 +16,7 @@ pub(super) struct GroupMemberState {
     host: Option<SinkHost>,
     sink: Option<Box<dyn Sink>>,
     /// Set if the log was restored to an earlier state, so that a sink opened later is rewound too.
-    rewound: Option<RewindPoint>,
+    rewind_point: Option<RewindPoint>,
     outage: Option<MemberOutage>,
 }
 
@@ -51,7 +51,7 @@ impl GroupMemberState {
             cx,
             host: host.cloned(),
             sink: None,
-            rewound: None,
+            rewind_point: None,
             outage: None,
         }
     }
@@ -105,7 +105,7 @@ impl GroupMemberState {
                 Some(host) => factory.open_in(cx, host).await?,
                 None => factory.open(cx).await?,
             };
-            if let Some(RewindPoint(last)) = self.rewound {
+            if let Some(RewindPoint(last)) = self.rewind_point {
                 sink.rewind(last).await?;
             }
             sink
@@ -116,16 +116,16 @@ impl GroupMemberState {
     /// Writes a batch and waits until it is confirmed.
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let confirms_later = self.member.factory.terms().confirms_later.is_some();
-        let written = async {
+        let result = async {
             let sink = self.open().await?;
-            let written = sink.write(batch).await?;
+            let result = sink.write(batch).await?;
             if confirms_later {
                 sink.flush().await?;
             }
-            Ok(written)
+            Ok(result)
         };
-        let written: Result<_, ConnectorError> = written.await;
-        match &written {
+        let result: Result<_, ConnectorError> = result.await;
+        match &result {
             Ok(_) => self.outage = None,
             // The failure may have lost messages that were accepted but not confirmed, so reopen
             // the sink.
@@ -136,11 +136,11 @@ impl GroupMemberState {
             Err(error) if error.kind() == hermod_sdk::ErrorKind::Auth => self.sink = None,
             Err(_) => {}
         }
-        written
+        result
     }
 
     pub(super) async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
-        self.rewound = Some(RewindPoint(last));
+        self.rewind_point = Some(RewindPoint(last));
         match &mut self.sink {
             Some(sink) => sink.rewind(last).await,
             None => Ok(()),

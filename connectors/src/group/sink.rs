@@ -60,9 +60,9 @@ impl GroupSinkFactory {
             let mut states: Vec<GroupMemberState> = states
                 .map(|member| GroupMemberState::new(member, &cx, host))
                 .collect();
-            let opening = states.iter_mut().map(|place| async {
-                match tokio::time::timeout(OPEN_TIMEOUT, place.open()).await {
-                    Ok(opened) => opened.err(),
+            let opening = states.iter_mut().map(|state| async {
+                match tokio::time::timeout(OPEN_TIMEOUT, state.open()).await {
+                    Ok(result) => result.err(),
                     Err(_) => Some(ConnectorError::new(
                         ErrorKind::Unavailable,
                         "timed out while opening",
@@ -70,8 +70,8 @@ impl GroupSinkFactory {
                 }
             });
             let mut reports = Vec::new();
-            for (index, failure) in join_all(opening).await.into_iter().enumerate() {
-                match failure {
+            for (index, open_error) in join_all(opening).await.into_iter().enumerate() {
+                match open_error {
                     None => {}
                     Some(error) if error.kind().policy() == ErrorPolicy::Stop => return Err(error),
                     Some(error) => {
@@ -83,7 +83,7 @@ impl GroupSinkFactory {
             if reports.len() == states.len() {
                 return Err(all_failed_error(&reports));
             }
-            let committed = states.iter().flat_map(|place| place.committed().to_vec());
+            let committed = states.iter().flat_map(|state| state.committed().to_vec());
             let sink: Box<dyn Sink> = Box::new(GroupSink {
                 committed: committed.collect(),
                 members: states,
@@ -105,10 +105,10 @@ impl SinkFactory for GroupSinkFactory {
                 confirms: SinkDurability::Durable,
                 ..self.spec
             },
-            |all, one| ConnectorSpec {
-                confirms: all.confirms.min(one.confirms),
-                partial: all.partial || one.partial,
-                ..all
+            |combined, member_spec| ConnectorSpec {
+                confirms: combined.confirms.min(member_spec.confirms),
+                partial: combined.partial || member_spec.partial,
+                ..combined
             },
         )
     }
@@ -124,19 +124,19 @@ impl SinkFactory for GroupSinkFactory {
             .members
             .iter()
             .map(|member| member.factory.terms().order);
-        let order = orders.reduce(|all, member| {
-            if all == member {
-                all
+        let order = orders.reduce(|combined, member| {
+            if combined == member {
+                combined
             } else {
                 SinkOrdering::Key
             }
         });
-        let terms = SinkCapabilities::new().ordered_by(order.unwrap_or_default());
+        let capabilities = SinkCapabilities::new().ordered_by(order.unwrap_or_default());
         let mut members = self.members.iter();
         if members.any(|member| member.factory.terms().appends) {
-            terms.appending()
+            capabilities.appending()
         } else {
-            terms
+            capabilities
         }
     }
 
@@ -156,8 +156,8 @@ impl SinkFactory for GroupSinkFactory {
         Box::pin(async {
             let probes = self.members.iter().map(|member| member.factory.probe());
             let mut reports = Vec::new();
-            for (member, probed) in self.members.iter().zip(join_all(probes).await) {
-                match probed {
+            for (member, result) in self.members.iter().zip(join_all(probes).await) {
+                match result {
                     Ok(()) => return Ok(()),
                     Err(error) => reports.push(describe_failure(&member.id, &error)),
                 }
@@ -175,11 +175,11 @@ impl SinkFactory for GroupSinkFactory {
                     Err(error) => Err(error),
                 }
             });
-            let checked = join_all(checks).await.into_iter().zip(&self.members);
+            let results = join_all(checks).await.into_iter().zip(&self.members);
             let mut findings = Vec::new();
-            for (found, member) in checked {
-                match found {
-                    Ok(found) => findings.extend(found),
+            for (result, member) in results {
+                match result {
+                    Ok(result) => findings.extend(result),
                     Err(error) => {
                         findings.push(PreflightFinding::new(
                             FindingSeverity::Warning,
@@ -231,9 +231,9 @@ impl Sink for GroupSink {
         for index in self.attempt_order() {
             let member = &mut self.members[index];
             match member.write(&pending.batch).await {
-                Ok(written) => {
+                Ok(result) => {
                     self.last = Some(index);
-                    if let Some(reason) = pending.apply_outcomes(written) {
+                    if let Some(reason) = pending.apply_outcomes(result) {
                         member.mark_failed(&reason);
                         failures.push(format!("`{}`: {reason}", member.id()));
                     }
@@ -256,7 +256,7 @@ impl Sink for GroupSink {
         if pending.has_no_outcomes() {
             return Err(all_failed_error(&failures));
         }
-        Ok(pending.into_written())
+        Ok(pending.into_write_result())
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -302,8 +302,8 @@ impl GroupBatchProgress {
 
     /// Records a sink's outcomes; records to retry stay pending. Returns the reason if the sink
     /// accepted nothing.
-    fn apply_outcomes(&mut self, written: SinkWriteResult) -> Option<String> {
-        let SinkWriteResult::Each(outcomes) = written else {
+    fn apply_outcomes(&mut self, result: SinkWriteResult) -> Option<String> {
+        let SinkWriteResult::Each(outcomes) = result else {
             for index in self.indices.drain(..) {
                 self.outcomes[index] = Some(RecordOutcome::Written);
             }
@@ -345,7 +345,7 @@ impl GroupBatchProgress {
         }
     }
 
-    fn into_written(self) -> SinkWriteResult {
+    fn into_write_result(self) -> SinkWriteResult {
         let outcomes = self.outcomes.into_iter().map(|outcome| {
             outcome.unwrap_or_else(|| RecordOutcome::Retry {
                 reason: "no sink in the group accepted the message".to_owned(),

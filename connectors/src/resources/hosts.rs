@@ -70,11 +70,11 @@ pub(super) fn from_list(list: &str, port: Option<u16>) -> Vec<ExternalResource> 
 pub(super) fn from_url(text: &str, port: Option<u16>) -> ExternalResource {
     let url = Url::parse(text).ok();
     let host = url.as_ref().and_then(Url::host_str).unwrap_or("?");
-    let own_port = url.as_ref().and_then(|url| {
+    let url_port = url.as_ref().and_then(|url| {
         url.port_or_known_default()
             .or_else(|| default_port(url.scheme(), None))
     });
-    server(host, own_port.or(port))
+    server(host, url_port.or(port))
 }
 
 /// Parses a connection string. `port` is the value of the connector's `port` key.

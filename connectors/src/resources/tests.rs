@@ -18,22 +18,22 @@ const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.usern
 const RESOURCE_KEYS: &str = "account addr brokers bucket connection_string endpoint filename host local_path path \
     proxy.url region spool_dir sslrootcert tls.ca_file tls.certificate_file tls.key_file tls_ca_file uri url";
 
-fn collect_string_keys(schema: &Value, name: &str, found: &mut BTreeSet<String>) {
+fn collect_string_keys(schema: &Value, name: &str, keys: &mut BTreeSet<String>) {
     let branches = ["anyOf", "oneOf", "allOf"].map(|key| schema[key].as_array());
     for branch in branches.into_iter().flatten().flatten() {
-        collect_string_keys(branch, name, found);
+        collect_string_keys(branch, name, keys);
     }
     if let Some(items) = schema.get("items") {
-        collect_string_keys(items, name, found);
+        collect_string_keys(items, name, keys);
     }
     for (key, property) in schema["properties"].as_object().into_iter().flatten() {
         let key = format!("{name}.{key}");
-        collect_string_keys(property, key.trim_start_matches('.'), found);
+        collect_string_keys(property, key.trim_start_matches('.'), keys);
     }
     let is_free_text = schema["type"].to_string().contains("string")
         && ["enum", "const", "writeOnly"].map(|key| schema.get(key)) == [None; 3];
     if is_free_text {
-        found.insert(name.to_owned());
+        keys.insert(name.to_owned());
     }
 }
 
@@ -45,8 +45,8 @@ fn i10_every_string_key_of_every_connector_is_classified() {
         collect_string_keys(&schema, "", &mut keys);
     }
     assert!(keys.contains("tls.key_file"));
-    for known in PLAIN_KEYS.split(' ').chain(RESOURCE_KEYS.split(' ')) {
-        keys.remove(known);
+    for key in PLAIN_KEYS.split(' ').chain(RESOURCE_KEYS.split(' ')) {
+        keys.remove(key);
     }
     assert_eq!(
         keys,
@@ -63,7 +63,7 @@ fn describe_resources(kind: &str, config: &Value) -> String {
     } else {
         sink_resources
     };
-    let describe = |found: ResourceUse| match found.resource {
+    let describe = |resources: ResourceUse| match resources.resource {
         ExternalResource::Address { host, port } => format!("{host}:{}", port.unwrap_or_default()),
         ExternalResource::Path(path, _) => format!("path {}", path.display()),
         ExternalResource::TlsFile(path) => format!("tls {}", path.display()),
@@ -71,8 +71,8 @@ fn describe_resources(kind: &str, config: &Value) -> String {
         ExternalResource::Variable(name) => format!("env {name}"),
         other => format!("{other:?}"),
     };
-    let found: Vec<_> = find(&document).into_iter().map(describe).collect();
-    found.join(", ")
+    let resources: Vec<_> = find(&document).into_iter().map(describe).collect();
+    resources.join(", ")
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn finds_resources_in_every_config_notation() {
         ["s3", {"bucket": "a.example/", "endpoint": "http://e", "path_style": false}, "a.example:80"],
     ]);
     for row in table.as_array().unwrap() {
-        let found = describe_resources(row[0].as_str().unwrap(), &row[1]);
-        assert_eq!(found, row[2], "{row}");
+        let actual = describe_resources(row[0].as_str().unwrap(), &row[1]);
+        assert_eq!(actual, row[2], "{row}");
     }
 }

@@ -35,11 +35,11 @@ pub(super) async fn check(
         FindingSeverity::Note,
         format!("rows are ordered by `{}`", names.join("`, `")),
     )];
-    for at in &order.columns {
-        if poller.description.columns[*at].nullable {
-            let select = poller.select_builder().null_probe(*at);
+    for index in &order.columns {
+        if poller.description.columns[*index].nullable {
+            let select = poller.select_builder().null_probe(*index);
             if poller.first_value(&select).await?.is_some() {
-                let error = null_sort_key(&poller.description.columns[*at].name);
+                let error = null_sort_key(&poller.description.columns[*index].name);
                 findings.push(finding(FindingSeverity::Fault, &error));
             }
         }
@@ -126,6 +126,6 @@ pub(super) async fn sample(
     }
     .sample(messages);
     reader.read(&select, &mut rows).await?;
-    let (lines, _) = rows.take();
-    Ok(lines.into_iter().map(|line| line.message).collect())
+    let (fetched, _) = rows.take();
+    Ok(fetched.into_iter().map(|row| row.message).collect())
 }

@@ -212,7 +212,7 @@ impl SqlQueryConfig {
     /// Returns the table name given to the messages.
     pub(super) fn name(&self) -> Result<SqlTableName, ConnectorError> {
         let name = TableNameTemplate::parse(&self.table).ok();
-        name.and_then(|route| route.fixed()).ok_or_else(|| {
+        name.and_then(|template| template.fixed()).ok_or_else(|| {
             let message = format!("`{}` is not a valid table name", self.table);
             ConnectorError::new(ErrorKind::Auth, message)
         })
@@ -271,7 +271,7 @@ impl ConnectorConfig for SqlQueryConfig {
         }
         match TableNameTemplate::parse(&self.table) {
             Err(message) => problems.add("/table", message),
-            Ok(route) if !route.is_fixed() => {
+            Ok(template) if !template.is_fixed() => {
                 problems.add("/table", "must name a single table, without placeholders");
             }
             Ok(_) => {}

@@ -91,31 +91,33 @@ impl SqlLookup {
             Some(session) => session,
             None => SqlLookupSession::open(&self.config, &self.request).await?,
         };
-        let found = match session.query_keys(keys).await {
+        let results = match session.query_keys(keys).await {
             // Servers close connections that stay idle for long.
             Err(error) if is_reused && error.kind() == ErrorKind::Unavailable => {
                 session = SqlLookupSession::open(&self.config, &self.request).await?;
                 session.query_keys(keys).await?
             }
-            found => found?,
+            results => results?,
         };
         *slot = Some(session);
-        Ok(found)
+        Ok(results)
     }
 }
 
 #[async_trait]
 impl Lookup for SqlLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
-        let mut found = Vec::with_capacity(keys.len());
+        let mut results = Vec::with_capacity(keys.len());
         for chunk in keys.chunks(KEYS_MAX) {
             match self.query_keys(chunk).await {
-                Ok(facts) => found.extend(facts),
+                Ok(chunk_results) => results.extend(chunk_results),
                 // One key is at fault. Retry them individually so that the others still succeed.
                 Err(error) if error.kind().policy() == ErrorPolicy::DeadLetter => {
                     for key in chunk {
-                        found.push(match self.query_keys(std::slice::from_ref(key)).await {
-                            Ok(mut facts) => facts.pop().unwrap_or(LookupResult::Nothing),
+                        results.push(match self.query_keys(std::slice::from_ref(key)).await {
+                            Ok(mut chunk_results) => {
+                                chunk_results.pop().unwrap_or(LookupResult::Nothing)
+                            }
                             Err(error) if error.kind().policy() == ErrorPolicy::DeadLetter => {
                                 LookupResult::Refused(error.report())
                             }
@@ -126,7 +128,7 @@ impl Lookup for SqlLookup {
                 Err(error) => return Err(error),
             }
         }
-        Ok(found)
+        Ok(results)
     }
 }
 
@@ -134,8 +136,8 @@ impl SqlLookupSession {
     async fn open(config: &SqlQueryConfig, request: &LookupQuery) -> Result<Self, ConnectorError> {
         let mut reader = config.connect().await?;
         let (sql, columns) = if let Some(query) = &request.query {
-            let end = |c: char| c.is_whitespace() || c == ';';
-            (query.trim_end_matches(end).to_owned(), None)
+            let is_terminator = |c: char| c.is_whitespace() || c == ';';
+            (query.trim_end_matches(is_terminator).to_owned(), None)
         } else {
             let origin = config.origin()?;
             let description = reader.describe(&origin).await?;
@@ -157,12 +159,14 @@ impl SqlLookupSession {
                 *parameter = column;
             }
         }
-        let empty = statement.render(|index| reader.typed_null(&parameters[index]));
-        let described = format!(
-            "SELECT 0 AS {KEY_INDEX_COLUMN}, hermod_rows.* FROM ({empty}\n) AS hermod_rows"
+        let null_bound_sql = statement.render(|index| reader.typed_null(&parameters[index]));
+        let describe_sql = format!(
+            "SELECT 0 AS {KEY_INDEX_COLUMN}, hermod_rows.* FROM ({null_bound_sql}\n) AS hermod_rows"
         );
         Ok(Self {
-            description: reader.describe(&SqlQueryOrigin::Query(described)).await?,
+            description: reader
+                .describe(&SqlQueryOrigin::Query(describe_sql))
+                .await?,
             reader,
             statement,
             parameters,
@@ -173,12 +177,12 @@ impl SqlLookupSession {
         &mut self,
         keys: &[Vec<Value>],
     ) -> Result<Vec<LookupResult>, ConnectorError> {
-        let mut found = vec![LookupResult::Nothing; keys.len()];
+        let mut results = vec![LookupResult::Nothing; keys.len()];
         let (mut selects, mut values) = (Vec::new(), Vec::new());
         let select_list = self.description.columns.iter().skip(1);
         let select_list = select_list.map(|column| self.reader.select_item(column));
         let select_list = select_list.collect::<Vec<_>>().join(", ");
-        for (number, key) in keys.iter().enumerate() {
+        for (key_index, key) in keys.iter().enumerate() {
             let bindings = key.iter().zip(&self.parameters);
             let bindings: Option<Vec<_>> = bindings
                 .map(|(value, parameter)| bind_value(value, parameter))
@@ -191,11 +195,11 @@ impl SqlLookupSession {
                 self.reader.placeholder(values.len(), column)
             });
             selects.push(format!(
-                "SELECT * FROM (SELECT {number} AS {KEY_INDEX_COLUMN}, {select_list} FROM ({sql}\n) AS hermod_rows LIMIT 1) AS hermod_{number}"
+                "SELECT * FROM (SELECT {key_index} AS {KEY_INDEX_COLUMN}, {select_list} FROM ({sql}\n) AS hermod_rows LIMIT 1) AS hermod_{key_index}"
             ));
         }
         if selects.is_empty() {
-            return Ok(found);
+            return Ok(results);
         }
         let sql = selects.join(" UNION ALL ");
         let mut rows = SqlRowEncoder::new(&self.description, Vec::new(), Vec::new(), false);
@@ -203,16 +207,18 @@ impl SqlLookupSession {
             .read(&BoundSelect { sql, values }, &mut rows)
             .await?;
         for mut fetched in rows.take().0 {
-            let internal = |_| ConnectorError::new(ErrorKind::Internal, "a row is not valid JSON");
+            let invalid_json =
+                |_| ConnectorError::new(ErrorKind::Internal, "a row is not valid JSON");
             let is_unreadable = fetched.message.unreadable().is_some();
-            let row = fetched.message.payload.value_mut().map_err(internal)?;
-            let number = row
+            let row = fetched.message.payload.value_mut().map_err(invalid_json)?;
+            let key_index = row
                 .as_object_mut()
                 .and_then(|row| row.shift_remove(KEY_INDEX_COLUMN));
-            let number =
-                number.and_then(|number| number.to_string().trim_matches('"').parse().ok());
-            if let Some(fact) = number.and_then(|number: usize| found.get_mut(number)) {
-                *fact = if is_unreadable {
+            let key_index = key_index
+                .and_then(|key_index| key_index.to_string().trim_matches('"').parse().ok());
+            if let Some(result) = key_index.and_then(|key_index: usize| results.get_mut(key_index))
+            {
+                *result = if is_unreadable {
                     LookupResult::Refused(
                         "a column of the matching row is not valid UTF-8".to_owned(),
                     )
@@ -221,7 +227,7 @@ impl SqlLookupSession {
                 };
             }
         }
-        Ok(found)
+        Ok(results)
     }
 }
 
@@ -230,11 +236,11 @@ fn parse(sql: &str, driver: Option<SqlDriver>) -> SqlStatementTemplate {
 }
 
 fn find_column(description: &SqlResultDescription, name: &str) -> Result<Column, ConnectorError> {
-    let found = description
+    let existing = description
         .columns
         .iter()
         .find(|column| *column.name == *name);
-    found.cloned().ok_or_else(|| {
+    existing.cloned().ok_or_else(|| {
         let names: Vec<&str> = description
             .columns
             .iter()
@@ -260,10 +266,11 @@ fn equality_query(
         SqlQueryOrigin::Query(query) => format!("({query}\n) AS hermod_origin"),
     };
     let columns = columns.iter().enumerate();
-    let equal = columns
-        .map(|(at, column)| format!("{} = ${}", reader.quote_identifier(&column.name), at + 1));
-    let equal: Vec<_> = equal.collect();
-    format!("SELECT * FROM {from} WHERE {}", equal.join(" AND "))
+    let conditions = columns.map(|(index, column)| {
+        format!("{} = ${}", reader.quote_identifier(&column.name), index + 1)
+    });
+    let conditions: Vec<_> = conditions.collect();
+    format!("SELECT * FROM {from} WHERE {}", conditions.join(" AND "))
 }
 
 /// Returns the value to bind and the column to compare it as, or `None` if no value in the column
@@ -275,10 +282,10 @@ fn bind_value(value: &Value, parameter: &Column) -> Option<(SqlCursorValue, Colu
         other => other.to_string(),
     };
     let number = Decimal::parse(text.trim());
-    let whole = number.as_ref().and_then(|number| number.unscaled(0));
+    let integer = number.as_ref().and_then(|number| number.unscaled(0));
     Some(match parameter.kind {
         ColumnKind::Integer | ColumnKind::Unsigned => {
-            (SqlCursorValue::Number(whole?), parameter.clone())
+            (SqlCursorValue::Number(integer?), parameter.clone())
         }
         ColumnKind::Decimal | ColumnKind::Float => {
             number?;
@@ -289,13 +296,13 @@ fn bind_value(value: &Value, parameter: &Column) -> Option<(SqlCursorValue, Colu
         }
         // The parameter's type is unknown, so use the type of the message's value.
         ColumnKind::Other if parameter.native.is_empty() && !value.is_string() => {
-            let kind = match &whole {
-                Some(whole) if whole.starts_with('-') => ColumnKind::Integer,
+            let kind = match &integer {
+                Some(integer) if integer.starts_with('-') => ColumnKind::Integer,
                 Some(_) => ColumnKind::Unsigned,
                 None => ColumnKind::Decimal,
             };
             (
-                SqlCursorValue::Number(whole.unwrap_or(text)),
+                SqlCursorValue::Number(integer.unwrap_or(text)),
                 Column::new("", kind),
             )
         }

@@ -40,24 +40,24 @@ impl SqlSortOrder {
         let key = indexes.collect::<Result<Vec<_>, _>>()?;
         let mut columns = Vec::new();
         if let Some(name) = &config.incremental_column {
-            let at = sortable_column_index(description, name)?;
-            let kind = description.columns[at].kind;
+            let index = sortable_column_index(description, name)?;
+            let kind = description.columns[index].kind;
             if matches!(
                 kind,
                 ColumnKind::Date | ColumnKind::Boolean | ColumnKind::Time
             ) {
                 let message = format!(
                     "`{name}` cannot be an incremental column: its type, {}, does not increase with each row",
-                    type_name(&description.columns[at])
+                    type_name(&description.columns[index])
                 );
                 return Err(ConnectorError::new(ErrorKind::Auth, message)
                     .with_remedy("use an incrementing number or a timestamp"));
             }
-            columns.push(at);
+            columns.push(index);
         }
-        for at in &key {
-            if !columns.contains(at) {
-                columns.push(*at);
+        for index in &key {
+            if !columns.contains(index) {
+                columns.push(*index);
             }
         }
         // If the incremental column is the key, no tiebreaker is needed.
@@ -73,7 +73,7 @@ impl SqlSortOrder {
 
     /// Returns the names of the sort columns.
     pub(super) fn names(&self, description: &SqlResultDescription) -> Vec<String> {
-        let name = |at: &usize| description.columns[*at].name.to_string();
+        let name = |index: &usize| description.columns[*index].name.to_string();
         self.columns.iter().map(name).collect()
     }
 }
@@ -90,7 +90,7 @@ fn sortable_column_index(
     name: &str,
 ) -> Result<usize, ConnectorError> {
     let mut columns = description.columns.iter();
-    let Some(at) = columns.position(|column| column.name == name) else {
+    let Some(index) = columns.position(|column| column.name == name) else {
         let available: Vec<_> = description
             .columns
             .iter()
@@ -100,7 +100,7 @@ fn sortable_column_index(
         return Err(ConnectorError::new(ErrorKind::Auth, message)
             .with_remedy(format!("use one of `{}`", available.join("`, `"))));
     };
-    let column = &description.columns[at];
+    let column = &description.columns[index];
     // A float is compared with more digits than it displays, and an enum is compared in a different
     // order than it is sorted.
     let is_enum = column.native.starts_with("enum(") || column.native.starts_with("set(");
@@ -116,5 +116,5 @@ fn sortable_column_index(
         return Err(ConnectorError::new(ErrorKind::Auth, message)
             .with_remedy("use a different column, or CAST it in a `query`"));
     }
-    Ok(at)
+    Ok(index)
 }

@@ -18,17 +18,18 @@ impl SqlStatementTemplate {
     /// specifies whether a backslash escapes a quote, as in MySQL.
     pub(super) fn parse(sql: &str, escapes: bool) -> Self {
         let mut parts = Vec::new();
-        let (mut start, mut at) = (0, 0);
-        while at < sql.len() {
-            let rest = &sql[at..];
-            let is_word = sql[..at].ends_with(|c: char| c.is_alphanumeric() || "_$".contains(c));
-            if let Some((index, length)) = parse_placeholder(rest).filter(|_| !is_word) {
-                parts.push(SqlTemplatePart::Text(sql[start..at].to_owned()));
+        let (mut start, mut offset) = (0, 0);
+        while offset < sql.len() {
+            let rest = &sql[offset..];
+            let follows_word =
+                sql[..offset].ends_with(|c: char| c.is_alphanumeric() || "_$".contains(c));
+            if let Some((index, length)) = parse_placeholder(rest).filter(|_| !follows_word) {
+                parts.push(SqlTemplatePart::Text(sql[start..offset].to_owned()));
                 parts.push(SqlTemplatePart::Placeholder(index));
-                at += length;
-                start = at;
+                offset += length;
+                start = offset;
             } else {
-                at += skip_len(rest, escapes, is_word);
+                offset += skip_len(rest, escapes, follows_word);
             }
         }
         parts.push(SqlTemplatePart::Text(sql[start..].to_owned()));
@@ -69,20 +70,22 @@ fn parse_placeholder(text: &str) -> Option<(usize, usize)> {
 }
 
 /// Returns the length of the leading token, which contains no placeholder.
-fn skip_len(text: &str, escapes: bool, is_word: bool) -> usize {
-    let through = |start: usize, end: &str| {
-        let found = text[start..].find(end);
-        found.map_or(text.len(), |at| start + at + end.len())
+fn skip_len(text: &str, escapes: bool, follows_word: bool) -> usize {
+    let skip_past = |start: usize, end: &str| {
+        let position = text[start..].find(end);
+        position.map_or(text.len(), |offset| start + offset + end.len())
     };
     match text.as_bytes() {
         [quote @ (b'\'' | b'"' | b'`'), ..] => quoted_len(text, *quote, escapes && *quote != b'`'),
-        [b'-', b'-', ..] => through(2, "\n"),
-        [b'/', b'*', ..] => through(2, "*/"),
+        [b'-', b'-', ..] => skip_past(2, "\n"),
+        [b'/', b'*', ..] => skip_past(2, "*/"),
         // PostgreSQL dollar quoting: `$tag$ … $tag$`.
-        [b'$', ..] if !is_word => {
+        [b'$', ..] if !follows_word => {
             let tag = text[1..].find(|c: char| !c.is_alphanumeric() && c != '_');
             match tag {
-                Some(at) if text[1 + at..].starts_with('$') => through(at + 2, &text[..at + 2]),
+                Some(offset) if text[1 + offset..].starts_with('$') => {
+                    skip_past(offset + 2, &text[..offset + 2])
+                }
                 _ => 1,
             }
         }
@@ -94,13 +97,13 @@ fn skip_len(text: &str, escapes: bool, is_word: bool) -> usize {
 /// has the same effect.
 fn quoted_len(text: &str, quote: u8, escapes: bool) -> usize {
     let mut is_escaped = false;
-    for (at, byte) in text.bytes().enumerate().skip(1) {
+    for (offset, byte) in text.bytes().enumerate().skip(1) {
         if is_escaped {
             is_escaped = false;
         } else if escapes && byte == b'\\' {
             is_escaped = true;
         } else if byte == quote {
-            return at + 1;
+            return offset + 1;
         }
     }
     text.len()

@@ -85,9 +85,9 @@ impl SqlQueryPoller {
         let SqlSortOrder {
             columns,
             key,
-            is_incremental: grows,
+            is_incremental,
         } = self.order.clone();
-        SqlRowEncoder::new(&self.description, key, columns, !grows)
+        SqlRowEncoder::new(&self.description, key, columns, !is_incremental)
     }
 
     pub(super) async fn run(mut self, events: Sender<Result<SqlPollEvent, ConnectorError>>) {
@@ -109,9 +109,9 @@ impl SqlQueryPoller {
         loop {
             self.reject_nulls().await?;
             if self.order.is_incremental {
-                let up_to = self.wait_for_watermark().await?;
-                if let Some(up_to) = up_to
-                    && !self.read_pages(Some(&up_to), events).await?
+                let upper_bound = self.wait_for_watermark().await?;
+                if let Some(upper_bound) = upper_bound
+                    && !self.read_pages(Some(&upper_bound), events).await?
                 {
                     return Ok(());
                 }
@@ -141,15 +141,15 @@ impl SqlQueryPoller {
         if names != self.order.names(&self.description) {
             self.position.check(&names)?;
         }
-        let is_new = description.columns != self.description.columns;
+        let has_changed = description.columns != self.description.columns;
         (self.description, self.order) = (description, order);
-        Ok(is_new)
+        Ok(has_changed)
     }
 
     /// Reads pages until there are no more rows. Returns `false` if the receiver has been dropped.
     async fn read_pages(
         &mut self,
-        up_to: Option<&SqlCursorValue>,
+        upper_bound: Option<&SqlCursorValue>,
         events: &Sender<Result<SqlPollEvent, ConnectorError>>,
     ) -> Result<bool, ConnectorError> {
         self.set_phase("reading");
@@ -159,7 +159,7 @@ impl SqlQueryPoller {
             // across pages.
             let select =
                 self.select_builder()
-                    .page(&self.position.after, up_to, self.page_rows + 1);
+                    .page(&self.position.after, upper_bound, self.page_rows + 1);
             self.read(&select, &mut rows).await?;
             let (mut page, bytes) = rows.take();
             // Describing after the read catches any column that was added before these rows were
@@ -170,17 +170,18 @@ impl SqlQueryPoller {
             }
             self.reject_duplicates(&page)?;
             let is_last = page.len() <= self.page_rows;
-            let average = bytes / page.len().max(1) + 1;
+            let average_row_bytes = bytes / page.len().max(1) + 1;
             page.truncate(self.page_rows);
-            self.page_rows = (PAGE_BYTES / average).clamp(1, ROWS_MAX.min(10 * self.page_rows));
-            let (start, last) = (self.position.clone(), page.len());
-            let by = self.order.names(&self.description);
-            let position = |(nth, fetched): (usize, FetchedSqlRow)| {
-                let ends = is_last && nth + 1 == last && !self.order.is_incremental;
-                let position = if ends {
+            self.page_rows =
+                (PAGE_BYTES / average_row_bytes).clamp(1, ROWS_MAX.min(10 * self.page_rows));
+            let (start, row_count) = (self.position.clone(), page.len());
+            let sort_columns = self.order.names(&self.description);
+            let position = |(index, fetched): (usize, FetchedSqlRow)| {
+                let ends_pass = is_last && index + 1 == row_count && !self.order.is_incremental;
+                let position = if ends_pass {
                     start.next_pass()
                 } else {
-                    start.after_row(&by, fetched.after)
+                    start.after_row(&sort_columns, fetched.after)
                 };
                 (fetched.message, position)
             };
@@ -218,13 +219,13 @@ impl SqlQueryPoller {
 
     /// Fails if a sort column contains NULL, because such a row would never be read.
     async fn reject_nulls(&mut self) -> Result<(), ConnectorError> {
-        for at in self.order.columns.clone() {
-            if !self.description.columns[at].nullable {
+        for index in self.order.columns.clone() {
+            if !self.description.columns[index].nullable {
                 continue;
             }
-            let select = self.select_builder().null_probe(at);
+            let select = self.select_builder().null_probe(index);
             if self.first_value(&select).await?.is_some() {
-                return Err(null_sort_key(&self.description.columns[at].name));
+                return Err(null_sort_key(&self.description.columns[index].name));
             }
         }
         Ok(())

@@ -18,7 +18,8 @@ pub struct SqlQueryPosition {
     pub(super) after: Vec<SqlCursorValue>,
     /// Whether the database has reported its open transactions so far.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) sees: bool,
+    #[serde(rename = "sees")]
+    pub(super) has_transaction_info: bool,
 }
 
 impl SqlQueryPosition {
@@ -31,27 +32,27 @@ impl SqlQueryPosition {
     }
 
     /// Returns the position after a row of this pass.
-    pub(super) fn after_row(&self, by: &[String], after: Vec<SqlCursorValue>) -> Self {
+    pub(super) fn after_row(&self, sort_columns: &[String], after: Vec<SqlCursorValue>) -> Self {
         Self {
             pass: self.pass,
-            by: by.to_vec(),
+            by: sort_columns.to_vec(),
             after,
-            sees: self.sees,
+            has_transaction_info: self.has_transaction_info,
         }
     }
 
     /// Fails if a stored value is corrupt, or if the sort order has changed so that different rows
     /// would follow the position.
-    pub(super) fn check(&self, by: &[String]) -> Result<(), ConnectorError> {
-        if self.after.is_empty() || self.by == by {
-            let mut damaged = self.by.iter().zip(&self.after);
-            let damaged = damaged.find(|(_, value)| !value.is_valid());
-            return damaged.map_or(Ok(()), |(name, value)| Err(value.corrupt_error(name)));
+    pub(super) fn check(&self, sort_columns: &[String]) -> Result<(), ConnectorError> {
+        if self.after.is_empty() || self.by == sort_columns {
+            let mut corrupt = self.by.iter().zip(&self.after);
+            let corrupt = corrupt.find(|(_, value)| !value.is_valid());
+            return corrupt.map_or(Ok(()), |(name, value)| Err(value.corrupt_error(name)));
         }
         let message = format!(
             "the sort order changed from `{}` to `{}`",
             self.by.join("`, `"),
-            by.join("`, `")
+            sort_columns.join("`, `")
         );
         Err(ConnectorError::new(ErrorKind::Corrupt, message).with_remedy(
             "restore `incremental_column` and `key`, or reset the position to read all rows again",
@@ -71,8 +72,8 @@ impl TypedPosition for SqlQueryPosition {
         if self.after.is_empty() || other.after.is_empty() {
             return other.after.is_empty();
         }
-        for (own, other) in self.after.iter().zip(&other.after) {
-            match own.compare(other) {
+        for (value, other) in self.after.iter().zip(&other.after) {
+            match value.compare(other) {
                 Some(Ordering::Equal) => {}
                 order => return order == Some(Ordering::Greater),
             }
@@ -87,7 +88,7 @@ mod tests {
 
     use super::*;
 
-    fn at(after: &[SqlCursorValue]) -> SqlQueryPosition {
+    fn position_at(after: &[SqlCursorValue]) -> SqlQueryPosition {
         SqlQueryPosition::default().after_row(&[], after.to_vec())
     }
 
@@ -105,30 +106,36 @@ mod tests {
             "9007199254740993",
             "18446744073709551615",
         ];
-        for (index, one) in ascending.iter().enumerate() {
+        for (index, value) in ascending.iter().enumerate() {
             for (other_index, other) in ascending.iter().enumerate() {
-                let covers = at(&[number(one)]).covers(&at(&[number(other)]));
-                assert_eq!(covers, index >= other_index, "{one} {other}");
+                let covers = position_at(&[number(value)]).covers(&position_at(&[number(other)]));
+                assert_eq!(covers, index >= other_index, "{value} {other}");
             }
         }
-        let moment = |text: &str| SqlCursorValue::from_text(ColumnKind::Instant, text.as_bytes());
+        let timestamp =
+            |text: &str| SqlCursorValue::from_text(ColumnKind::Instant, text.as_bytes());
         let (early, late) = (
-            moment("2026-12-20 10:00:00+00"),
-            moment("2026-12-20 10:00:00.5+00"),
+            timestamp("2026-12-20 10:00:00+00"),
+            timestamp("2026-12-20 10:00:00.5+00"),
         );
-        assert!(at(&[late.clone(), number("1")]).covers(&at(&[early.clone(), number("2")])));
-        assert!(!at(&[early.clone(), number("1")]).covers(&at(&[early, number("2")])));
-        assert!(!at(&[moment("infinity")]).covers(&at(&[late])));
+        assert!(
+            position_at(&[late.clone(), number("1")])
+                .covers(&position_at(&[early.clone(), number("2")]))
+        );
+        assert!(
+            !position_at(&[early.clone(), number("1")]).covers(&position_at(&[early, number("2")]))
+        );
+        assert!(!position_at(&[timestamp("infinity")]).covers(&position_at(&[late])));
         let text = |text: &str| SqlCursorValue::Text(text.to_owned());
-        assert!(!at(&[text("b")]).covers(&at(&[text("a")])));
-        assert!(at(&[text("b")]).covers(&at(&[text("b")])));
+        assert!(!position_at(&[text("b")]).covers(&position_at(&[text("a")])));
+        assert!(position_at(&[text("b")]).covers(&position_at(&[text("b")])));
     }
 
     #[test]
     fn later_pass_covers_earlier_pass_and_any_row_covers_the_start() {
-        let row = at(&[SqlCursorValue::Number("7".to_owned())]);
+        let row = position_at(&[SqlCursorValue::Number("7".to_owned())]);
         let next = row.next_pass();
         assert!(next.covers(&row) && !row.covers(&next));
-        assert!(row.covers(&at(&[])) && !at(&[]).covers(&row));
+        assert!(row.covers(&position_at(&[])) && !position_at(&[]).covers(&row));
     }
 }

@@ -29,7 +29,7 @@ pub struct SqlQuerySource {
     ready: VecDeque<(Message, SqlQueryPosition)>,
     has_ended: bool,
     generation: u64,
-    marks_each: bool,
+    position_per_message: bool,
     status: watch::Receiver<SqlPollerStatus>,
     /// Aborted when the source is dropped.
     poller: JoinSet<()>,
@@ -61,7 +61,7 @@ impl Source for SqlQuerySource {
             let Some((mut message, row_position)) = self.ready.pop_front() else {
                 break;
             };
-            if self.marks_each {
+            if self.position_per_message {
                 message.position = Some(Position::encode(self.generation, &row_position));
             }
             position = Some(row_position);
@@ -71,8 +71,8 @@ impl Source for SqlQuerySource {
         Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.position_per_message = enabled;
     }
 
     /// Does nothing: reading does not remove rows from the database.
@@ -128,7 +128,7 @@ impl SourceConnector for SqlQuerySource {
             ready: VecDeque::new(),
             has_ended: false,
             generation: cx.generation,
-            marks_each: true,
+            position_per_message: true,
             status,
             poller: tasks,
         })
@@ -136,9 +136,9 @@ impl SourceConnector for SqlQuerySource {
 
     fn lookup(
         config: &Self::Config,
-        question: &LookupQuery,
+        query: &LookupQuery,
     ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
-        Ok(Arc::new(SqlLookup::new(config, question)?))
+        Ok(Arc::new(SqlLookup::new(config, query)?))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -31,12 +31,12 @@ impl SqlQueryPoller {
         &mut self,
     ) -> Result<Option<SqlCursorValue>, ConnectorError> {
         let select = self.select_builder().max_value();
-        let Some(last) = self.first_value(&select).await? else {
+        let Some(max_value) = self.first_value(&select).await? else {
             return Ok(None);
         };
-        self.update_warning(&last);
+        self.update_warning(&max_value);
         // The column is unique, so no other row can have the value that was already read.
-        if self.order.columns.len() == 1 && self.position.after.first() == Some(&last) {
+        if self.order.columns.len() == 1 && self.position.after.first() == Some(&max_value) {
             return Ok(None);
         }
         self.set_phase("waiting for open transactions");
@@ -45,11 +45,11 @@ impl SqlQueryPoller {
             sleep(lag).await;
         }
         let Some(mut open) = self.open_transactions().await? else {
-            self.update_warning(&last);
+            self.update_warning(&max_value);
             if lag.is_none() {
                 sleep(FALLBACK_LAG).await;
             }
-            return Ok(Some(last));
+            return Ok(Some(max_value));
         };
         if lag.is_none() {
             sleep(LAG).await;
@@ -58,8 +58,8 @@ impl SqlQueryPoller {
         let started = Instant::now();
         while !open.is_empty() {
             sleep(CHECK_INTERVAL).await;
-            let now = self.open_transactions().await?.unwrap_or_default();
-            open.retain(|one| now.contains(one));
+            let still_open = self.open_transactions().await?.unwrap_or_default();
+            open.retain(|transaction| still_open.contains(transaction));
             if started.elapsed() > WARN_AFTER {
                 let text =
                     "new rows are held back by a long-running write transaction that is still open";
@@ -69,7 +69,7 @@ impl SqlQueryPoller {
         if started.elapsed() > WARN_AFTER {
             self.warn(None);
         }
-        Ok(Some(last))
+        Ok(Some(max_value))
     }
 
     /// Returns the open transactions, or `None` if the database does not report them. If it used to
@@ -77,40 +77,40 @@ impl SqlQueryPoller {
     /// restart, unless `lag_ms` is set.
     async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
         let open = self.reader.open_transactions().await?;
-        if open.is_none() && self.position.sees && self.config.lag_ms.is_none() {
+        if open.is_none() && self.position.has_transaction_info && self.config.lag_ms.is_none() {
             let message = "the database no longer reports open transactions, so rows from one that commits \
              late would be missed";
             return Err(ConnectorError::new(ErrorKind::Auth, message)
                 .with_remedy(self.reader.open_transactions_hint()));
         }
-        self.position.sees = open.is_some();
+        self.position.has_transaction_info = open.is_some();
         Ok(open)
     }
 
     /// Warns if the column's highest value went backward, since rows below the position are not
     /// read. Otherwise, warns if late commits may be missed.
-    fn update_warning(&self, last: &SqlCursorValue) {
+    fn update_warning(&self, max_value: &SqlCursorValue) {
         let Some(position) = self.position.after.first() else {
             self.warn(self.visibility_warning());
             return;
         };
         let name = &self.description.columns[self.order.columns[0]].name;
-        let went_back = last.compare(position) == Some(std::cmp::Ordering::Less);
-        let went_back = went_back.then(|| {
+        let regressed = max_value.compare(position) == Some(std::cmp::Ordering::Less);
+        let regressed = regressed.then(|| {
             format!(
                 "the highest value of `{name}` is {}, but it was already read up to {}, and \
                  rows up to that value are not read again; if the column was restarted, reset \
                  the position",
-                last.text(),
+                max_value.text(),
                 position.text()
             )
         });
-        self.warn(went_back.or_else(|| self.visibility_warning()));
+        self.warn(regressed.or_else(|| self.visibility_warning()));
     }
 
     fn visibility_warning(&self) -> Option<String> {
-        let is_blind = !self.position.sees && self.config.lag_ms.is_none();
-        is_blind.then(|| {
+        let may_miss_rows = !self.position.has_transaction_info && self.config.lag_ms.is_none();
+        may_miss_rows.then(|| {
             format!(
                 "{NO_TRANSACTION_INFO}; to fix it: {}",
                 self.reader.open_transactions_hint()
@@ -120,9 +120,9 @@ impl SqlQueryPoller {
 
     fn warn(&self, warning: Option<String>) {
         self.status.send_if_modified(|status| {
-            let is_new = status.warning != warning;
+            let has_changed = status.warning != warning;
             status.warning = warning;
-            is_new
+            has_changed
         });
     }
 }
@@ -197,25 +197,29 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("t.db");
         let create = "CREATE TABLE t (id INTEGER PRIMARY KEY)";
-        let created = Command::new("sqlite3").arg(&path).arg(create).status();
-        assert!(created.unwrap().success());
+        let status = Command::new("sqlite3").arg(&path).arg(create).status();
+        assert!(status.unwrap().success());
         let config = json!({"path": path, "table": "t", "incremental_column": "id"});
         let config = serde_json::from_value(config).unwrap();
         let open = async |position| SqlQueryPoller::open(&config, position).await.unwrap();
         let mut poller = open(SqlQueryPosition::default()).await;
-        let one = || Some(vec!["1".to_owned()]);
-        let five = Some(SqlCursorValue::Number("5".to_owned()));
+        let one_open = || Some(vec!["1".to_owned()]);
+        let expected = Some(SqlCursorValue::Number("5".to_owned()));
 
         poller.reader = Box::new(ScriptedReader(
-            [one(), one(), one(), Some(Vec::new())].into(),
+            [one_open(), one_open(), one_open(), Some(Vec::new())].into(),
         ));
-        assert_eq!(poller.wait_for_watermark().await.unwrap(), five);
+        assert_eq!(poller.wait_for_watermark().await.unwrap(), expected);
         // The stored position alone records that transactions were visible.
         let position = poller.position.after_row(&["id".to_owned()], Vec::new());
         let stored = serde_json::to_string(&position).unwrap();
         poller = open(serde_json::from_str(&stored).unwrap()).await;
         tokio::time::pause();
-        for responses in [vec![None], vec![one(), None], vec![one(), one(), None]] {
+        for responses in [
+            vec![None],
+            vec![one_open(), None],
+            vec![one_open(), one_open(), None],
+        ] {
             poller.reader = Box::new(ScriptedReader(responses.into()));
             let error = poller.wait_for_watermark().await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Auth);
@@ -229,14 +233,14 @@ mod tests {
         // An explicit `lag_ms` is trusted.
         poller.config.lag_ms = Some(1);
         poller.reader = Box::new(ScriptedReader([None].into()));
-        assert_eq!(poller.wait_for_watermark().await.unwrap(), five);
+        assert_eq!(poller.wait_for_watermark().await.unwrap(), expected);
         assert_eq!(poller.status.borrow().warning, None);
 
         // A database that never reported them gets the fallback lag and a warning.
         poller.config.lag_ms = None;
         poller.reader = Box::new(ScriptedReader([None].into()));
         let started = Instant::now();
-        assert_eq!(poller.wait_for_watermark().await.unwrap(), five);
+        assert_eq!(poller.wait_for_watermark().await.unwrap(), expected);
         assert!(started.elapsed() >= FALLBACK_LAG);
         let warning = poller.status.borrow().warning.clone().unwrap();
         assert!(warning.contains("GRANT PROCESS"), "{warning}");

@@ -8,8 +8,8 @@ use super::{batch, factory, open, stored_documents, unique_name, write};
 use crate::http::tls::TlsProxy;
 
 async fn probe_error(url: &str, config: Value) -> (ErrorKind, String) {
-    let probed = factory(url, "i", config).probe().await;
-    let error = probed.expect_err("config should fail");
+    let result = factory(url, "i", config).probe().await;
+    let error = result.expect_err("config should fail");
     (error.kind(), error.report())
 }
 
@@ -84,8 +84,8 @@ async fn fails_over_to_next_node() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let urls = format!("http://127.0.0.1:{}, {}", free_port(), server.url());
     let mut sink = open(&*factory(&urls, &index, json!({}))).await;
-    let one = batch([Message::new("a", "{}")]);
-    assert_eq!(write(&mut *sink, &one).await, [RecordOutcome::Written]);
+    let single = batch([Message::new("a", "{}")]);
+    assert_eq!(write(&mut *sink, &single).await, [RecordOutcome::Written]);
     assert_eq!(stored_documents(server, &index).len(), 1);
 }
 
@@ -121,8 +121,8 @@ fn rejects_invalid_config() {
         (json!({"url": url, "index": "x", "indx": "b"}), "/indx"),
     ] {
         let problems = entry.configure(&config).err().expect("config should fail");
-        let found: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
-        assert_eq!(found, [pointer], "{problems}");
+        let pointers: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
+        assert_eq!(pointers, [pointer], "{problems}");
         assert!(!problems.to_string().contains("secret"));
     }
 }

@@ -91,7 +91,7 @@ async fn subfield_of_text_field_is_rejected_without_resending_others() {
 }
 
 #[tokio::test]
-async fn long_key_oversized_id_rejects_only_its_document() {
+async fn oversized_id_rejects_only_its_document() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.url(), &index, json!({}))).await;
     let ids = ["a".to_owned(), "ü".repeat(256) + "x", "ü".repeat(256)];
@@ -103,7 +103,7 @@ async fn long_key_oversized_id_rejects_only_its_document() {
 }
 
 #[tokio::test]
-async fn foreign_versions_newer_external_version_is_reported() {
+async fn newer_external_version_is_reported() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let version = i64::MAX - 1;
     let path = format!("/{index}/_doc/id-000?version={version}&version_type=external");
@@ -149,19 +149,19 @@ async fn disk_at_flood_stage_is_retried_until_block_is_lifted() {
                 && finding.text.contains("disk is full"))
     );
     let mut sink = open(&*factory).await;
-    let one = batch(documents(["{}".to_owned()]));
-    let outcomes = write(&mut *sink, &one).await;
+    let single = batch(documents(["{}".to_owned()]));
+    let outcomes = write(&mut *sink, &single).await;
     let reason = retry_reason(&outcomes[0]);
     assert!(
         reason.contains(&index) && reason.contains("disk is full"),
         "{reason}"
     );
     block(Value::Null);
-    assert_eq!(write(&mut *sink, &one).await, [RecordOutcome::Written]);
+    assert_eq!(write(&mut *sink, &single).await, [RecordOutcome::Written]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_413_oversized_request_is_split() {
+async fn request_rejected_with_413_is_split() {
     let (server, index) = (killable_server().await, unique_name());
     create_index(&server, &index, &json!({"enabled": false}));
     let mut sink = open(&*factory(&server.url(), &index, json!({}))).await;
@@ -202,7 +202,7 @@ async fn first_value_decides_type_and_rejection_names_index_field_type_and_value
 }
 
 #[tokio::test]
-async fn narrow_key_write_only_api_key_passes_connection_test() {
+async fn write_only_api_key_passes_connection_test() {
     let forbidden =
         json!({"error": {"type": "security_exception", "reason": "unauthorized"}, "status": 403})
             .to_string();
@@ -230,17 +230,25 @@ async fn narrow_key_write_only_api_key_passes_connection_test() {
 async fn stale_write_never_overwrites_newer_one() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let factory = factory(&server.url(), &index, json!({}));
-    let (mut old, mut new) = (open(&*factory).await, open(&*factory).await);
-    let state = |text: &'static str| [Message::new("a", text)];
+    let (mut old_owner, mut new_owner) = (open(&*factory).await, open(&*factory).await);
+    let document = |text: &'static str| [Message::new("a", text)];
     let epoch = 1_766_224_800_000;
-    write(&mut *old, &numbered_batch(epoch, 7000, state(r#"{"n":1}"#))).await;
-    // Another node has taken over, and its buffer restarts its sequence numbers.
     write(
-        &mut *new,
-        &numbered_batch(epoch + 10_000, 0, state(r#"{"n":2}"#)),
+        &mut *old_owner,
+        &numbered_batch(epoch, 7000, document(r#"{"n":1}"#)),
     )
     .await;
-    let outdated = write(&mut *old, &numbered_batch(epoch, 7001, state(r#"{"n":3}"#))).await;
+    // Another node has taken over, and its buffer restarts its sequence numbers.
+    write(
+        &mut *new_owner,
+        &numbered_batch(epoch + 10_000, 0, document(r#"{"n":2}"#)),
+    )
+    .await;
+    let outdated = write(
+        &mut *old_owner,
+        &numbered_batch(epoch, 7001, document(r#"{"n":3}"#)),
+    )
+    .await;
     assert!(rejection_reason(&outdated[0]).contains("newer version"));
     assert_eq!(
         stored_documents(server, &index),

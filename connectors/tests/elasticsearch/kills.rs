@@ -49,8 +49,8 @@ fn change(number: u64) -> (String, Option<String>) {
 }
 
 fn message(number: u64) -> Message {
-    let (key, state) = change(number);
-    let (operation, payload) = match state {
+    let (key, document) = change(number);
+    let (operation, payload) = match document {
         Some(text) => (Operation::Update, text.into()),
         None => (Operation::Delete, Payload::absent()),
     };
@@ -196,8 +196,8 @@ async fn sweep(seed: u64, server: ServerGuard) -> (ServerGuard, BTreeMap<&'stati
         sweep.run_until_crash().await;
     }
     let mut expected = BTreeMap::new();
-    for (key, state) in (0..MESSAGES).map(change) {
-        match state {
+    for (key, document) in (0..MESSAGES).map(change) {
+        match document {
             Some(text) => expected.insert(key, text),
             None => expected.remove(&key),
         };

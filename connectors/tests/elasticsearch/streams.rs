@@ -52,7 +52,7 @@ async fn data_stream_accepts_new_documents_with_timestamp() {
         message.event_time_ms = Some(1_766_224_800_250);
         message
     };
-    let both = batch([
+    let two_messages = batch([
         message("a", r#"{"n":1}"#),
         message("b", r#"{"@timestamp":"2020-06-09","n":2}"#),
     ]);
@@ -60,7 +60,7 @@ async fn data_stream_accepts_new_documents_with_timestamp() {
     let mut sink = open(&*create_mode).await;
     for _ in 0..2 {
         assert_eq!(
-            write(&mut *sink, &both).await,
+            write(&mut *sink, &two_messages).await,
             vec![RecordOutcome::Written; 2]
         );
     }
@@ -81,7 +81,7 @@ async fn data_stream_accepts_new_documents_with_timestamp() {
         (findings[0].weight, findings[0].mend.as_deref()),
         (FindingSeverity::Fault, Some("operation: create"))
     );
-    let outcomes = write(&mut *open(&*index_mode).await, &both).await;
+    let outcomes = write(&mut *open(&*index_mode).await, &two_messages).await;
     assert!(retry_reason(&outcomes[0]).contains("data stream; set `operation: create`"));
 }
 
@@ -126,8 +126,13 @@ async fn discovery_lists_targets_and_check_warns_about_async_translog() {
     let settings = json!({"index.translog.durability": "async"}).to_string();
     server.ask("PUT", &format!("/{index}/_settings"), &settings);
     let factory = factory(&server.url(), &index, json!({}));
-    let all = factory.discover().await.unwrap();
-    let find = |name: &str| all.iter().find(|dataset| dataset.name == name).unwrap();
+    let datasets = factory.discover().await.unwrap();
+    let find = |name: &str| {
+        datasets
+            .iter()
+            .find(|dataset| dataset.name == name)
+            .unwrap()
+    };
     let found = find(&index);
     assert_eq!((&*found.kind, found.rows), ("index", Some(1)));
     assert!(found.bytes.is_some_and(|bytes| bytes > 0));

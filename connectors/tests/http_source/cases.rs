@@ -29,9 +29,9 @@ async fn expired_page_token_restarts_poll_from_watermark() {
         let overrides =
             json!({"data_path": "data", "id": "id", "changes": {"field": "at"}, "pages": cursor()});
         let mut reader = open(&config(&server, &overrides), None).await;
-        let read = reader.payloads(3).await;
+        let payloads = reader.payloads(3).await;
         let expected = [order(1, 1), order(2, 2), order(3, 3)].map(|record| record.to_string());
-        assert_eq!(read, expected, "{status}");
+        assert_eq!(payloads, expected, "{status}");
     }
     // A token that never works must not cause endless retries.
     let server = MockHttpServer::start_with(|request| match parameter(request, "after") {
@@ -61,11 +61,11 @@ async fn repeated_page_token_is_reported_instead_of_looping() {
 #[tokio::test]
 async fn offset_pagination_skips_no_row_when_one_is_deleted_between_pages() {
     let rows = MockRecords::new((1..=10).map(|id| json!({"id": id})));
-    let listed = rows.clone();
+    let served = rows.clone();
     let server = MockHttpServer::start_with(move |request| {
         let skip = parameter(request, "offset").unwrap().parse().unwrap();
-        let page: Vec<_> = listed.all().into_iter().skip(skip).take(5).collect();
-        listed.0.lock().unwrap().retain(|row| row["id"] != 2);
+        let page: Vec<_> = served.all().into_iter().skip(skip).take(5).collect();
+        served.0.lock().unwrap().retain(|row| row["id"] != 2);
         reply(&json!(page))
     });
     let overrides = json!({"id": "id", "pages": {"type": "offset", "parameter": "offset"}});
@@ -148,12 +148,12 @@ async fn rate_limit_during_pagination_does_not_restart_poll() {
     let overrides = json!({"data_path": "data", "pages": cursor(), "schedule": "0 0 1 1 *"});
     let mut reader = open(&config(&server, &overrides), None).await;
     assert_eq!(reader.payloads(2).await, ["1", "2"]);
-    let first = server
+    let first_page_requests = server
         .seen()
         .iter()
         .filter(|request| parameter(request, "after").is_none())
         .count();
-    assert_eq!(first, 1);
+    assert_eq!(first_page_requests, 1);
 }
 
 #[tokio::test]
@@ -162,15 +162,15 @@ async fn polls_faster_than_acknowledgments_deliver_each_record_once() {
     let server = records.serve();
     let overrides = json!({"data_path": "data", "id": "id", "changes": {"field": "at"}});
     let mut reader = open(&config(&server, &overrides), None).await;
-    let mut read = reader.payloads(1).await;
+    let mut payloads = reader.payloads(1).await;
     let polls = server.seen().len();
     while server.seen().len() < polls + 5 {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     records.add(order(2, 1));
-    read.extend(reader.payloads(1).await);
+    payloads.extend(reader.payloads(1).await);
     assert_eq!(
-        read,
+        payloads,
         [order(1, 0), order(2, 1)].map(|record| record.to_string())
     );
 }
@@ -231,9 +231,9 @@ async fn interrupted_poll_is_redelivered_if_list_has_changed() {
     // order would be lost.
     records.0.lock().unwrap().insert(0, order(4, 6));
     let mut reader = open(&config, position).await;
-    let read = reader.payloads(4).await;
+    let payloads = reader.payloads(4).await;
     assert_eq!(
-        read,
+        payloads,
         [order(4, 6), order(1, 5), order(2, 4), order(3, 3)].map(|record| record.to_string())
     );
 }
@@ -280,8 +280,8 @@ async fn schedule_survives_restart() {
     assert_eq!(reader.payloads(1).await, ["1"]);
     let position = reader.position.take();
     let mut reopened = open(&config, position).await;
-    let read = tokio::time::timeout(Duration::from_millis(50), reopened.read_batch()).await;
-    assert!(read.is_err(), "no poll is due: {read:?}");
+    let result = tokio::time::timeout(Duration::from_millis(50), reopened.read_batch()).await;
+    assert!(result.is_err(), "no poll is due: {result:?}");
     assert_eq!(server.seen().len(), 1);
 }
 

@@ -37,11 +37,11 @@ fn serve(records: &MockRecords) -> MockHttpServer {
     MockHttpServer::start_with(move |request| {
         let since = parameter(request, "since").unwrap_or_default();
         let is_recent = |record: &Value| record["at"].as_str() >= Some(&*since);
-        let all: Vec<_> = records.all().into_iter().filter(is_recent).collect();
+        let matching: Vec<_> = records.all().into_iter().filter(is_recent).collect();
         let number = |name| parameter(request, name).and_then(|text| text.parse::<usize>().ok());
         let offset = number("skip").unwrap_or(0);
-        let page: Vec<_> = all.iter().skip(offset).take(7).collect();
-        let next = (offset + 7 < all.len()).then(|| (offset + 7).to_string());
+        let page: Vec<_> = matching.iter().skip(offset).take(7).collect();
+        let next = (offset + 7 < matching.len()).then(|| (offset + 7).to_string());
         reply(&json!({"data": page, "next": next}))
     })
 }
@@ -60,8 +60,8 @@ impl SourceDriver for HttpSourceDriver {
         for _ in 0..count {
             let number = self.records.all().len();
             let second = number / 4;
-            let at = format!("2026-12-20T10:{:02}:{:02}Z", second / 60, second % 60);
-            self.records.add(json!({"id": number, "at": at}));
+            let timestamp = format!("2026-12-20T10:{:02}:{:02}Z", second / 60, second % 60);
+            self.records.add(json!({"id": number, "at": timestamp}));
         }
     }
 

@@ -18,7 +18,7 @@ const RECORDS: usize = 1000;
 async fn sweep(seed: u64) {
     let mut rng = SweepRng::of(seed);
     let records = MockRecords::default();
-    let listed = records.clone();
+    let served = records.clone();
     let mut fault_rng = SweepRng::of(seed + 1000);
     let mut server = hermod_testkit::MockHttpServer::start_with(move |request| {
         match fault_rng.roll(20) {
@@ -29,10 +29,10 @@ async fn sweep(seed: u64) {
         }
         let since = parameter(request, "since").unwrap_or_default();
         let is_recent = |record: &serde_json::Value| record["at"].as_str() >= Some(&*since);
-        let all: Vec<_> = listed.all().into_iter().filter(is_recent).collect();
+        let matching: Vec<_> = served.all().into_iter().filter(is_recent).collect();
         let skip = parameter(request, "after").map_or(0, |text| text.parse().unwrap());
-        let page: Vec<_> = all.iter().skip(skip).take(100).collect();
-        let next = (skip + 100 < all.len()).then_some(skip + 100);
+        let page: Vec<_> = matching.iter().skip(skip).take(100).collect();
+        let next = (skip + 100 < matching.len()).then_some(skip + 100);
         reply(&json!({"data": page, "next": next}))
     });
     let overrides = json!({
@@ -41,14 +41,14 @@ async fn sweep(seed: u64) {
         "pages": {"type": "cursor", "path": "next", "parameter": "after"},
     });
     let config = config(&server, &overrides);
-    let (mut produced, mut read, mut position) = (0, Vec::new(), None);
-    while read.len() < RECORDS {
+    let (mut produced, mut ids, mut position) = (0, Vec::new(), None);
+    while ids.len() < RECORDS {
         let mut reader = open(&config, position.clone()).await;
         loop {
             for _ in 0..(1 + rng.roll(200)).min((RECORDS - produced) as u64) {
                 let second = produced / 10;
-                let at = format!("2026-12-20T10:{:02}:{:02}Z", second / 60, second % 60);
-                records.add(json!({"id": produced, "at": at}));
+                let timestamp = format!("2026-12-20T10:{:02}:{:02}Z", second / 60, second % 60);
+                records.add(json!({"id": produced, "at": timestamp}));
                 produced += 1;
             }
             let limit = ReadLimit {
@@ -58,7 +58,7 @@ async fn sweep(seed: u64) {
             match reader.read_with_limit(limit).await {
                 Ok(messages) => {
                     let id = |message: hermod_sdk::Message| message.key.unwrap();
-                    read.extend(messages.unwrap().into_iter().map(id));
+                    ids.extend(messages.unwrap().into_iter().map(id));
                     position.clone_from(&reader.position);
                 }
                 Err(error) => {
@@ -71,7 +71,7 @@ async fn sweep(seed: u64) {
                     break;
                 }
             }
-            if read.len() >= RECORDS || rng.roll(6) == 0 {
+            if ids.len() >= RECORDS || rng.roll(6) == 0 {
                 break;
             }
             if rng.roll(6) == 0 {
@@ -82,7 +82,7 @@ async fn sweep(seed: u64) {
     let expected: Vec<_> = (0..RECORDS)
         .map(|id| bytes::Bytes::from(id.to_string()))
         .collect();
-    assert_eq!(read, expected, "seed {seed}");
+    assert_eq!(ids, expected, "seed {seed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -67,9 +67,9 @@ async fn every_pagination_style_reads_all_pages() {
         let server = serve(kind);
         let mut reader = open(&config(&server, &overrides), None).await;
         // Without an ID or a change field, every poll reads all records.
-        let read = reader.payloads(8).await;
+        let payloads = reader.payloads(8).await;
         assert_eq!(
-            read[..8],
+            payloads[..8],
             ["1", "2", "3", "4", "1", "2", "3", "4"],
             "{kind}"
         );
@@ -134,9 +134,9 @@ async fn i9_poll_limits_page_count_and_body_size() {
             .with_header("Content-Encoding", "gzip")
             .with_body(compressed),
     ] {
-        let long = MockHttpServer::start_with(move |_| response.clone());
+        let oversized = MockHttpServer::start_with(move |_| response.clone());
         let overrides = json!({"body_bytes_max": 2048});
-        let mut reader = open(&config(&long, &overrides), None).await;
+        let mut reader = open(&config(&oversized, &overrides), None).await;
         let error = reader.read_error().await;
         assert_eq!(error.kind(), ErrorKind::Auth);
         assert!(
@@ -164,8 +164,8 @@ async fn requests_and_decompresses_gzip_responses() {
 
 #[tokio::test]
 async fn next_page_on_another_origin_is_not_requested() {
-    let other = MockHttpServer::start();
-    let address = other.url("/steal");
+    let other_origin = MockHttpServer::start();
+    let address = other_origin.url("/steal");
     let server =
         MockHttpServer::start_with(move |_| reply(&json!({"items": [1], "next": address})));
     let overrides = json!({
@@ -180,5 +180,5 @@ async fn next_page_on_another_origin_is_not_requested() {
         "{}",
         error.report()
     );
-    assert!(other.seen().is_empty());
+    assert!(other_origin.seen().is_empty());
 }

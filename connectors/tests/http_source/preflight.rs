@@ -20,11 +20,11 @@ async fn check_shows_first_record_count_and_next_page() {
     factory.probe().await.unwrap();
     let findings = factory.check().await.unwrap();
     let texts: Vec<_> = findings.iter().map(|finding| &*finding.text).collect();
-    let first = format!(
+    let expected = format!(
         "the first page has 2 records; the first is `{}`",
         order(1, 0)
     );
-    assert_eq!(texts[0], first);
+    assert_eq!(texts[0], expected);
     assert!(
         texts[1].contains("api_key=[redacted]&after=t2"),
         "{texts:?}"
@@ -40,11 +40,11 @@ async fn check_shows_first_record_count_and_next_page() {
     assert_eq!(sample.len(), 1);
     assert_eq!((&*sample[0].id, &*sample[0].table), ("orders:1", "orders"));
 
-    let wrong = source(
+    let wrong_path = source(
         "http",
         &config(&server, &json!({"data_path": "data.items"})),
     );
-    let findings = wrong.check().await.unwrap();
+    let findings = wrong_path.check().await.unwrap();
     assert_eq!(findings[0].weight, FindingSeverity::Fault);
     assert!(
         findings[0].text.contains("found: data.results (2)"),
@@ -66,8 +66,8 @@ async fn check_warns_about_unconfigured_pagination() {
         .find(|finding| finding.weight == FindingSeverity::Warning)
         .unwrap();
     assert_eq!(warning.mend.as_deref(), Some("pages: {type: link}"));
-    let number = json!({"pages": {"type": "number", "parameter": "page"}});
-    let findings = source("http", &config(&server, &number))
+    let numbered_pages = json!({"pages": {"type": "number", "parameter": "page"}});
+    let findings = source("http", &config(&server, &numbered_pages))
         .check()
         .await
         .unwrap();
@@ -124,7 +124,7 @@ fn rejects_invalid_config_with_json_pointer() {
         let Err(problems) = entry.configure(&config) else {
             panic!("{config} was accepted");
         };
-        let found = problems.iter().any(|problem| problem.pointer == pointer);
-        assert!(found, "{config}: {problems}");
+        let has_pointer = problems.iter().any(|problem| problem.pointer == pointer);
+        assert!(has_pointer, "{config}: {problems}");
     }
 }

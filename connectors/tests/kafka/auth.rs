@@ -32,8 +32,8 @@ async fn each_sasl_mechanism_accepts_valid_password_and_reports_invalid_one() {
                 json!({"brokers": brokers, "auth": auth}),
             ))
         };
-        let probed = factory_with("pass word").probe().await;
-        probed.unwrap_or_else(|error| panic!("{mechanism}: {}", error.report()));
+        let result = factory_with("pass word").probe().await;
+        result.unwrap_or_else(|error| panic!("{mechanism}: {}", error.report()));
         let error = factory_with("wrong")
             .probe()
             .await
@@ -63,8 +63,8 @@ async fn accepts_only_certificates_from_trusted_ca() {
             json!({"brokers": brokers, "tls": tls}),
         ))
     };
-    let probed = factory_with(json!({"ca_file": trusted})).probe().await;
-    probed.unwrap_or_else(|error| panic!("{}", error.report()));
+    let result = factory_with(json!({"ca_file": trusted})).probe().await;
+    result.unwrap_or_else(|error| panic!("{}", error.report()));
     for tls in [json!({"ca_file": untrusted}), json!({})] {
         let error = factory_with(tls.clone())
             .probe()

@@ -53,14 +53,14 @@ impl SinkDriver for KafkaSinkDriver {
 
 #[tokio::test]
 async fn sink_kafka() {
-    let mut topic = KafkaSinkDriver {
+    let mut driver = KafkaSinkDriver {
         server: killable_server().await,
         exactly_once: true,
         resets: 0,
     };
-    check_sink(&mut topic).await;
-    topic.exactly_once = false;
-    check_sink(&mut topic).await;
+    check_sink(&mut driver).await;
+    driver.exactly_once = false;
+    check_sink(&mut driver).await;
 }
 
 #[tokio::test]

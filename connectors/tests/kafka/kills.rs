@@ -71,7 +71,10 @@ impl KafkaSweep<'_> {
     }
 
     fn inject_faults(&mut self) {
-        if self.kill_at.is_some_and(|at| self.log.written >= at) {
+        if self
+            .kill_at
+            .is_some_and(|threshold| self.log.written >= threshold)
+        {
             self.kill_at = None;
             self.server.restart();
             self.record_fault("killed the server");
@@ -139,8 +142,8 @@ impl KafkaSweep<'_> {
         if count == 0 {
             return true;
         }
-        let part = log.messages[log.written..][..count].to_vec();
-        let input = batch(log.written as u64, part);
+        let messages = log.messages[log.written..][..count].to_vec();
+        let input = batch(log.written as u64, messages);
         let wait = match self.rng.roll(4) {
             0 => Duration::from_millis(self.rng.roll(30)),
             _ => TIMEOUT,
@@ -175,8 +178,8 @@ impl KafkaSweep<'_> {
                 if source.is_none() {
                     source = self.open_source().await;
                 }
-                if let Some(open) = &mut source
-                    && !self.read(&mut **open).await
+                if let Some(connector) = &mut source
+                    && !self.read(&mut **connector).await
                 {
                     source = None;
                 }
@@ -184,8 +187,8 @@ impl KafkaSweep<'_> {
             if sink.is_none() {
                 sink = self.open_sink().await;
             }
-            if let Some(open) = &mut sink
-                && !self.write(&mut **open).await
+            if let Some(connector) = &mut sink
+                && !self.write(&mut **connector).await
             {
                 sink = None;
             }
@@ -232,14 +235,14 @@ async fn sweep(server: &mut KafkaTestBroker, seed: u64) -> BTreeMap<&'static str
     };
     sweep.run().await;
     let faults = sweep.faults;
-    let (expected, found) = (
+    let (expected, actual) = (
         normalized_records(server, &from),
         normalized_records(server, &to),
     );
-    let mut pairs = expected.iter().zip(&found);
-    let first_mismatch = pairs.position(|(one, other)| one != other);
+    let mut pairs = expected.iter().zip(&actual);
+    let first_mismatch = pairs.position(|(a, b)| a != b);
     assert_eq!(
-        (found.len(), first_mismatch),
+        (actual.len(), first_mismatch),
         (RECORDS, None),
         "seed {seed}"
     );

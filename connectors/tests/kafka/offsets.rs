@@ -70,7 +70,7 @@ async fn detects_recreated_topic() {
         generation: 1,
     };
     let opened = factory(&config).open(reader.position.clone(), cx).await;
-    let error = opened.err().expect("it is a different topic");
+    let error = opened.err().expect("the recreated topic must be detected");
     assert!(
         error.is_gap() && error.report().contains("recreated"),
         "{}",
@@ -117,12 +117,12 @@ async fn stale_member_does_not_overwrite_successor_commit() {
     let records: Vec<KafkaTestRecord> = (0..10).map(|_| KafkaTestRecord::new("k", "v")).collect();
     server.produce("k7", &records);
     let mut reader = open(server, "k7", json!({"group_id": "k7"}), None).await;
-    let four = ReadLimit {
+    let limit = ReadLimit {
         messages: 4,
         ..LIMIT
     };
     let stale_position = loop {
-        match reader.source.read(four).await.unwrap() {
+        match reader.source.read(limit).await.unwrap() {
             ReadOutcome::Batch(batch) if batch.messages.is_empty() => {}
             ReadOutcome::Batch(batch) => break batch.position,
             ReadOutcome::End => panic!("unexpected end of topic"),
@@ -166,7 +166,7 @@ async fn reads_confirmed_records_in_order_with_small_limits() {
             let messages = (first..first + 300).map(|n| Message::new("1", n.to_string()));
             let written = sink.write(&batch(first, messages.collect())).await.unwrap();
             assert!(
-                !matches!(written, SinkWriteResult::Each(each) if each.iter().any(|one| *one != RecordOutcome::Written))
+                !matches!(written, SinkWriteResult::Each(outcomes) if outcomes.iter().any(|outcome| *outcome != RecordOutcome::Written))
             );
         }
         sink.close().await.unwrap();

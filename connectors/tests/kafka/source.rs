@@ -86,8 +86,8 @@ impl KafkaTestReader {
         probe: impl Fn(&SourceReport) -> Option<T>,
     ) -> T {
         loop {
-            if let Some(found) = probe(&self.source.report()) {
-                return found;
+            if let Some(value) = probe(&self.source.report()) {
+                return value;
             }
             let read = self.source.read(LIMIT);
             drop(tokio::time::timeout(Duration::from_millis(50), read).await);
@@ -154,12 +154,12 @@ impl SourceDriver for KafkaSourceDriver {
 
 #[tokio::test]
 async fn source_kafka() {
-    let mut topic = KafkaSourceDriver {
+    let mut driver = KafkaSourceDriver {
         server: killable_server().await,
         resets: 0,
         produced: 0,
     };
-    check_source(&mut topic).await;
+    check_source(&mut driver).await;
 }
 
 #[tokio::test]
@@ -174,39 +174,44 @@ async fn moved_partition_has_one_owner_and_only_its_offset_is_dropped() {
         (0..4).map(|partition| record(partition, value)).collect()
     };
     server.produce("shared-out", &round("first"));
-    let mut ours = open(server, "shared-out", json!({"group_id": "both"}), None).await;
-    assert_eq!(ours.read(4).await.len(), 4);
+    let mut reader = open(server, "shared-out", json!({"group_id": "both"}), None).await;
+    assert_eq!(reader.read(4).await.len(), 4);
     server.join("both", "shared-out");
     while server.assigned("both") < 2 {
         // A revocation arrives as a batch without messages.
-        let read = tokio::time::timeout(std::time::Duration::from_millis(200), ours.next()).await;
+        let read = tokio::time::timeout(std::time::Duration::from_millis(200), reader.next()).await;
         assert!(read.is_err(), "no new messages: {read:?}");
     }
-    let parts = ours.position.as_ref().and_then(Position::settled).unwrap();
+    let parts = reader
+        .position
+        .as_ref()
+        .and_then(Position::settled)
+        .unwrap();
     assert_eq!(parts.parts().count(), 2, "{}", parts.text());
     server.produce("shared-out", &round("second"));
-    let mut seen: Vec<String> = Vec::new();
-    while seen.len() < 2 {
-        seen.extend(
-            ours.next()
+    let mut ids: Vec<String> = Vec::new();
+    while ids.len() < 2 {
+        ids.extend(
+            reader
+                .next()
                 .await
                 .iter()
                 .map(|message| message.id.to_string()),
         );
     }
-    let theirs = server.leave("both", 2);
-    let theirs = theirs.iter().map(|record| {
+    let other_records = server.leave("both", 2);
+    let other_records = other_records.iter().map(|record| {
         assert_eq!(
             record.value.as_deref(),
             Some(&b"second"[..]),
-            "it was read already"
+            "the other consumer reread a committed record"
         );
         format!("shared-out/{}/{}", record.partition.unwrap(), record.offset)
     });
-    seen.extend(theirs);
-    seen.sort();
+    ids.extend(other_records);
+    ids.sort();
     assert_eq!(
-        seen,
+        ids,
         [
             "shared-out/0/1",
             "shared-out/1/1",
@@ -214,5 +219,5 @@ async fn moved_partition_has_one_owner_and_only_its_offset_is_dropped() {
             "shared-out/3/1"
         ]
     );
-    ours.source.close().await.unwrap();
+    reader.source.close().await.unwrap();
 }

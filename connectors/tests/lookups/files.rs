@@ -9,17 +9,22 @@ async fn results_do_not_depend_on_csv_dialect_or_encoding() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("customers");
     let config = json!({"local_path": path, "format": "csv"});
-    let plain = "id,name,city\n1,Zoë,Rome\n42,\"O'Neil, \"\"Bo\"\"\",Köln\n";
+    let commas = "id,name,city\n1,Zoë,Rome\n42,\"O'Neil, \"\"Bo\"\"\",Köln\n";
     let semicolons = "id;name;city\r\n1;Zoë;Rome\r\n42;\"O'Neil, \"\"Bo\"\"\";Köln\r\n";
-    let titled = format!("Customers of 2026;;\r\n;;\r\n{semicolons};;\r\n");
+    let with_title = format!("Customers of 2026;;\r\n;;\r\n{semicolons};;\r\n");
     // These characters have the same code points in Windows-1252 and Unicode.
     let latin: Vec<u8> = semicolons.chars().map(|c| c as u8).collect();
     let utf16: Vec<u8> = [0xfeff]
         .into_iter()
-        .chain(plain.encode_utf16())
+        .chain(commas.encode_utf16())
         .flat_map(u16::to_le_bytes)
         .collect();
-    for bytes in [plain.as_bytes().to_vec(), titled.into_bytes(), latin, utf16] {
+    for bytes in [
+        commas.as_bytes().to_vec(),
+        with_title.into_bytes(),
+        latin,
+        utf16,
+    ] {
         fs::write(&path, bytes).unwrap();
         let lookup = lookup("file", &config, &LookupQuery::by(["id"]));
         let rows = find_rendered(&lookup, &[json!(42), json!("1"), json!("x"), json!(null)]).await;
@@ -83,7 +88,7 @@ async fn file_lookup_rejects_query_path_and_pattern() {
     let problems = validation_errors("file", &config, &request);
     let pointers: Vec<_> = problems
         .iter()
-        .map(|one| one.split(':').next().unwrap())
+        .map(|problem| problem.split(':').next().unwrap())
         .collect();
     assert_eq!(pointers, ["/query", "/path", "/source"]);
 }

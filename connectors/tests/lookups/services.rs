@@ -23,29 +23,29 @@ async fn key_cannot_escape_its_url_segment() {
         json!(""),
         json!("../x"),
     ];
-    let facts = find_rendered(&by_path, &keys).await;
+    let results = find_rendered(&by_path, &keys).await;
     assert_eq!(
-        facts[0],
+        results[0],
         r#"{"at":"/v1/customers/7/address?limit=1&lang=de&of=7"}"#
     );
     let encoded = "a%2Fb%3Fc%3Dd%26e%23%252f%20%7B1%7D%C3%A9";
     let expected =
         format!(r#"{{"at":"/v1/customers/{encoded}/address?limit=1&lang=de&of={encoded}"}}"#);
-    assert_eq!(facts[1], expected);
-    assert!(facts[2].starts_with('!'), "{facts:?}");
-    assert_eq!(facts[3], "-", "an empty key would fetch the whole list");
+    assert_eq!(results[1], expected);
+    assert!(results[2].starts_with('!'), "{results:?}");
+    assert_eq!(results[3], "-", "an empty key would fetch the whole list");
     assert!(
-        facts[4].contains("/v1/customers/..%2Fx/address"),
-        "{facts:?}"
+        results[4].contains("/v1/customers/..%2Fx/address"),
+        "{results:?}"
     );
 
     let by_name = lookup("http", &config, &LookupQuery::by(["id", "country"]));
-    let facts = by_name
+    let results = by_name
         .find(&[vec![json!("a&b=c"), json!("DE")]])
         .await
         .unwrap();
     let expected = json!({"at": "/v1/customers?limit=1&id=a%26b%3Dc&country=DE"});
-    assert_eq!(facts, [LookupResult::Found(expected)]);
+    assert_eq!(results, [LookupResult::Found(expected)]);
 }
 
 #[tokio::test]
@@ -73,11 +73,11 @@ async fn distinguishes_zero_one_and_multiple_matches() {
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(!error.report().contains("odd`"), "{}", error.report());
     let keys = ["gone", "silent", "none", "null", "one", "two"].map(Value::from);
-    let facts = find_rendered(&lookup, &keys).await;
-    assert_eq!(facts[..5], ["-", "-", "-", "-", r#"{"n":1}"#]);
+    let results = find_rendered(&lookup, &keys).await;
+    assert_eq!(results[..5], ["-", "-", "-", "-", r#"{"n":1}"#]);
     assert!(
-        facts[5].contains("2 records for the key, expected one"),
-        "{facts:?}"
+        results[5].contains("2 records for the key, expected one"),
+        "{results:?}"
     );
     assert!(find_rendered(&lookup, &[json!("odd")]).await[0].starts_with('!'));
     let moved = lookup.find(&[vec![json!("moved")]]).await.unwrap_err();

@@ -24,12 +24,12 @@ async fn reports_wrong_password_without_leaking_it() {
     let uri = format!("mongodb://ann:s3cret%2C%20%3D@{}", server.address());
     let uri = json!({"uri": uri, "host": null});
     factory("", "c", &uri).probe().await.unwrap();
-    for wrong in [
+    for invalid_credentials in [
         user("ann", "guessed"),
         user("bob", "guessed"),
         json!({"user": "ann", "password": "s3cret, =", "auth_source": "tests"}),
     ] {
-        let (kind, report) = probe_error(&server.address(), wrong).await;
+        let (kind, report) = probe_error(&server.address(), invalid_credentials).await;
         assert_eq!(kind, ErrorKind::Auth, "{report}");
         assert!(report.contains("auth_source"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
@@ -107,8 +107,8 @@ async fn discovers_primary_from_any_member() {
     let closed_port = free_port();
     let hosts = format!("127.0.0.1:{closed_port}, {}", secondary.address());
     let mut sink = open(&*factory(&hosts, &collection, &json!({}))).await;
-    let one = batch([Message::new("a", "{}")]);
-    assert_eq!(write(&mut *sink, &one).await, [RecordOutcome::Written]);
+    let single = batch([Message::new("a", "{}")]);
+    assert_eq!(write(&mut *sink, &single).await, [RecordOutcome::Written]);
     assert_eq!(stored_documents(server, &collection).len(), 1);
     // During an election, nothing is written and nothing is lost.
     let without_primary =
@@ -137,14 +137,14 @@ async fn discovers_collections_and_checks_id_type() {
     let datasets = default_factory.discover().await.unwrap();
     let found = datasets.iter().find(|dataset| dataset.name == collection);
     assert_eq!(found.unwrap().rows, Some(2));
-    // Case: the stored IDs are ObjectIds, but message IDs are strings.
+    // The stored IDs are ObjectIds, but message IDs are strings.
     let findings = default_factory.check().await.unwrap();
-    let ids = findings
+    let warning = findings
         .iter()
         .find(|finding| finding.weight == FindingSeverity::Warning)
         .unwrap();
-    assert!(ids.text.contains("are ObjectId"), "{}", ids.text);
-    assert_eq!(ids.mend.as_deref(), Some("id_type: object_id"));
+    assert!(warning.text.contains("are ObjectId"), "{}", warning.text);
+    assert_eq!(warning.mend.as_deref(), Some("id_type: object_id"));
     let valid = factory(
         &server.address(),
         &collection,
@@ -189,8 +189,8 @@ fn rejects_invalid_config_before_connecting() {
         }
         let problems = entry.configure(&config).err();
         let problems = problems.unwrap_or_else(|| panic!("{overrides} should fail"));
-        let found: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
-        assert_eq!(found, [pointer], "{problems}");
+        let pointers: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
+        assert_eq!(pointers, [pointer], "{problems}");
         assert!(!problems.to_string().contains("secret"));
     }
 }

@@ -70,17 +70,20 @@ async fn replayed_inserts_count_existing_documents_as_written() {
     let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
     let message = |n: u64| Message::new("m", format!("{{\"n\":{n}}}"));
     write(&mut *sink, &batch_from(2, [message(2)])).await;
-    let all = batch_from(1, (1..=5).map(message));
+    let all_five = batch_from(1, (1..=5).map(message));
     assert_eq!(
-        write(&mut *sink, &all).await,
+        write(&mut *sink, &all_five).await,
         vec![RecordOutcome::Written; 5]
     );
     assert_eq!(
-        write(&mut *sink, &all).await,
+        write(&mut *sink, &all_five).await,
         vec![RecordOutcome::Written; 5]
     );
-    let found = stored_documents(server, &collection);
-    let numbers: Vec<_> = found.iter().map(|one| one.get_i32("n").unwrap()).collect();
+    let stored = stored_documents(server, &collection);
+    let numbers: Vec<_> = stored
+        .iter()
+        .map(|document| document.get_i32("n").unwrap())
+        .collect();
     assert_eq!(numbers, [1, 2, 3, 4, 5]);
 }
 
@@ -100,7 +103,7 @@ async fn dollar_prefixed_fields_are_rejected_consistently() {
 }
 
 #[tokio::test]
-async fn case_11000_on_non_id_field_dead_letters_only_that_message() {
+async fn duplicate_key_on_non_id_field_dead_letters_only_that_message() {
     let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let index = doc! {"key": {"mail": 1}, "name": "mail_1", "unique": true};
     run_command(
@@ -115,13 +118,13 @@ async fn case_11000_on_non_id_field_dead_letters_only_that_message() {
             format!("{{\"mail\":\"{operation}-{mail}\"}}")
         });
         let outcomes = write(&mut *sink, &batch(documents(texts))).await;
-        for (at, outcome) in outcomes.iter().enumerate() {
-            match at {
+        for (index_in_batch, outcome) in outcomes.iter().enumerate() {
+            match index_in_batch {
                 4 => assert!(
                     rejection_reason(outcome).contains("violates a unique index"),
                     "{outcome:?}"
                 ),
-                _ => assert_eq!(*outcome, RecordOutcome::Written, "{at}"),
+                _ => assert_eq!(*outcome, RecordOutcome::Written, "{index_in_batch}"),
             }
         }
     }
@@ -207,35 +210,35 @@ async fn write_concern_is_journaled_majority_regardless_of_uri() {
     assert_eq!(concern.get("j"), Some(&Bson::from(true)));
     // No `$inc` or `$set`: the whole document is replaced by ID.
     let price: bson::Decimal128 = "1E+400".parse().unwrap();
-    let whole = doc! {"_id": "a", "price": price};
+    let replacement = doc! {"_id": "a", "price": price};
     assert_eq!(
         updates[0],
-        doc! {"q": {"_id": "a"}, "u": whole, "upsert": true}
+        doc! {"q": {"_id": "a"}, "u": replacement, "upsert": true}
     );
 }
 
 #[tokio::test]
 async fn retries_write_not_confirmed_by_majority() {
     let attempts = Arc::new(AtomicU32::new(0));
-    let count = Arc::clone(&attempts);
+    let counter = Arc::clone(&attempts);
     let server = mock_server(move |_, _| {
         let mut response = doc! {"n": 1, "ok": 1.0};
-        if count.fetch_add(1, Ordering::Relaxed) == 0 {
+        if counter.fetch_add(1, Ordering::Relaxed) == 0 {
             let error = doc! {"code": 64, "codeName": "WriteConcernTimeout", "errmsg": "waiting for replication timed out"};
             response.insert("writeConcernError", error);
         }
         Some(response)
     });
     let mut sink = open(&*factory(&server.address(), "c", &json!({}))).await;
-    let one = batch([Message::new("a", "{}")]);
-    let error = sink.write(&one).await.unwrap_err();
+    let single = batch([Message::new("a", "{}")]);
+    let error = sink.write(&single).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(
         error.report().contains("did not acknowledge the write"),
         "{}",
         error.report()
     );
-    assert_eq!(sink.write(&one).await.unwrap(), SinkWriteResult::All);
+    assert_eq!(sink.write(&single).await.unwrap(), SinkWriteResult::All);
     assert_eq!(attempts.load(Ordering::Relaxed), 2);
 }
 
@@ -281,13 +284,13 @@ async fn reads_back_stored_dead_letters() {
         let mut reader = factory.read_back().await.unwrap().unwrap();
         assert!(reader.read("w/", "", 10).await.unwrap().is_empty());
         let mut sink = open(&*factory).await;
-        let letter = |id: &str| {
+        let dead_letter = |id: &str| {
             let payload = format!(r#"{{"id":"{id}","record":"BAEM"}}"#);
             let message = Message::new(id.to_owned(), payload).with_operation(Operation::Create);
             message.with_key(id.to_owned())
         };
         let ids = ["w/a/1", "w/a/2", "w/b/1", "x/a/1"];
-        write(&mut *sink, &batch(ids.map(letter))).await;
+        write(&mut *sink, &batch(ids.map(dead_letter))).await;
         let first = reader.read("w/", "", 2).await.unwrap();
         let rest = reader.read("w/", &first[1].id, 10).await.unwrap();
         let stored: Vec<_> = first.iter().chain(&rest).collect();
@@ -295,7 +298,7 @@ async fn reads_back_stored_dead_letters() {
         for (stored, id) in stored.into_iter().zip(ids) {
             assert_eq!(
                 (&*stored.id, &stored.payload),
-                (id, &letter(id).payload.bytes())
+                (id, &dead_letter(id).payload.bytes())
             );
         }
     }

@@ -65,14 +65,14 @@ impl SinkDriver for MongodbSinkDriver {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_mongodb_against_ferretdb() {
-    let mut collection = MongodbSinkDriver {
+    let mut driver = MongodbSinkDriver {
         server: killable_server().await,
         name: String::new(),
         operation: "upsert",
     };
-    check_sink(&mut collection).await;
-    collection.operation = "insert";
-    check_sink(&mut collection).await;
+    check_sink(&mut driver).await;
+    driver.operation = "insert";
+    check_sink(&mut driver).await;
 }
 
 /// Drives the source against a mock replica set.
@@ -102,6 +102,6 @@ impl SourceDriver for MongodbSourceDriver {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn source_mongodb_against_a_script() {
+async fn source_mongodb_against_mock_replica_set() {
     check_source(&mut MongodbSourceDriver(MockReplicaSet::start())).await;
 }

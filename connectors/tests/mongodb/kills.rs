@@ -208,14 +208,14 @@ async fn sweep(seed: u64, server: FerretDbGuard) -> (FerretDbGuard, BTreeMap<&'s
         };
     }
     let server = sweep.server.expect("server is running");
-    let found = stored_documents(&server, &collection)
+    let actual = stored_documents(&server, &collection)
         .into_iter()
-        .map(|one| {
-            let n = one.get_i32("n").unwrap();
-            (one.get_str("_id").unwrap().to_owned(), i64::from(n))
+        .map(|document| {
+            let n = document.get_i32("n").unwrap();
+            (document.get_str("_id").unwrap().to_owned(), i64::from(n))
         });
-    let found: BTreeMap<_, _> = found.collect();
-    assert_eq!(found, expected, "seed {seed}");
+    let actual: BTreeMap<_, _> = actual.collect();
+    assert_eq!(actual, expected, "seed {seed}");
     (server, sweep.faults)
 }
 
@@ -262,14 +262,14 @@ impl CollectionMirror {
 }
 
 fn expected_documents(server: &MockReplicaSet) -> BTreeMap<i64, String> {
-    let text = |id: i64, one: &bson::Document| {
-        let n = one.get_str("n").unwrap();
+    let text = |id: i64, document: &bson::Document| {
+        let n = document.get_str("n").unwrap();
         format!(r#"{{"_id":{id},"n":"{n}"}}"#)
     };
     let documents = server.documents();
     documents
         .iter()
-        .map(|(id, one)| (*id, text(*id, one)))
+        .map(|(id, document)| (*id, text(*id, document)))
         .collect()
 }
 

@@ -66,8 +66,8 @@ impl MockReplicaSet {
         let server = FakeMongodb::start(move |command| {
             let response = handle_command(&shared, command)?;
             let mut bytes = RawDocumentBuf::try_from(response).unwrap().into_bytes();
-            while let Some(at) = memchr::memmem::find(&bytes, NOT_UTF8.as_bytes()) {
-                bytes[at + NOT_UTF8.len() - 1] = 0xe9;
+            while let Some(offset) = memchr::memmem::find(&bytes, NOT_UTF8.as_bytes()) {
+                bytes[offset + NOT_UTF8.len() - 1] = 0xe9;
             }
             Some(bytes)
         });
@@ -128,8 +128,8 @@ impl MockReplicaSet {
     pub(super) fn put(&self, document: Document) {
         let id = document.get_i64("_id").unwrap();
         let mut state = lock(&self.state);
-        let before = state.documents.insert(id, document.clone());
-        let kind = if before.is_some() {
+        let previous = state.documents.insert(id, document.clone());
+        let kind = if previous.is_some() {
             "replace"
         } else {
             "insert"
@@ -154,25 +154,28 @@ impl MockReplicaSet {
     }
 
     /// Emits a change event that is split into fragments because it is too large for one response.
-    pub(super) fn emit_fragments(&self, mut parts: Vec<Document>) {
+    pub(super) fn emit_fragments(&self, mut fragments: Vec<Document>) {
         let mut state = lock(&self.state);
         let count = state.oplog.len() + 1;
-        let total = parts.len() as i32;
-        for (part, at) in parts.iter_mut().zip(1..) {
-            part.insert("_id", resume_token(count));
-            part.insert(
+        let total = fragments.len() as i32;
+        for (fragment, fragment_number) in fragments.iter_mut().zip(1..) {
+            fragment.insert("_id", resume_token(count));
+            fragment.insert(
                 "clusterTime",
                 Timestamp {
                     time: 1_700_000_000,
                     increment: count as u32,
                 },
             );
-            part.insert("ns", doc! {"db": "shop", "coll": "orders"});
+            fragment.insert("ns", doc! {"db": "shop", "coll": "orders"});
             if total > 1 {
-                part.insert("splitEvent", doc! {"fragment": at, "of": total});
+                fragment.insert(
+                    "splitEvent",
+                    doc! {"fragment": fragment_number, "of": total},
+                );
             }
         }
-        state.oplog.push(parts);
+        state.oplog.push(fragments);
         drop(state);
         self.state.1.notify_all();
     }
@@ -195,13 +198,13 @@ fn handle_command(shared: &SharedReplicaSetState, command: &RawMongodbCommand) -
                 .get_document("min")
                 .map(|min| min.get_i64("_id").unwrap());
             let range = min_id.unwrap_or(i64::MIN)..;
-            let found: Vec<Document> = state
+            let documents: Vec<Document> = state
                 .documents
                 .range(range)
-                .map(|(_, one)| one.clone())
+                .map(|(_, document)| document.clone())
                 .collect();
             let size = body.get_i32("batchSize").unwrap_or(101) as usize;
-            state.document_batch(found, "firstBatch", size)
+            state.document_batch(documents, "firstBatch", size)
         }
         "aggregate" => state.aggregate(&body),
         "killCursors" => doc! {"ok": 1.0},
@@ -212,15 +215,15 @@ fn handle_command(shared: &SharedReplicaSetState, command: &RawMongodbCommand) -
                     doc! {"ok": 0.0, "code": 43, "codeName": "CursorNotFound", "errmsg": "cursor not found"}
                 }
                 Some(MockCursor::Documents(rest)) => state.document_batch(rest, "nextBatch", 1000),
-                Some(MockCursor::Changes(at)) => {
+                Some(MockCursor::Changes(oplog_position)) => {
                     let wait = body.get_i64("maxTimeMS").unwrap_or(1000) as u64;
-                    let is_idle = |state: &mut ReplicaSetState| state.oplog.len() <= at;
-                    let waited =
+                    let is_idle = |state: &mut ReplicaSetState| state.oplog.len() <= oplog_position;
+                    let wait_result =
                         shared
                             .1
                             .wait_timeout_while(state, Duration::from_millis(wait), is_idle);
-                    state = waited.unwrap_or_else(PoisonError::into_inner).0;
-                    state.change_batch(at, "nextBatch")
+                    state = wait_result.unwrap_or_else(PoisonError::into_inner).0;
+                    state.change_batch(oplog_position, "nextBatch")
                 }
             }
         }
@@ -237,15 +240,20 @@ impl ReplicaSetState {
         self.last_cursor_id
     }
 
-    fn document_batch(&mut self, mut found: Vec<Document>, field: &str, size: usize) -> Document {
-        let rest = found.split_off(found.len().min(size));
+    fn document_batch(
+        &mut self,
+        mut documents: Vec<Document>,
+        field: &str,
+        size: usize,
+    ) -> Document {
+        let rest = documents.split_off(documents.len().min(size));
         let id = if rest.is_empty() {
             0
         } else {
             self.open_cursor(MockCursor::Documents(rest))
         };
         let mut cursor = doc! {"id": id, "ns": "shop.orders"};
-        cursor.insert(field, found);
+        cursor.insert(field, documents);
         doc! {"cursor": cursor, "ok": 1.0}
     }
 
@@ -258,11 +266,11 @@ impl ReplicaSetState {
             }
             if let Ok(stream) = stage.get_document("$changeStream") {
                 let after = stream.get_document("startAfter").map(oplog_index);
-                let at = after.unwrap_or(self.oplog.len());
-                if at < self.truncated {
+                let start = after.unwrap_or(self.oplog.len());
+                if start < self.truncated {
                     return doc! {"ok": 0.0, "code": 286, "codeName": "ChangeStreamHistoryLost", "errmsg": "the resume point may no longer be in the oplog"};
                 }
-                return self.change_batch(at, "firstBatch");
+                return self.change_batch(start, "firstBatch");
             }
         }
         doc! {"ok": 0.0, "code": 9, "errmsg": "no change stream"}

@@ -64,14 +64,14 @@ async fn maps_column_types_to_bson_types() {
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
     let mut id = Column::new("id", ColumnKind::Integer);
     id.key = true;
-    let mut other = Column::new("other", ColumnKind::Other);
-    other.native = "objectId".into();
+    let mut object_id_column = Column::new("other", ColumnKind::Other);
+    object_id_column.native = "objectId".into();
     let schema = RowSchema::new(vec![
         id,
         Column::new("at", ColumnKind::Instant),
         Column::new("bytes", ColumnKind::Bytes),
         Column::new("ratio", ColumnKind::Float),
-        other,
+        object_id_column,
     ]);
     let text = r#"{"id":17,"at":"2026-12-20T10:00:00.25Z","bytes":"AP8=","ratio":1,"other":"5e56aabbccddeeff00112233","more":9007199254740993}"#;
     let message = row(Operation::Create, "17", text).with_row(RowMetadata::new(schema.clone()));
@@ -116,12 +116,12 @@ async fn update_preserves_unchanged_columns() {
         let collection = format!("{collection}_{format}");
         let overrides = json!({"format": format});
         let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
-        let whole = row(
+        let full_row = row(
             Operation::Create,
             "1",
             r#"{"id":1,"large":9007199254740993,"n":1}"#,
         );
-        write(&mut *sink, &batch([whole])).await;
+        write(&mut *sink, &batch([full_row])).await;
         let changes = [
             change("1", r#"{"id":1,"n":2}"#),
             change("2", r#"{"id":2,"n":2}"#),

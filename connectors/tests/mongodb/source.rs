@@ -92,8 +92,8 @@ fn update(id: i64, after: Option<Document>) -> Document {
 #[tokio::test(flavor = "multi_thread")]
 async fn emits_snapshot_then_changes() {
     let server = MockReplicaSet::start();
-    let when = DateTime::from_millis(1_797_760_800_250);
-    server.put(doc! {"_id": 1_i64, "at": when, "by": ObjectId::parse_str("5e56aabbccddeeff00112233").unwrap()});
+    let time = DateTime::from_millis(1_797_760_800_250);
+    server.put(doc! {"_id": 1_i64, "at": time, "by": ObjectId::parse_str("5e56aabbccddeeff00112233").unwrap()});
     let mut source = open(&*source_factory(&server, &json!({})), None).await;
     let (snapshot, _) = read(&mut *source, 1).await;
     assert_eq!(snapshot[0].operation, Operation::Snapshot);
@@ -105,7 +105,7 @@ async fn emits_snapshot_then_changes() {
     let columns: Vec<_> = schema
         .columns()
         .iter()
-        .map(|one| (&*one.name, one.kind, one.key))
+        .map(|item| (&*item.name, item.kind, item.key))
         .collect();
     assert_eq!(
         columns,
@@ -119,18 +119,18 @@ async fn emits_snapshot_then_changes() {
     server.emit(update(2, Some(doc! {"_id": 2_i64, "n": 2})));
     server.remove(1);
     let (changes, _) = read(&mut *source, 3).await;
-    let found: Vec<_> = changes
+    let actual: Vec<_> = changes
         .iter()
-        .map(|one| {
+        .map(|item| {
             (
-                one.operation,
-                one.key.as_deref().unwrap(),
-                one.payload.bytes(),
+                item.operation,
+                item.key.as_deref().unwrap(),
+                item.payload.bytes(),
             )
         })
         .collect();
     assert_eq!(
-        found,
+        actual,
         [
             (Operation::Create, &b"2"[..], r#"{"_id":2,"n":1}"#.into()),
             (Operation::Update, b"2", r#"{"_id":2,"n":2}"#.into()),
@@ -191,9 +191,9 @@ async fn oversized_event_is_reassembled_or_reported() {
     let server = MockReplicaSet::start();
     let factory = source_factory(&server, &json!({"snapshot": "never"}));
     let mut source = open(&*factory, None).await;
-    let whole = update(1, Some(doc! {"_id": 1_i64, "large": "x"}));
+    let event = update(1, Some(doc! {"_id": 1_i64, "large": "x"}));
     let fragment = |names: &[&str]| {
-        let fields = whole.iter().filter(|(name, _)| names.contains(&&***name));
+        let fields = event.iter().filter(|(name, _)| names.contains(&&***name));
         fields
             .map(|(name, value)| (name.clone(), value.clone()))
             .collect()
@@ -257,17 +257,17 @@ async fn idle_collection_advances_resume_token() {
     let mut source = open(&*factory, None).await;
     server.insert(1);
     let (_, position) = read(&mut *source, 1).await;
-    let mut idle = position.clone();
-    while idle == position {
+    let mut idle_position = position.clone();
+    while idle_position == position {
         let Ok(Ok(ReadOutcome::Batch(batch))) = timeout(TIMEOUT, source.read(LIMIT)).await else {
             panic!("expected only a position");
         };
         assert!(batch.messages.is_empty());
-        idle = batch.position;
+        idle_position = batch.position;
         // Simulate activity in other collections.
         server.emit(doc! {"operationType": "create"});
     }
-    assert!(factory.covers(&idle, &position).unwrap());
+    assert!(factory.covers(&idle_position, &position).unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]

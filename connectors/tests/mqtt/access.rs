@@ -12,8 +12,8 @@ use super::{VERSIONS, broker_config, sink};
 async fn probe(server: &MosquittoTestBroker, overrides: &Value) -> Result<(), (ErrorKind, String)> {
     let mut config = broker_config(server, overrides);
     config["topic"] = "x".into();
-    let probed = sink(&config).probe().await;
-    probed.map_err(|error| (error.kind(), error.report()))
+    let result = sink(&config).probe().await;
+    result.map_err(|error| (error.kind(), error.report()))
 }
 
 #[tokio::test]
@@ -30,11 +30,11 @@ async fn accepts_valid_user_and_reports_wrong_password() {
     for version in VERSIONS {
         let user = json!({"version": version, "username": "ann", "password": "swordfish"});
         probe(&server, &user).await.unwrap();
-        for wrong in [
+        for invalid_credentials in [
             json!({"version": version}),
             json!({"version": version, "username": "ann", "password": "guessed"}),
         ] {
-            let (kind, report) = probe(&server, &wrong).await.unwrap_err();
+            let (kind, report) = probe(&server, &invalid_credentials).await.unwrap_err();
             assert_eq!(kind, ErrorKind::Auth, "{report}");
             assert!(report.contains("authentication with"), "{report}");
             assert!(!report.contains("guessed"), "{report}");
@@ -50,21 +50,19 @@ async fn accepts_certificate_from_trusted_ca() {
         fs::write(dir.join("key.pem"), self_signed.signing_key.serialize_pem()).unwrap();
         "certfile FOLDER/cert.pem\nkeyfile FOLDER/key.pem".to_owned()
     });
-    let encrypted = format!("mqtts://127.0.0.1:{}", server.port());
+    let tls_url = format!("mqtts://127.0.0.1:{}", server.port());
     let trusted = json!({"ca_file": server.folder().join("cert.pem")});
-    probe(&server, &json!({"url": encrypted, "tls": trusted}))
+    probe(&server, &json!({"url": tls_url, "tls": trusted}))
         .await
         .unwrap();
-    let (kind, report) = probe(&server, &json!({"url": encrypted}))
-        .await
-        .unwrap_err();
+    let (kind, report) = probe(&server, &json!({"url": tls_url})).await.unwrap_err();
     assert_eq!(kind.policy(), ErrorPolicy::Pause);
     assert!(report.contains("`tls.ca_file`"), "{report}");
     let (_, report) = probe(&server, &json!({})).await.unwrap_err();
     assert!(report.contains("use `mqtts://`"), "{report}");
-    let plain = MosquittoTestBroker::shared();
-    let encrypted = format!("mqtts://127.0.0.1:{}", plain.port());
-    let (_, report) = probe(plain, &json!({"url": encrypted, "tls": trusted}))
+    let plaintext_broker = MosquittoTestBroker::shared();
+    let tls_url = format!("mqtts://127.0.0.1:{}", plaintext_broker.port());
+    let (_, report) = probe(plaintext_broker, &json!({"url": tls_url, "tls": trusted}))
         .await
         .unwrap_err();
     assert!(report.contains("use `mqtt://`"), "{report}");

@@ -1,4 +1,4 @@
-//! Regression tests for failures known from other MQTT clients. Test names follow the case list.
+//! Regression tests for failures known from other MQTT clients.
 
 use hermod_sdk::{Message, RecordOutcome};
 use hermod_testkit::MosquittoTestBroker;
@@ -63,10 +63,14 @@ async fn forbidden_topic_is_dead_lettered_and_topic_without_subscribers_is_writt
     for qos in [1, 2] {
         let config = json!({"topic": "{table}", "version": "v5", "qos": qos});
         let mut writer = open_sink(&broker_config(&server, &config)).await;
-        let to = |topic: &'static str| Message::new(topic, "x").with_table(topic);
+        let message_to = |topic: &'static str| Message::new(topic, "x").with_table(topic);
         let outcomes = write(
             &mut *writer,
-            &batch([to("open/1"), to("shut"), to("open/2")]),
+            &batch([
+                message_to("open/1"),
+                message_to("shut"),
+                message_to("open/2"),
+            ]),
         )
         .await;
         let [
@@ -81,7 +85,7 @@ async fn forbidden_topic_is_dead_lettered_and_topic_without_subscribers_is_writt
         // If every message would be rejected, all are retried until an operator intervenes.
         let config = json!({"topic": "shut", "version": "v5", "qos": qos});
         let mut writer = open_sink(&broker_config(&server, &config)).await;
-        let outcomes = write(&mut *writer, &batch([to("a"), to("b")])).await;
+        let outcomes = write(&mut *writer, &batch([message_to("a"), message_to("b")])).await;
         let is_retry = |outcome: &RecordOutcome| matches!(outcome, RecordOutcome::Retry { .. });
         assert!(outcomes.iter().all(is_retry), "{outcomes:?}");
     }
@@ -160,12 +164,12 @@ async fn check_warns_about_mosquitto_queue_limit() {
     let lines: Vec<_> = numbers.map(|number| number.to_string()).collect();
     server.publish(&["-t", &topic, "-q", "1"], &lines.join("\n"));
     let mut reader = MqttTestReader::open(&config, position).await;
-    let mut read = Vec::new();
-    while read.len() < 1000 {
-        read.extend(reader.payloads(1).await);
+    let mut payloads = Vec::new();
+    while payloads.len() < 1000 {
+        payloads.extend(reader.payloads(1).await);
         reader.acknowledge().await;
     }
-    assert!(read == lines[..1000]);
+    assert!(payloads == lines[..1000]);
     server.publish(&["-t", &topic, "-q", "1"], "later");
     assert_eq!(reader.payloads(1).await, ["later"]);
 }
@@ -205,8 +209,8 @@ async fn rejects_messages_that_broker_would_acknowledge_and_drop() {
             panic!("{outcomes:?}");
         };
         assert!(actual.contains(reason), "{actual}");
-        let read: Vec<_> = reader.messages(2).await.iter().map(payload).collect();
-        assert_eq!(read, ["a", "c"]);
+        let payloads: Vec<_> = reader.messages(2).await.iter().map(payload).collect();
+        assert_eq!(payloads, ["a", "c"]);
     }
     let config = broker_config(&server, &json!({"topic": topic}));
     let findings = sink(&config).check().await.unwrap();
@@ -262,11 +266,11 @@ async fn reads_burst_in_full_and_in_order_from_default_broker() {
         let mut reader = MqttTestReader::open(&broker_config(server, &config), None).await;
         let sent: Vec<String> = (0..300).map(|n| n.to_string()).collect();
         server.publish(&["-t", &topic, "-q", "2"], &sent.join("\n"));
-        let mut read = Vec::new();
-        while read.len() < sent.len() {
-            read.extend(reader.read().await.unwrap().iter().map(payload));
+        let mut received = Vec::new();
+        while received.len() < sent.len() {
+            received.extend(reader.read().await.unwrap().iter().map(payload));
             reader.acknowledge().await;
         }
-        assert_eq!(read, sent, "{version}, QoS {qos}");
+        assert_eq!(received, sent, "{version}, QoS {qos}");
     }
 }

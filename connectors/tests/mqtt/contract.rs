@@ -48,8 +48,13 @@ impl MqttDriver {
 
     fn config(&self, overrides: &Value) -> Value {
         let mut config = broker_config(&self.server, &self.overrides);
-        let fields = config.as_object_mut().expect("it is an object");
-        fields.extend(overrides.as_object().expect("it is an object").clone());
+        let fields = config.as_object_mut().expect("the config is an object");
+        fields.extend(
+            overrides
+                .as_object()
+                .expect("the config is an object")
+                .clone(),
+        );
         config
     }
 
@@ -100,7 +105,8 @@ fn hex(bytes: &[u8]) -> String {
 
 fn unhex(text: &str) -> Vec<u8> {
     let pairs = (0..text.len()).step_by(2);
-    let byte = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).expect("two digits");
+    let byte =
+        |offset: usize| u8::from_str_radix(&text[offset..offset + 2], 16).expect("two digits");
     pairs.map(byte).collect()
 }
 

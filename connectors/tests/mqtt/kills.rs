@@ -207,8 +207,8 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
     // Raise the queue limit, because all messages are queued for an offline client both before and
     // after the copy.
     let server = MosquittoTestBroker::start_persistent("max_queued_messages 100000");
-    let wire = SeverableTcpProxy::to(server.port()).await;
-    let url = format!("mqtt://127.0.0.1:{}", wire.port());
+    let proxy = SeverableTcpProxy::to(server.port()).await;
+    let url = format!("mqtt://127.0.0.1:{}", proxy.port());
     let qos = if exactly_once { 2 } else { 1 };
     let version = super::VERSIONS[usize::from(seed % 4 < 2)];
     let base = json!({"url": url, "qos": qos, "version": version, "timeout_ms": 10_000});
@@ -225,7 +225,7 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
         rng: SweepRng::of(seed),
         source: config_with("topics", json!(["from/+"])),
         sink: config_with("topic", "to/{table}".into()),
-        proxy: wire,
+        proxy,
         exactly_once,
         stored_position: None,
         confirmed: BTreeSet::new(),

@@ -14,10 +14,10 @@ async fn headers_round_trip_with_mqtt_5() {
     let (server, topic) = (MosquittoTestBroker::shared(), unique_name("headers"));
     let config = json!({"topics": [format!("{topic}/+")], "client_id": topic, "version": "v5"});
     let mut reader = MqttTestReader::open(&broker_config(server, &config), None).await;
-    let to = format!("{topic}/{{table}}");
+    let topic_template = format!("{topic}/{{table}}");
     let mut writer = open_sink(&broker_config(
         server,
-        &json!({"topic": to, "version": "v5"}),
+        &json!({"topic": topic_template, "version": "v5"}),
     ))
     .await;
     let mut message = Message::new("1", "{}")
@@ -29,10 +29,10 @@ async fn headers_round_trip_with_mqtt_5() {
     message
         .metadata
         .set(MessageMetadata::CONTENT_TYPE, "application/json");
-    let bad = Message::new("2", "{}")
+    let invalid = Message::new("2", "{}")
         .with_table("x")
         .with_header("odd", vec![0xff]);
-    let outcomes = write(&mut *writer, &batch([message, bad])).await;
+    let outcomes = write(&mut *writer, &batch([message, invalid])).await;
     assert!(matches!(&outcomes[1], RecordOutcome::Rejected { reason } if reason.contains("`odd`")));
     let received = reader.messages(1).await.remove(0);
     assert_eq!(received.table, format!("{topic}/orders"));
@@ -49,8 +49,8 @@ async fn headers_round_trip_with_mqtt_5() {
     let traces = headers.iter().filter(|(name, _)| *name == "trace");
     let traces: Vec<_> = traces.map(|(_, value)| *value).collect();
     assert_eq!(traces, [b"1", b"2"]);
-    let kind = received.metadata.get(MessageMetadata::CONTENT_TYPE);
-    assert_eq!(kind.unwrap(), "application/json");
+    let content_type = received.metadata.get(MessageMetadata::CONTENT_TYPE);
+    assert_eq!(content_type.unwrap(), "application/json");
 }
 
 #[tokio::test]
@@ -97,14 +97,14 @@ async fn shared_subscription_splits_messages_between_members() {
             &json!({"topics": [format!("$share/g/{topic}/#")], "client_id": client}),
         )
     };
-    let (mut one, mut two) = (
+    let (mut first, mut second) = (
         MqttTestReader::open(&config("one"), None).await,
         MqttTestReader::open(&config("two"), None).await,
     );
     server.publish(&["-t", &format!("{topic}/x"), "-q", "1"], "1\n2\n3\n4");
-    let mut all = [one.payloads(2).await, two.payloads(2).await].concat();
-    all.sort();
-    assert_eq!(all, ["1", "2", "3", "4"]);
+    let mut payloads = [first.payloads(2).await, second.payloads(2).await].concat();
+    payloads.sort();
+    assert_eq!(payloads, ["1", "2", "3", "4"]);
 }
 
 /// The position is stored atomically with the messages, so later redeliveries are recognized.

@@ -34,7 +34,7 @@ impl SinkDriver for MysqlSinkDriver {
         ));
         let decode_hex = |hex: &str| -> Vec<u8> {
             let pairs = (0..hex.len()).step_by(2);
-            let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+            let byte = |offset: usize| u8::from_str_radix(&hex[offset..offset + 2], 16).unwrap();
             pairs.map(byte).collect()
         };
         rows.lines()
@@ -65,9 +65,9 @@ impl SinkDriver for MysqlSinkDriver {
 
 #[tokio::test]
 async fn sink_mysql() {
-    let mut table = MysqlSinkDriver {
+    let mut driver = MysqlSinkDriver {
         server: MariaDbTestServer::start(),
         resets: 0,
     };
-    check_sink(&mut table).await;
+    check_sink(&mut driver).await;
 }

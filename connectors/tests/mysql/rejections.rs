@@ -58,12 +58,12 @@ async fn narrow_column_error_includes_alter_statement() {
     let database = MariaDbTestServer::shared().database();
     database.sql("CREATE TABLE t (id bigint PRIMARY KEY, note varchar(3) CHARACTER SET utf8mb3)");
     let mut sink = open(&database, json!({})).await;
-    let all = [
+    let changes = [
         note_change("t", CREATE, 1, "abc"),
         note_change("t", CREATE, 2, "abcd"),
         note_change("t", CREATE, 3, "😀"),
     ];
-    let outcomes = write(&mut sink, &batch(1, all.clone())).await;
+    let outcomes = write(&mut sink, &batch(1, changes.clone())).await;
     assert_eq!(outcome_codes(&outcomes), "wxr");
     let reason = format!("{:?}", outcomes[1]);
     assert!(
@@ -71,7 +71,7 @@ async fn narrow_column_error_includes_alter_statement() {
         "{reason}"
     );
     assert!(reason.contains("MODIFY `note` varchar(4)"), "{reason}");
-    let [.., last] = all;
+    let [.., last] = changes;
     let outcomes = write(&mut sink, &batch(3, [last.clone()])).await;
     let reason = format!("{outcomes:?}");
     assert!(
@@ -138,15 +138,18 @@ async fn splits_batch_over_max_allowed_packet_and_rejects_oversized_row() {
     let database = server.database();
     let mut sink = open(&database, json!({})).await;
     let long = "x".repeat(300 << 10);
-    let mut all: Vec<_> = (1..=8)
+    let mut changes: Vec<_> = (1..=8)
         .map(|id| note_change("t", CREATE, id, &long))
         .collect();
-    all.push(note_change("t", CREATE, 9, &"x".repeat(2 << 20)));
-    let outcomes = write(&mut sink, &batch(1, all)).await;
+    changes.push(note_change("t", CREATE, 9, &"x".repeat(2 << 20)));
+    let outcomes = write(&mut sink, &batch(1, changes)).await;
     assert_eq!(outcome_codes(&outcomes), "wwwwwwwwx");
     assert!(format!("{:?}", outcomes[8]).contains("SET GLOBAL max_allowed_packet = 4194304"));
-    let sums = "SELECT count(*), sum(length(note)) FROM t";
-    assert_eq!(rows(&database, sums), format!("8|{}", 8 * long.len()));
+    let totals_query = "SELECT count(*), sum(length(note)) FROM t";
+    assert_eq!(
+        rows(&database, totals_query),
+        format!("8|{}", 8 * long.len())
+    );
 }
 
 #[tokio::test]
@@ -169,24 +172,25 @@ async fn check_reports_unsafe_settings_and_missing_privileges_with_fixes() {
         .iter()
         .filter_map(|finding| finding.mend.as_deref())
         .collect();
-    let has = |part: &str| assert!(fixes.iter().any(|fix| fix.contains(part)), "{fixes:?}");
+    let assert_has_fix =
+        |part: &str| assert!(fixes.iter().any(|fix| fix.contains(part)), "{fixes:?}");
     // With MariaDB's default setting, a crash can lose committed transactions.
-    has("SET GLOBAL sync_binlog = 1");
-    has("GRANT UPDATE, DELETE, CREATE, ALTER, CREATE TEMPORARY TABLES ON");
-    has("COLLATE utf8mb4_bin");
-    let old = factory(&config(
+    assert_has_fix("SET GLOBAL sync_binlog = 1");
+    assert_has_fix("GRANT UPDATE, DELETE, CREATE, ALTER, CREATE TEMPORARY TABLES ON");
+    assert_has_fix("COLLATE utf8mb4_bin");
+    let myisam = factory(&config(
         &database.url(),
         json!({"table": "old", "mapping": "auto"}),
     ));
-    let error = old.probe().await.unwrap_err();
+    let error = myisam.probe().await.unwrap_err();
     assert!(
         error.report().contains("ENGINE = InnoDB"),
         "{}",
         error.report()
     );
-    let found = old.discover().await.unwrap();
-    assert_eq!(found.len(), 1);
-    assert_eq!(found[0].name, "t");
+    let datasets = myisam.discover().await.unwrap();
+    assert_eq!(datasets.len(), 1);
+    assert_eq!(datasets[0].name, "t");
 }
 
 #[tokio::test]
@@ -241,9 +245,9 @@ async fn isolates_row_rejected_by_trigger_for_any_sqlstate() {
         database.sql(&format!(
             "DELIMITER //\nCREATE TRIGGER {table}_judge BEFORE INSERT ON {table} FOR EACH ROW IF NEW.id = 2 THEN {signal}; END IF//"
         ));
-        let all = [1, 2, 3].map(|id| note_change(&table, CREATE, id, "a"));
+        let changes = [1, 2, 3].map(|id| note_change(&table, CREATE, id, "a"));
         let start = 1 + 3 * index as u64;
-        let outcomes = write(&mut sink, &batch(start, all)).await;
+        let outcomes = write(&mut sink, &batch(start, changes)).await;
         assert_eq!(outcome_codes(&outcomes), "wxr", "{signal}: {outcomes:?}");
     }
 }
@@ -312,10 +316,10 @@ async fn reinserts_row_deleted_concurrently_while_batch_waits_for_lock() {
         ));
     }
     let mut sink = open(&database, json!({})).await;
-    let both =
+    let changes_for =
         |note| ["first", "second"].map(|table| note_change(table, Operation::Update, 1, note));
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(1, both("a"))).await),
+        outcome_codes(&write(&mut sink, &batch(1, changes_for("a"))).await),
         "ww"
     );
     let mut lock_holder = Command::new("mariadb")
@@ -332,14 +336,14 @@ async fn reinserts_row_deleted_concurrently_while_batch_waits_for_lock() {
     let mut reply = [0];
     let output = lock_holder.stdout.as_mut().unwrap();
     output.read_exact(&mut reply).unwrap();
-    let second = batch(3, both("b"));
-    let waiting =
+    let second = batch(3, changes_for("b"));
+    let waiting_query =
         "SELECT count(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'";
     std::thread::scope(|threads| {
         threads.spawn(|| {
-            let within = std::time::Duration::from_secs(30);
-            let is_waiting = || server.sql(waiting).trim() == "1";
-            hermod_testkit::wait_until(within, is_waiting, || {
+            let timeout = std::time::Duration::from_secs(30);
+            let is_waiting = || server.sql(waiting_query).trim() == "1";
+            hermod_testkit::wait_until(timeout, is_waiting, || {
                 "the sink waits for no lock".to_owned()
             });
             writeln!(input, "COMMIT;").unwrap();
@@ -351,6 +355,6 @@ async fn reinserts_row_deleted_concurrently_while_batch_waits_for_lock() {
         assert_eq!(written.unwrap(), SinkWriteResult::All);
     });
     lock_holder.wait().unwrap();
-    let all = "SELECT * FROM first; SELECT * FROM second";
-    assert_eq!(rows(&database, all), "1|b 1|b");
+    let query = "SELECT * FROM first; SELECT * FROM second";
+    assert_eq!(rows(&database, query), "1|b 1|b");
 }

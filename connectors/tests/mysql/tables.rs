@@ -189,18 +189,18 @@ async fn truncates_target_only_if_it_has_single_source_table() {
     let config = json!({"table": "everything", "mapping": "auto"});
     let truncate = || Message::of_table("t", TableEvent::truncate(false, false)).with_table("a");
     let mut sink = open(&database, config.clone()).await;
-    let alone = [
+    let single_source = [
         note_change("a", CREATE, 1, ""),
         truncate(),
         note_change("a", CREATE, 2, ""),
     ];
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(1, alone)).await),
+        outcome_codes(&write(&mut sink, &batch(1, single_source)).await),
         "www"
     );
     assert_eq!(rows(&database, "SELECT id FROM everything"), "2");
-    let other = batch(4, [note_change("b", CREATE, 3, "")]);
-    assert_eq!(outcome_codes(&write(&mut sink, &other).await), "w");
+    let second_source = batch(4, [note_change("b", CREATE, 3, "")]);
+    assert_eq!(outcome_codes(&write(&mut sink, &second_source).await), "w");
     drop(sink);
     // Source tables seen before a restart still count.
     let mut sink = open(&database, config).await;
@@ -288,8 +288,11 @@ async fn rejects_replicated_rows_for_own_offset_table() {
     let offset_row =
         json!({"workflow": "w", "sink": "s", "stream": "n1/1", "epoch": 1, "sequence": 900});
     let foreign = change("hermod_tokens", CREATE, &schema, &offset_row);
-    let all = [note_change("t", CREATE, 1, "a"), foreign];
-    assert_eq!(outcome_codes(&write(&mut sink, &batch(1, all)).await), "wx");
+    let changes = [note_change("t", CREATE, 1, "a"), foreign];
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, changes)).await),
+        "wx"
+    );
     let last = batch(3, [note_change("t", CREATE, 2, "b")]);
     assert_eq!(outcome_codes(&write(&mut sink, &last).await), "w");
     assert_eq!(rows(&database, "SELECT * FROM t ORDER BY id"), "1|a 2|b");
@@ -329,7 +332,7 @@ async fn last_change_wins_for_keys_that_compare_equal() {
             .with_operation(operation)
             .with_table(table)
     };
-    let all = [
+    let changes = [
         row("words", UPDATE, r#"{"k": "anna", "note": "old"}"#),
         row("words", UPDATE, r#"{"k": "Anna", "note": "new"}"#),
         row("words", UPDATE, r#"{"k": "Émil", "note": "gone"}"#),
@@ -344,7 +347,7 @@ async fn last_change_wins_for_keys_that_compare_equal() {
         row("exact", UPDATE, r#"{"k": "a", "note": "lowest"}"#),
     ];
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(1, all)).await),
+        outcome_codes(&write(&mut sink, &batch(1, changes)).await),
         "wwwwwwwwwwww"
     );
     assert_eq!(

@@ -17,8 +17,8 @@ async fn probe(server: &NatsTestServer, mut config: Value) -> Result<(), (ErrorK
         config["url"] = server.url().into();
     }
     config["subject"] = "x".into();
-    let probed = sink("nats_core", &config).probe().await;
-    probed.map_err(|error| (error.kind(), error.report()))
+    let result = sink("nats_core", &config).probe().await;
+    result.map_err(|error| (error.kind(), error.report()))
 }
 
 #[tokio::test]
@@ -35,14 +35,14 @@ async fn authenticates_with_password_token_or_nkey_and_reports_wrong_ones() {
     probe(&server, json!({"nkey": key.seed().unwrap()}))
         .await
         .unwrap();
-    let other = KeyPair::new_user().seed().unwrap();
-    for wrong in [
+    let other_seed = KeyPair::new_user().seed().unwrap();
+    for invalid_credentials in [
         json!({}),
         json!({"username": "ann", "password": "guessed"}),
-        json!({"nkey": other}),
+        json!({"nkey": other_seed}),
         json!({"nkey": "guessed"}),
     ] {
-        let (kind, report) = probe(&server, wrong).await.unwrap_err();
+        let (kind, report) = probe(&server, invalid_credentials).await.unwrap_err();
         assert_eq!(kind, ErrorKind::Auth, "{report}");
         assert!(report.contains("authentication with"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
@@ -124,8 +124,8 @@ async fn accepts_certificate_from_trusted_ca() {
         "tls { cert_file: \"FOLDER/cert.pem\", key_file: \"FOLDER/key.pem\" }".to_owned()
     });
     let trusted = json!({"ca_file": server.folder().join("cert.pem")});
-    let encrypted = server.url().replace("nats://", "tls://");
-    for url in [server.url(), encrypted.clone()] {
+    let tls_url = server.url().replace("nats://", "tls://");
+    for url in [server.url(), tls_url.clone()] {
         probe(&server, json!({"url": url, "tls": trusted}))
             .await
             .unwrap();
@@ -134,9 +134,11 @@ async fn accepts_certificate_from_trusted_ca() {
         assert!(report.contains("`tls.ca_file`"), "{report}");
     }
     // A client that requires TLS never falls back to plaintext.
-    let plain = NatsTestServer::shared();
-    let url = plain.url().replace("nats://", "tls://");
-    let (_, report) = probe(plain, json!({"url": url})).await.unwrap_err();
+    let plaintext_server = NatsTestServer::shared();
+    let url = plaintext_server.url().replace("nats://", "tls://");
+    let (_, report) = probe(plaintext_server, json!({"url": url}))
+        .await
+        .unwrap_err();
     assert!(report.contains("does not offer it"), "{report}");
 }
 
@@ -161,11 +163,11 @@ async fn publish_only_user_can_write_and_forbidden_subject_is_reported() {
     let config =
         |subject: &str| json!({"url": url, "subject": subject, "username": "ann", "password": "a"});
     let mut writer = open_sink(&*sink("nats", &config("allowed.x"))).await;
-    let one = batch([Message::new("1", "x")]);
-    assert_eq!(write(&mut *writer, &one).await, [RecordOutcome::Written]);
+    let single = batch([Message::new("1", "x")]);
+    assert_eq!(write(&mut *writer, &single).await, [RecordOutcome::Written]);
     assert_eq!(client.stored_messages("allowed").await.len(), 1);
     let mut writer = open_sink(&*sink("nats", &config("other.x"))).await;
-    let error = writer.write(&one).await.unwrap_err();
+    let error = writer.write(&single).await.unwrap_err();
     let report = error.report();
     assert_eq!(error.kind(), ErrorKind::Auth, "{report}");
     assert!(
@@ -201,8 +203,8 @@ fn rejects_invalid_config_before_connecting() {
         ),
     ] {
         let problems = entry.configure(&config).err().expect("config should fail");
-        let found: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
-        assert_eq!(found, [pointer], "{problems}");
+        let pointers: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
+        assert_eq!(pointers, [pointer], "{problems}");
         assert!(!problems.to_string().contains("secret"));
     }
     let multiple_servers = json!({"url": "nats://a:4222, tls://b", "subject": "x"});

@@ -34,7 +34,7 @@ async fn reports_recreated_stream_as_gap_unless_configured_to_continue() {
         reader.position.clone(),
     )
     .await;
-    let error = opened.err().expect("it is a different stream");
+    let error = opened.err().expect("the recreated stream must be detected");
     assert!(error.is_gap());
     let report = error.report();
     assert!(
@@ -72,35 +72,35 @@ async fn recreates_deleted_consumer_at_stored_position() {
 async fn verifies_duplicates_reported_by_server() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
-    let all = batch(numbered_messages(0..3));
-    let mut one = open_sink(&*client.sink(&format!("{name}.one"), no_overrides())).await;
+    let messages = batch(numbered_messages(0..3));
+    let mut first_sink = open_sink(&*client.sink(&format!("{name}.one"), no_overrides())).await;
     for _ in 0..2 {
         assert_eq!(
-            write(&mut *one, &all).await,
+            write(&mut *first_sink, &messages).await,
             [const { RecordOutcome::Written }; 3]
         );
     }
     assert_eq!(client.stored_messages(&name).await.len(), 3);
     // The same messages on another subject of the stream are not duplicates, but the server would
     // drop them.
-    let two = format!("{name}.two");
-    let mut sink = open_sink(&*client.sink(&two, no_overrides())).await;
-    let outcomes = write(&mut *sink, &all).await;
+    let second_subject = format!("{name}.two");
+    let mut sink = open_sink(&*client.sink(&second_subject, no_overrides())).await;
+    let outcomes = write(&mut *sink, &messages).await;
     for reason in reasons(&outcomes) {
         assert!(
             reason.contains("include the subject in `message_id`"),
             "{reason}"
         );
     }
-    let per_subject = client.sink(&two, json!({"message_id": "{subject}:{id}"}));
+    let per_subject = client.sink(&second_subject, json!({"message_id": "{subject}:{id}"}));
     let mut sink = open_sink(&*per_subject).await;
     assert_eq!(
-        write(&mut *sink, &all).await,
+        write(&mut *sink, &messages).await,
         [const { RecordOutcome::Written }; 3]
     );
     let stored = client.stored_messages(&name).await;
     assert_eq!(stored.len(), 6);
-    assert_eq!(stored[3].1, format!("{two}:id-0"));
+    assert_eq!(stored[3].1, format!("{second_subject}:id-0"));
 }
 
 #[tokio::test]
@@ -124,10 +124,10 @@ async fn consumer_is_durable_and_never_expires() {
     let name = client.create_stream(stream::Config::default()).await;
     let _reader = NatsTestReader::open(&*client.source(&name, no_overrides()), None).await;
     let stream = client.context.get_stream(&name).await.unwrap();
-    let found = stream.consumer_info("hermod-test-in").await.unwrap();
-    assert_eq!(found.config.durable_name.as_deref(), Some("hermod-test-in"));
-    assert_eq!(found.config.inactive_threshold, Duration::ZERO);
-    assert_eq!(found.config.ack_policy, consumer::AckPolicy::All);
+    let info = stream.consumer_info("hermod-test-in").await.unwrap();
+    assert_eq!(info.config.durable_name.as_deref(), Some("hermod-test-in"));
+    assert_eq!(info.config.inactive_threshold, Duration::ZERO);
+    assert_eq!(info.config.ack_policy, consumer::AckPolicy::All);
 }
 
 #[tokio::test]
@@ -188,13 +188,13 @@ async fn rejects_only_oversized_messages() {
     let name = client.create_stream(stream_config).await;
     let mut sink = open_sink(&*client.sink(&format!("{name}.x"), no_overrides())).await;
     let sized = |id: &'static str, size: usize| Message::new(id, vec![b'x'; size]);
-    let all = [
+    let messages = [
         sized("1", 10),
         sized("2", 9000),
         sized("3", 3000),
         sized("4", 10),
     ];
-    let outcomes = write(&mut *sink, &batch(all)).await;
+    let outcomes = write(&mut *sink, &batch(messages)).await;
     let reasons = reasons(&outcomes);
     assert!(matches!(outcomes[1], RecordOutcome::Rejected { .. }));
     assert!(
@@ -220,7 +220,7 @@ async fn does_not_duplicate_messages_after_duplicate_window_expires() {
     let subject = format!("{name}.x");
     let factory = client.sink(&subject, no_overrides());
     let mut sink = open_sink(&*factory).await;
-    let all = batch(numbered_messages(0..5));
+    let messages = batch(numbered_messages(0..5));
     write(&mut *sink, &batch(numbered_messages(0..3))).await;
     drop(sink);
     // Wait until an ID published at about the same time has left the server's duplicate window.
@@ -239,11 +239,14 @@ async fn does_not_duplicate_messages_after_duplicate_window_expires() {
     }
     let mut sink = open_sink(&*factory).await;
     assert_eq!(
-        write(&mut *sink, &all).await,
+        write(&mut *sink, &messages).await,
         [const { RecordOutcome::Written }; 5]
     );
-    let held = client.stored_messages(&name).await;
-    let mut ids: Vec<_> = held.iter().map(|(_, id, _)| id.as_str()).collect();
+    let stored_messages = client.stored_messages(&name).await;
+    let mut ids: Vec<_> = stored_messages
+        .iter()
+        .map(|(_, id, _)| id.as_str())
+        .collect();
     ids.retain(|id| *id != "probe");
     assert_eq!(ids, ["id-0", "id-1", "id-2", "id-3", "id-4"]);
 }

@@ -17,23 +17,27 @@ async fn receives_only_messages_sent_while_subscribed() {
 
     let factory = source("nats_core", &config);
     let mut reader = NatsTestReader::open(&*factory, None).await;
-    let all = batch(["1", "2", "3"].map(message));
+    let messages = batch(["1", "2", "3"].map(message));
     assert_eq!(
-        write(&mut *writer, &all).await,
+        write(&mut *writer, &messages).await,
         [const { RecordOutcome::Written }; 3]
     );
-    let mut found = Vec::new();
-    while found.len() < 3 {
-        found.extend(reader.read_batch().await.unwrap());
+    let mut received = Vec::new();
+    while received.len() < 3 {
+        received.extend(reader.read_batch().await.unwrap());
     }
-    let payloads: Vec<_> = found
+    let payloads: Vec<_> = received
         .iter()
         .map(|message| message.payload.bytes())
         .collect();
     assert_eq!(payloads, ["1", "2", "3"]);
-    let names: Vec<_> = found[0].headers().iter().map(|(name, _)| &**name).collect();
+    let names: Vec<_> = received[0]
+        .headers()
+        .iter()
+        .map(|(name, _)| &**name)
+        .collect();
     assert_eq!(names, ["Nats-Msg-Id", "Trace"]);
-    assert_eq!(found[0].table, subject);
+    assert_eq!(received[0].table, subject);
 
     let position = reader.position.clone();
     drop(reader);
@@ -42,7 +46,7 @@ async fn receives_only_messages_sent_while_subscribed() {
     write(&mut *writer, &batch([message("late")])).await;
     let late = reader.read_batch().await.unwrap();
     assert_eq!(late[0].payload.bytes(), "late");
-    assert!(found.iter().all(|earlier| earlier.id != late[0].id));
+    assert!(received.iter().all(|earlier| earlier.id != late[0].id));
     // Positions must keep increasing across reopens, for sinks that store them.
     let (earlier, later) = (position.unwrap(), reader.position.unwrap());
     assert!(factory.covers(&later, &earlier).unwrap());
@@ -82,15 +86,18 @@ async fn queue_group_shares_messages_and_outage_pauses() {
     .await;
     let all = batch((0..100).map(|n: u32| Message::new(n.to_string(), "x")));
     write(&mut *writer, &all).await;
-    let (mut one, mut other) = (0, 0);
+    let (mut first_count, mut second_count) = (0, 0);
     let [first, second] = &mut readers;
-    while one + other < 100 {
+    while first_count + second_count < 100 {
         tokio::select! {
-            messages = first.read_batch() => one += messages.unwrap().len(),
-            messages = second.read_batch() => other += messages.unwrap().len(),
+            messages = first.read_batch() => first_count += messages.unwrap().len(),
+            messages = second.read_batch() => second_count += messages.unwrap().len(),
         }
     }
-    assert!(one > 0 && other > 0, "{one} and {other}");
+    assert!(
+        first_count > 0 && second_count > 0,
+        "{first_count} and {second_count}"
+    );
     server.kill();
     for reader in &mut readers {
         let error = reader.read_batch().await.unwrap_err();

@@ -163,8 +163,8 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
         client.create_stream(stream::Config::default()).await,
         client.create_stream(stream::Config::default()).await,
     );
-    let wire = SeverableTcpProxy::to(server.port()).await;
-    let url = format!("nats://127.0.0.1:{}", wire.port());
+    let proxy = SeverableTcpProxy::to(server.port()).await;
+    let url = format!("nats://127.0.0.1:{}", proxy.port());
     let mut sweep = NatsSweep {
         seed,
         rng: SweepRng::of(seed),
@@ -173,7 +173,7 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
             "nats",
             &json!({"url": url, "subject": format!("{to}.{{table}}")}),
         ),
-        proxy: wire,
+        proxy,
         stored_position: None,
         copied: 0,
         faults: BTreeMap::new(),

@@ -29,7 +29,7 @@ async fn preserves_headers_but_does_not_forward_server_directives() {
     let pairs: Vec<(&str, &[u8])> = message
         .headers()
         .iter()
-        .map(|(n, v)| (&**n, &**v))
+        .map(|(header, v)| (&**header, &**v))
         .collect();
     let expected: [(&str, &[u8]); 4] = [
         ("Content-Type", b"text/plain"),
@@ -56,11 +56,11 @@ async fn preserves_headers_but_does_not_forward_server_directives() {
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(reasons(&outcomes)[1].contains("`bytes` is not a single line of text"));
     let stream = client.context.get_stream(&target).await.unwrap();
-    let found = stream.get_raw_message(1).await.unwrap();
-    assert_eq!(*found.subject, *format!("{target}.{name}.in"));
-    assert_eq!(found.headers.get("Nats-Msg-Id").unwrap().as_str(), id);
+    let stored = stream.get_raw_message(1).await.unwrap();
+    assert_eq!(*stored.subject, *format!("{target}.{name}.in"));
+    assert_eq!(stored.headers.get("Nats-Msg-Id").unwrap().as_str(), id);
     assert_eq!(
-        found.headers.get("Content-Type").unwrap().as_str(),
+        stored.headers.get("Content-Type").unwrap().as_str(),
         "text/plain"
     );
     // The client library's single-message API returns only the last value of each header.
@@ -81,17 +81,17 @@ async fn filters_by_subject_and_starts_at_new_messages_when_configured() {
         let subject = format!("{name}.{}", number % 2);
         client.send(subject, number.to_string()).await;
     }
-    let odd = client.source(&name, json!({"subject": format!("{name}.1")}));
-    let mut reader = NatsTestReader::open(&*odd, None).await;
+    let odd_source = client.source(&name, json!({"subject": format!("{name}.1")}));
+    let mut reader = NatsTestReader::open(&*odd_source, None).await;
     assert_eq!(reader.payloads(3).await, ["1", "3", "5"]);
 
-    let new = client.source(&name, json!({"start": "new"}));
-    let mut reader = NatsTestReader::open(&*new, None).await;
+    let new_only_source = client.source(&name, json!({"start": "new"}));
+    let mut reader = NatsTestReader::open(&*new_only_source, None).await;
     // The first batch has only a position, so that a restart before the first message resumes at
     // the same point.
     assert!(reader.read_batch().await.unwrap().is_empty());
     client.send(format!("{name}.0"), "6".to_owned()).await;
-    let mut reader = NatsTestReader::open(&*new, reader.position).await;
+    let mut reader = NatsTestReader::open(&*new_only_source, reader.position).await;
     assert_eq!(reader.payloads(1).await, ["6"]);
 }
 
@@ -106,15 +106,15 @@ async fn work_queue_and_interest_streams_deliver_once_across_reopens() {
         let name = client.create_stream(stream_config).await;
         let source = client.source(&name, no_overrides());
         let mut position = None;
-        let (mut sent, mut found) = (0, Vec::new());
+        let (mut sent, mut received) = (0, Vec::new());
         for round in 0..4 {
             let mut reader = NatsTestReader::open(&*source, position).await;
             for _ in 0..10 {
                 client.send(format!("{name}.x"), sent.to_string()).await;
                 sent += 1;
             }
-            while found.len() < sent - 5 {
-                found.extend(reader.payloads(1).await);
+            while received.len() < sent - 5 {
+                received.extend(reader.payloads(1).await);
             }
             if round % 2 == 0 {
                 reader.acknowledge().await;
@@ -124,11 +124,11 @@ async fn work_queue_and_interest_streams_deliver_once_across_reopens() {
         }
         let mut reader = NatsTestReader::open(&*source, position).await;
         client.send(format!("{name}.x"), sent.to_string()).await;
-        while found.len() <= sent {
-            found.extend(reader.payloads(1).await);
+        while received.len() <= sent {
+            received.extend(reader.payloads(1).await);
         }
         let expected: Vec<_> = (0..=sent).map(|number| number.to_string()).collect();
-        assert_eq!(found, expected, "{retention:?}");
+        assert_eq!(received, expected, "{retention:?}");
         // These streams delete acknowledged messages.
         reader.acknowledge().await;
         let mut stream = client.context.get_stream(&name).await.unwrap();
@@ -149,8 +149,8 @@ async fn full_stream_pauses_sink_until_space_is_freed() {
     let name = client.create_stream(stream_config).await;
     let sink = client.sink(&format!("{name}.x"), json!({"max_in_flight": 1}));
     let mut sink = open_sink(&*sink).await;
-    let all = batch((0..5).map(|n| Message::new(n.to_string(), n.to_string())));
-    let outcomes = write(&mut *sink, &all).await;
+    let messages = batch((0..5).map(|n| Message::new(n.to_string(), n.to_string())));
+    let outcomes = write(&mut *sink, &messages).await;
     assert_eq!(outcomes[..3], [const { RecordOutcome::Written }; 3]);
     for reason in &reasons(&outcomes)[3..] {
         assert!(reason.contains("maximum messages exceeded"), "{reason}");
@@ -158,7 +158,7 @@ async fn full_stream_pauses_sink_until_space_is_freed() {
     assert!(matches!(outcomes[4], RecordOutcome::Retry { .. }));
     let stream = client.context.get_stream(&name).await.unwrap();
     stream.purge().await.unwrap();
-    let mut rest = all;
+    let mut rest = messages;
     rest.records.drain(..3);
     let outcomes = write(&mut *sink, &rest).await;
     assert_eq!(outcomes, [const { RecordOutcome::Written }; 2]);
@@ -168,8 +168,8 @@ async fn full_stream_pauses_sink_until_space_is_freed() {
 async fn reports_subject_without_stream_with_fix() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
-    let nowhere = client.sink("nowhere.orders", no_overrides());
-    let mut sink = open_sink(&*nowhere).await;
+    let unbound_sink = client.sink("nowhere.orders", no_overrides());
+    let mut sink = open_sink(&*unbound_sink).await;
     let outcomes = write(&mut *sink, &batch([Message::new("1", "x")])).await;
     assert!(
         matches!(outcomes[0], RecordOutcome::Retry { .. }),
@@ -181,7 +181,7 @@ async fn reports_subject_without_stream_with_fix() {
         "{reason}"
     );
     assert!(reason.contains("nats stream add --subjects"), "{reason}");
-    let findings = nowhere.check().await.unwrap();
+    let findings = unbound_sink.check().await.unwrap();
     assert_eq!(findings[0].weight, FindingSeverity::Fault);
     assert!(
         findings[0]
@@ -204,7 +204,7 @@ async fn reports_subject_without_stream_with_fix() {
         let outcomes = write(&mut *sink, &remaining).await;
         rejected += outcomes
             .iter()
-            .filter(|o| matches!(o, RecordOutcome::Rejected { .. }))
+            .filter(|outcome| matches!(outcome, RecordOutcome::Rejected { .. }))
             .count();
         let mut outcomes = outcomes.iter();
         remaining
@@ -228,15 +228,18 @@ async fn discovers_checks_and_samples_streams_without_leaving_consumer() {
     }
     let source = client.source(&name, no_overrides());
     source.probe().await.unwrap();
-    let all = source.discover().await.unwrap();
-    let found = all.iter().find(|dataset| dataset.name == *name).unwrap();
-    assert_eq!((&*found.kind, found.rows), ("stream", Some(4)));
+    let datasets = source.discover().await.unwrap();
+    let listed = datasets
+        .iter()
+        .find(|dataset| dataset.name == *name)
+        .unwrap();
+    assert_eq!((&*listed.kind, listed.rows), ("stream", Some(4)));
     let text = &source.check().await.unwrap()[0].text;
     assert!(
         text.contains("retains the last 4 messages and discards"),
         "{text}"
     );
-    let sample = source.sample(found, 3).await.unwrap();
+    let sample = source.sample(listed, 3).await.unwrap();
     let payloads: Vec<_> = sample
         .iter()
         .map(|message| message.payload.bytes())

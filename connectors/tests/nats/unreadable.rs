@@ -80,15 +80,15 @@ async fn i13_unreadable_subject_or_header_produces_one_dead_letter() {
             )
             .await;
         }
-        let (mut read, mut position) = (Vec::new(), None);
+        let (mut received, mut position) = (Vec::new(), None);
         let reading = async {
             // As the engine does: reopen at the stored position after every error.
-            while read.len() < messages.len() {
+            while received.len() < messages.len() {
                 let mut reader = NatsTestReader::open(&*factory, position.take()).await;
-                while read.len() < messages.len()
+                while received.len() < messages.len()
                     && let Ok(batch) = reader.read_batch().await
                 {
-                    read.extend(batch);
+                    received.extend(batch);
                 }
                 position = reader.position;
             }
@@ -97,9 +97,9 @@ async fn i13_unreadable_subject_or_header_produces_one_dead_letter() {
         assert!(
             finished.is_ok(),
             "{retention:?}: stuck after {}",
-            read.len()
+            received.len()
         );
-        for (number, (message, (_, _, payload))) in (1..).zip(read.iter().zip(messages)) {
+        for (number, (message, (_, _, payload))) in (1..).zip(received.iter().zip(messages)) {
             assert_eq!(message.payload.bytes(), payload, "{retention:?}");
             let is_named = message
                 .unreadable()

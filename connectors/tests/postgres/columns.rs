@@ -36,7 +36,7 @@ async fn identity_keys_generated_always_use_message_values() {
         let mut sink = open(&config(shared(), &table, overrides)).await;
         let start = if mode == "auto" { 1 } else { 11 };
         // Covers `COPY`, a merge, and a merge with a missing field.
-        for (at, payload) in [
+        for (index, payload) in [
             r#"{"id": 41, "item": "book"}"#,
             r#"{"id": 41, "item": "big book"}"#,
             r#"{"id": 41}"#,
@@ -45,7 +45,7 @@ async fn identity_keys_generated_always_use_message_values() {
         .into_iter()
         .enumerate()
         {
-            let batch = batch(start + at as u64, [message("x", payload)]);
+            let batch = batch(start + index as u64, [message("x", payload)]);
             assert_eq!(
                 outcome_codes(&write(&mut sink, &batch).await),
                 "w",
@@ -53,8 +53,8 @@ async fn identity_keys_generated_always_use_message_values() {
             );
         }
     }
-    let found = shared().psql(&format!("SELECT id, item FROM {table} ORDER BY id"));
-    assert_eq!(found, "1|numbered\n2|numbered\n41|big book");
+    let actual = shared().psql(&format!("SELECT id, item FROM {table} ORDER BY id"));
+    assert_eq!(actual, "1|numbered\n2|numbered\n41|big book");
 
     // An identity column outside the key is written only on insert.
     let overrides = json!({"columns": columns(&["item", "id"])});
@@ -136,20 +136,20 @@ async fn missing_field_uses_default_or_keeps_value_and_explicit_null_is_null() {
             outcome_codes(&write(&mut sink, &batch(1, messages)).await),
             "wwwww"
         );
-        let found = shared().psql(&format!("SELECT * FROM {table} ORDER BY id"));
-        assert_eq!(found, expected, "{missing}");
+        let actual = shared().psql(&format!("SELECT * FROM {table} ORDER BY id"));
+        assert_eq!(actual, expected, "{missing}");
     }
 }
 
 #[test]
 fn new_sinks_use_defaults_for_missing_fields_and_existing_sinks_write_null() {
     let schema = hermod_connectors::sink("postgres").unwrap().schema();
-    let mut new = json!({"type": "postgres", "config": {"table": "t"}});
-    let stored: PostgresOptions = serde_json::from_value(new["config"].clone()).unwrap();
+    let mut new_sink = json!({"type": "postgres", "config": {"table": "t"}});
+    let stored: PostgresOptions = serde_json::from_value(new_sink["config"].clone()).unwrap();
     assert_eq!(stored.missing, PostgresMissing::Null);
-    apply_new_defaults(new.as_object_mut().unwrap(), &schema, None);
-    let new: PostgresOptions = serde_json::from_value(new["config"].clone()).unwrap();
-    assert_eq!(new.missing, PostgresMissing::Default);
+    apply_new_defaults(new_sink.as_object_mut().unwrap(), &schema, None);
+    let new_sink: PostgresOptions = serde_json::from_value(new_sink["config"].clone()).unwrap();
+    assert_eq!(new_sink.missing, PostgresMissing::Default);
 }
 
 #[tokio::test]
@@ -277,11 +277,11 @@ async fn batch_has_same_result_as_writing_messages_individually() {
         else {
             continue;
         };
-        let whole = batch(seq, messages.clone());
-        assert!(!outcome_codes(&write(&mut sinks[0], &whole).await).contains(['x', 'r']));
-        for (at, message) in (seq..).zip(messages.clone()) {
+        let full_batch = batch(seq, messages.clone());
+        assert!(!outcome_codes(&write(&mut sinks[0], &full_batch).await).contains(['x', 'r']));
+        for (message_seq, message) in (seq..).zip(messages.clone()) {
             assert_eq!(
-                outcome_codes(&write(&mut sinks[1], &batch(at, [message])).await),
+                outcome_codes(&write(&mut sinks[1], &batch(message_seq, [message])).await),
                 "w"
             );
         }
@@ -310,21 +310,21 @@ async fn converts_epoch_numbers_to_timestamps() {
         "0",
         "\"1709200800.5\"",
     ];
-    let messages = numbers.iter().enumerate().map(|(id, at)| {
+    let messages = numbers.iter().enumerate().map(|(id, time)| {
         message(
             "x",
-            &format!(r#"{{"id": {id}, "tz": {at}, "ts": {at}, "day": {at}}}"#),
+            &format!(r#"{{"id": {id}, "tz": {time}, "ts": {time}, "day": {time}}}"#),
         )
     });
     assert_eq!(
         outcome_codes(&write(&mut sink, &batch(1, messages)).await),
         "wwwwwwww"
     );
-    let found = shared().psql(&format!(
+    let actual = shared().psql(&format!(
         "SET TimeZone = 'UTC'; SELECT tz, ts, day FROM {table} ORDER BY id"
     ));
     assert_eq!(
-        found,
+        actual,
         "2024-02-29 10:00:00+00|2024-02-29 10:00:00|2024-02-29\n\
          2024-02-29 10:00:00.123+00|2024-02-29 10:00:00.123|2024-02-29\n\
          2024-02-29 10:00:00.123456+00|2024-02-29 10:00:00.123456|2024-02-29\n\
@@ -356,12 +356,12 @@ async fn converts_json_arrays_and_rejects_fractional_integers() {
         outcome_codes(&write(&mut sink, &batch(1, messages)).await),
         "wwxr"
     );
-    let found = shared().psql(&format!(
+    let actual = shared().psql(&format!(
         "SELECT id, tags = ARRAY['a,b', E'\"\\\\', NULL, 'NULL', E'\\t\\n'], grid, facts[1]->'a', facts[2], days FROM {table} \
          ORDER BY id"
     ));
     assert_eq!(
-        found,
+        actual,
         "1|t|{{1,2},{3,4}}|[1]|\"x\"|{2024-02-29,1970-01-01}\n2|f|{}|||"
     );
     let last = batch(4, [message("x", rows[3])]);
@@ -396,7 +396,7 @@ async fn binary_source_columns_are_written_as_bytes() {
     let as_text = json!({"source_field": "raw", "target_column": "spelled"});
     mapped.as_array_mut().unwrap().push(as_text);
     let mut sink = open(&config(shared(), &table, json!({"columns": mapped}))).await;
-    let all = [
+    let messages = [
         row(
             Operation::Create,
             r#"{"id": "AP8=", "raw": "3q2+7w==", "list": ["AQ==", null], "word": "AQ=="}"#,
@@ -407,7 +407,7 @@ async fn binary_source_columns_are_written_as_bytes() {
         message("x", r#"{"id": "AP8=", "raw": "AP8="}"#),
         row(Operation::Create, r#"{"id": "AQ==", "raw": "no base64"}"#),
     ];
-    let outcomes = write(&mut sink, &batch(1, all)).await;
+    let outcomes = write(&mut sink, &batch(1, messages)).await;
     assert_eq!(outcome_codes(&outcomes), "wwwwx");
     let reason = format!("{:?}", outcomes[4]);
     assert!(reason.contains("`raw` is not base64"), "{reason}");

@@ -21,7 +21,7 @@ async fn probe_error(connection: &str) -> ConnectorError {
 async fn uses_first_writable_server() {
     let schema = create_schema();
     let read_only = PostgresTestServer::start_with(&[("default_transaction_read_only", "on")]);
-    let (closed, good) = (free_port(), shared().port());
+    let (closed_port, writable_port) = (free_port(), shared().port());
     let read_only_url = format!(
         "postgres://postgres@127.0.0.1:{}/postgres",
         read_only.port()
@@ -36,7 +36,7 @@ async fn uses_first_writable_server() {
 
     for session_attrs in ["any", "read-write", "primary"] {
         let connection = format!(
-            "postgresql://postgres@127.0.0.1:{closed},127.0.0.1:{},127.0.0.1:{good}/postgres?target_session_attrs={session_attrs}",
+            "postgresql://postgres@127.0.0.1:{closed_port},127.0.0.1:{},127.0.0.1:{writable_port}/postgres?target_session_attrs={session_attrs}",
             read_only.port()
         );
         let config = json!({"connection_string": connection, "table": format!("{schema}.{}", session_attrs.replace('-', "_"))});
@@ -49,7 +49,7 @@ async fn uses_first_writable_server() {
         );
     }
     let no_writable_host = format!(
-        "host=127.0.0.1,127.0.0.1 port={closed},{} user=postgres",
+        "host=127.0.0.1,127.0.0.1 port={closed_port},{} user=postgres",
         read_only.port()
     );
     let report = probe_error(&no_writable_host).await.report();
@@ -63,8 +63,12 @@ async fn uses_first_writable_server() {
 async fn distinguishes_wrong_password_from_missing_table() {
     let server = PostgresTestServer::start();
     let rules = server.data_dir().join("pg_hba.conf");
-    let old = fs::read_to_string(&rules).unwrap();
-    fs::write(&rules, format!("host all joe all scram-sha-256\n{old}")).unwrap();
+    let existing_rules = fs::read_to_string(&rules).unwrap();
+    fs::write(
+        &rules,
+        format!("host all joe all scram-sha-256\n{existing_rules}"),
+    )
+    .unwrap();
     server.psql("CREATE ROLE joe LOGIN PASSWORD 'right'; SELECT pg_reload_conf()");
     let address = format!("127.0.0.1:{}", server.port());
     for (connection, name, expected) in [
@@ -92,15 +96,15 @@ async fn reports_wrong_address_or_password_with_hint() {
     let server = PostgresTestServer::start();
     server.psql("CREATE ROLE joe LOGIN PASSWORD 'right'");
     let rules = server.data_dir().join("pg_hba.conf");
-    let old = fs::read_to_string(&rules).unwrap();
+    let existing_rules = fs::read_to_string(&rules).unwrap();
     fs::write(
         &rules,
-        format!("host all joe all scram-sha-256\nhost all ann all reject\n{old}"),
+        format!("host all joe all scram-sha-256\nhost all ann all reject\n{existing_rules}"),
     )
     .unwrap();
     server.psql("CREATE ROLE ann LOGIN; SELECT pg_reload_conf()");
     let address = format!("127.0.0.1:{}", server.port());
-    let closed = free_port();
+    let closed_port = free_port();
     for (connection, kind, expected) in [
         (
             format!("postgres://joe:hunter2@{address}/postgres"),
@@ -123,7 +127,7 @@ async fn reports_wrong_address_or_password_with_hint() {
             "create the database",
         ),
         (
-            format!("postgres://postgres@127.0.0.1:{closed}/x"),
+            format!("postgres://postgres@127.0.0.1:{closed_port}/x"),
             ErrorKind::Unavailable,
             "check that the server is running",
         ),
@@ -188,8 +192,8 @@ async fn raises_weak_synchronous_commit_and_enables_keepalives() {
         let mut sink = open(&json!({"connection_string": connection, "table": table})).await;
         let start = 1 + index as u64;
         write(&mut sink, &batch(start, [message("a", "1")])).await;
-        let found = shared().psql(&format!("SELECT how, idle, user_timeout FROM {table}"));
-        assert_eq!(found, format!("{effective}|10|25000"), "{configured}");
+        let actual = shared().psql(&format!("SELECT how, idle, user_timeout FROM {table}"));
+        assert_eq!(actual, format!("{effective}|10|25000"), "{configured}");
     }
 }
 
@@ -246,17 +250,17 @@ async fn i5_former_owner_frozen_in_copy_does_not_block_new_owner() {
     let schema = create_schema();
     let table = format!("{schema}.t");
     let config = super::config(shared(), &table, json!({"timeout_ms": 20_000}));
-    let mut old = open(&config).await;
-    write(&mut old, &batch(1, [message("a", "1")])).await;
+    let mut old_owner = open(&config).await;
+    write(&mut old_owner, &batch(1, [message("a", "1")])).await;
     // Run the same statements as a sink in a process that is suspended partway through.
     let frozen = shared().freeze(&format!(
         "BEGIN; SELECT FROM {schema}.hermod_tokens WHERE stream = 'n1/1' FOR UPDATE; \
          INSERT INTO {table} VALUES ('b', '\"frozen\"'); COPY {table} FROM STDIN;"
     ));
-    let mut new = open_as(&config, context(2)).await.unwrap();
+    let mut new_owner = open_as(&config, context(2)).await.unwrap();
     let mut next = batch(2, [message("b", "2")]);
     next.token.epoch = 2;
-    assert_eq!(new.write(&next).await.unwrap(), SinkWriteResult::All);
+    assert_eq!(new_owner.write(&next).await.unwrap(), SinkWriteResult::All);
     assert_eq!(super::rows(&table), "a=1 b=2");
     drop(frozen);
 }

@@ -95,13 +95,13 @@ impl SinkDriver for PostgresSinkDriver {
 
 #[tokio::test]
 async fn sink_postgres() {
-    let mut table = PostgresSinkDriver {
+    let mut driver = PostgresSinkDriver {
         server: PostgresTestServer::start(),
         data_type: "",
         resets: 0,
     };
     for data_type in ["jsonb", "json", "text", "bytea"] {
-        table.data_type = data_type;
-        check_sink(&mut table).await;
+        driver.data_type = data_type;
+        check_sink(&mut driver).await;
     }
 }

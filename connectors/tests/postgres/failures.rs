@@ -46,14 +46,14 @@ async fn i3_no_rows_are_lost_or_duplicated_when_server_is_killed() {
         }),
     );
     let mut sink = open(&config).await;
-    let (done, mut progress) = tokio::sync::watch::channel(0_u64);
+    let (last_written, mut progress) = tokio::sync::watch::channel(0_u64);
     let mut writer = JoinSet::new();
     writer.spawn(async move {
         let mut failures = 0;
         for start in (1..).step_by(200) {
             let messages = (start..start + 200).map(|n| message("x", &format!("{{\"n\": {n}}}")));
             failures += write_with_retries(&mut sink, &batch(start, messages)).await;
-            if done.send(start + 199).is_err() {
+            if last_written.send(start + 199).is_err() {
                 return (start + 199, failures);
             }
         }
@@ -62,7 +62,7 @@ async fn i3_no_rows_are_lost_or_duplicated_when_server_is_killed() {
     for _ in 0..3 {
         let reached = *progress.borrow();
         progress
-            .wait_for(|done| *done > reached + 1000)
+            .wait_for(|last_written| *last_written > reached + 1000)
             .await
             .unwrap();
         // Kill the server at an arbitrary point while a batch is in flight.
@@ -76,14 +76,14 @@ async fn i3_no_rows_are_lost_or_duplicated_when_server_is_killed() {
     }
     let reached = *progress.borrow();
     progress
-        .wait_for(|done| *done > reached + 1000)
+        .wait_for(|last_written| *last_written > reached + 1000)
         .await
         .unwrap();
     drop(progress);
     let (last, failures) = writer.join_next().await.unwrap().unwrap();
     assert!(failures > 0, "no kill was noticed");
-    let found = server.psql("SELECT count(*), count(DISTINCT n), min(n), max(n) FROM log");
-    assert_eq!(found, format!("{last}|{last}|1|{last}"));
+    let actual = server.psql("SELECT count(*), count(DISTINCT n), min(n), max(n) FROM log");
+    assert_eq!(actual, format!("{last}|{last}|1|{last}"));
     let offset = server.psql("SELECT sequence FROM hermod_tokens WHERE stream = 'n1/1'");
     assert_eq!(offset, last.to_string());
 }
@@ -128,9 +128,9 @@ async fn canceled_write_is_rolled_back_or_covered_by_committed_offset() {
     let messages: Vec<_> = (0..2000)
         .map(|n| message("x", &format!("{{\"n\": {n}}}")))
         .collect();
-    let whole = batch(1, messages);
+    let full_batch = batch(1, messages);
     for polls in [1, 2, 3, 5, 8, 13, 21] {
-        let mut write = sink.write(&whole);
+        let mut write = sink.write(&full_batch);
         let mut polls_left = polls;
         std::future::poll_fn(|cx| {
             polls_left -= 1;
@@ -141,9 +141,9 @@ async fn canceled_write_is_rolled_back_or_covered_by_committed_offset() {
         })
         .await;
     }
-    write_with_retries(&mut sink, &whole).await;
-    let found = shared().psql(&format!("SELECT count(*), count(DISTINCT n) FROM {table}"));
-    assert_eq!(found, "2000|2000");
+    write_with_retries(&mut sink, &full_batch).await;
+    let actual = shared().psql(&format!("SELECT count(*), count(DISTINCT n) FROM {table}"));
+    assert_eq!(actual, "2000|2000");
 }
 
 #[tokio::test]

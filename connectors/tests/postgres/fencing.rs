@@ -31,26 +31,32 @@ async fn i5_stale_owner_is_fenced() {
     let schema = create_schema();
     let table = format!("{schema}.t");
     let config = config(shared(), &table, json!({}));
-    let mut old = open_as(&config, context(5)).await.unwrap();
-    let mut by_old = batch(1, [message("a", "\"old\"")]);
-    by_old.token.epoch = 5;
-    assert_eq!(old.write(&by_old).await.unwrap(), SinkWriteResult::All);
+    let mut old_owner = open_as(&config, context(5)).await.unwrap();
+    let mut old_batch = batch(1, [message("a", "\"old\"")]);
+    old_batch.token.epoch = 5;
+    assert_eq!(
+        old_owner.write(&old_batch).await.unwrap(),
+        SinkWriteResult::All
+    );
 
     let cx = stream_context("n2/1", 6, SinkOwnership::Owner);
-    let mut new = open_as(&config, cx).await.unwrap();
-    let mut late = batch(2, [message("a", "\"late\"")]);
-    late.token.epoch = 5;
-    let error = old.write(&late).await.unwrap_err();
+    let mut new_owner = open_as(&config, cx).await.unwrap();
+    let mut stale_batch = batch(2, [message("a", "\"late\"")]);
+    stale_batch.token.epoch = 5;
+    let error = old_owner.write(&stale_batch).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Fenced);
     // It stays fenced after reconnecting.
-    let error = old.write(&late).await.unwrap_err();
+    let error = old_owner.write(&stale_batch).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Fenced);
     let error = open_as(&config, context(5)).await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Fenced);
 
-    let mut by_new = batch(1, [message("b", "\"new\"")]);
-    (by_new.token.stream, by_new.token.epoch) = ("n2/1".into(), 6);
-    assert_eq!(new.write(&by_new).await.unwrap(), SinkWriteResult::All);
+    let mut new_batch = batch(1, [message("b", "\"new\"")]);
+    (new_batch.token.stream, new_batch.token.epoch) = ("n2/1".into(), 6);
+    assert_eq!(
+        new_owner.write(&new_batch).await.unwrap(),
+        SinkWriteResult::All
+    );
     assert_eq!(rows(&table), r#"a="old" b="new""#);
     assert_eq!(committed_offsets(&schema), "n1/1|6|1\nn2/1|6|1");
 }
@@ -98,24 +104,33 @@ async fn drain_bumps_only_its_own_epoch_and_owner_bumps_all() {
     assert_eq!(epochs(), "|5\nn1/1|9\nn2/1|5");
 
     // Owner and drainer write side by side.
-    let mut by_owner = batch(1, [message("a", "1")]);
-    (by_owner.token.stream, by_owner.token.epoch) = ("n2/1".into(), 5);
-    assert_eq!(owner.write(&by_owner).await.unwrap(), SinkWriteResult::All);
-    let mut by_drain = batch(1, [message("b", "1")]);
-    by_drain.token.epoch = 9;
-    assert_eq!(drain.write(&by_drain).await.unwrap(), SinkWriteResult::All);
+    let mut owner_batch = batch(1, [message("a", "1")]);
+    (owner_batch.token.stream, owner_batch.token.epoch) = ("n2/1".into(), 5);
+    assert_eq!(
+        owner.write(&owner_batch).await.unwrap(),
+        SinkWriteResult::All
+    );
+    let mut drain_batch = batch(1, [message("b", "1")]);
+    drain_batch.token.epoch = 9;
+    assert_eq!(
+        drain.write(&drain_batch).await.unwrap(),
+        SinkWriteResult::All
+    );
 
     // The workflow's next owner also fences the drainer, which then reacquires its lease.
-    let next = stream_context("n3/1", 10, SinkOwnership::Owner);
-    open_as(&config, next).await.unwrap();
-    by_drain = batch(2, [message("c", "1")]);
-    by_drain.token.epoch = 9;
-    let error = drain.write(&by_drain).await.unwrap_err();
+    let next_owner = stream_context("n3/1", 10, SinkOwnership::Owner);
+    open_as(&config, next_owner).await.unwrap();
+    drain_batch = batch(2, [message("c", "1")]);
+    drain_batch.token.epoch = 9;
+    let error = drain.write(&drain_batch).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Fenced);
-    let again = stream_context("n1/1", 11, SinkOwnership::Drain);
-    let mut drain = open_as(&config, again).await.unwrap();
-    by_drain.token.epoch = 11;
-    assert_eq!(drain.write(&by_drain).await.unwrap(), SinkWriteResult::All);
+    let reacquired = stream_context("n1/1", 11, SinkOwnership::Drain);
+    let mut drain = open_as(&config, reacquired).await.unwrap();
+    drain_batch.token.epoch = 11;
+    assert_eq!(
+        drain.write(&drain_batch).await.unwrap(),
+        SinkWriteResult::All
+    );
     assert_eq!(epochs(), "|10\nn1/1|11\nn2/1|10\nn3/1|10");
 }
 
@@ -123,26 +138,26 @@ async fn drain_bumps_only_its_own_epoch_and_owner_bumps_all() {
 async fn i2_position_is_committed_with_its_data() {
     let schema = create_schema();
     let config = config(shared(), &format!("{schema}.t"), json!({}));
-    let at = |n| Position::encode(3, &IndexPosition(n));
+    let position_at = |n| Position::encode(3, &IndexPosition(n));
     let mut sink = open_as(&config, context(1)).await.unwrap();
     assert_eq!(sink.committed(), []);
 
-    let mut one = batch(1, [message("a", "1"), message("b", "2")]);
-    one.token.position = Some(at(2));
-    assert_eq!(sink.write(&one).await.unwrap(), SinkWriteResult::All);
+    let mut first = batch(1, [message("a", "1"), message("b", "2")]);
+    first.token.position = Some(position_at(2));
+    assert_eq!(sink.write(&first).await.unwrap(), SinkWriteResult::All);
     // After a rejection, the position is that of the last earlier message that has one.
-    let mut two = batch(
+    let mut second = batch(
         3,
         [
-            message("c", "3").with_position(at(3)),
+            message("c", "3").with_position(position_at(3)),
             message("d", "4"),
             message("e", "{"),
-            message("f", "6").with_position(at(6)),
+            message("f", "6").with_position(position_at(6)),
         ],
     );
-    two.token.position = Some(at(6));
+    second.token.position = Some(position_at(6));
     assert!(matches!(
-        sink.write(&two).await.unwrap(),
+        sink.write(&second).await.unwrap(),
         SinkWriteResult::Each(_)
     ));
 
@@ -155,7 +170,7 @@ async fn i2_position_is_committed_with_its_data() {
         (&*committed[0].stream, committed[0].epoch, committed[0].last),
         ("n1/1", 2, 4)
     );
-    assert_eq!(committed[0].position, Some(at(3)));
+    assert_eq!(committed[0].position, Some(position_at(3)));
 }
 
 #[tokio::test]
@@ -163,12 +178,12 @@ async fn batch_without_position_keeps_stored_position() {
     let schema = create_schema();
     let config = config(shared(), &format!("{schema}.t"), json!({}));
     let mut sink = open_as(&config, context(1)).await.unwrap();
-    let mut one = batch(1, [message("a", "1")]);
-    one.token.position = Some(Position::encode(3, &IndexPosition(1)));
-    assert_eq!(sink.write(&one).await.unwrap(), SinkWriteResult::All);
-    let two = batch(2, [message("b", "1")]);
-    assert_eq!(sink.write(&two).await.unwrap(), SinkWriteResult::All);
+    let mut first = batch(1, [message("a", "1")]);
+    first.token.position = Some(Position::encode(3, &IndexPosition(1)));
+    assert_eq!(sink.write(&first).await.unwrap(), SinkWriteResult::All);
+    let second = batch(2, [message("b", "1")]);
+    assert_eq!(sink.write(&second).await.unwrap(), SinkWriteResult::All);
     let sink = open_as(&config, context(1)).await.unwrap();
-    assert_eq!(sink.committed()[0].position, one.token.position);
+    assert_eq!(sink.committed()[0].position, first.token.position);
     assert_eq!(sink.committed()[0].last, 2);
 }

@@ -6,11 +6,11 @@ use serde_json::json;
 
 use super::{batch, config, create_schema, message, open, outcome_codes, rows, shared, write};
 
-/// Creates an insert trigger that runs `body` per row, or per statement with `each = "STATEMENT"`.
-fn create_insert_trigger(server: &PostgresTestServer, table: &str, each: &str, body: &str) {
+/// Creates an insert trigger that runs `body` once per `"ROW"` or once per `"STATEMENT"`.
+fn create_insert_trigger(server: &PostgresTestServer, table: &str, granularity: &str, body: &str) {
     server.psql(&format!(
         "CREATE OR REPLACE FUNCTION {table}_judge() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {body} RETURN NEW; END $$; \
-         CREATE TRIGGER judge BEFORE INSERT ON {table} FOR EACH {each} EXECUTE FUNCTION {table}_judge()"
+         CREATE TRIGGER judge BEFORE INSERT ON {table} FOR EACH {granularity} EXECUTE FUNCTION {table}_judge()"
     ));
 }
 
@@ -28,11 +28,11 @@ async fn deliver(sink: &mut Box<dyn Sink>, start: u64) -> Vec<String> {
         let batch = batch(*first, remaining.iter().map(|(_, message)| message.clone()));
         let outcomes = write(sink, &batch).await;
         let mut rest = Vec::new();
-        for (one, outcome) in remaining.into_iter().zip(outcomes) {
+        for (entry, outcome) in remaining.into_iter().zip(outcomes) {
             match outcome {
                 RecordOutcome::Written => {}
-                RecordOutcome::Rejected { .. } => dead_letters.push(one.1.id.to_string()),
-                RecordOutcome::Retry { .. } => rest.push(one),
+                RecordOutcome::Rejected { .. } => dead_letters.push(entry.1.id.to_string()),
+                RecordOutcome::Retry { .. } => rest.push(entry),
             }
         }
         remaining = rest;
@@ -88,8 +88,8 @@ async fn row_level_security_rejects_row_but_missing_privilege_pauses() {
     assert_eq!(deliver(&mut sink, 1).await, ["c"]);
     assert_eq!(rows(&table), "a=1 b=1 d=1 e=1");
     // It is also rejected in a batch of its own.
-    let alone = batch(6, [message("c", "1")]);
-    assert_eq!(outcome_codes(&write(&mut sink, &alone).await), "x");
+    let single = batch(6, [message("c", "1")]);
+    assert_eq!(outcome_codes(&write(&mut sink, &single).await), "x");
 
     shared().psql(&format!("REVOKE INSERT ON {table} FROM {schema}_tenant"));
     let error = sink

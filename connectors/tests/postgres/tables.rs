@@ -138,7 +138,7 @@ async fn truncate_is_applied_in_order_within_batch() {
         )
     };
     let truncate = |table: &'static str| truncate_event(&schema, table);
-    let all = [
+    let changes = [
         // Child rows arrive before their parents, as they may in an initial snapshot.
         row("child", 1),
         row("parent", 1),
@@ -148,7 +148,7 @@ async fn truncate_is_applied_in_order_within_batch() {
         row("parent", 2),
     ];
     assert_eq!(
-        outcome_codes(&write(&mut sink, &batch(1, all)).await),
+        outcome_codes(&write(&mut sink, &batch(1, changes)).await),
         "wwwwww"
     );
     assert_eq!(select(&format!("SELECT * FROM {schema}.parent")), "2|");
@@ -167,10 +167,10 @@ async fn truncates_target_only_if_it_has_single_source_table() {
         outcome_codes(&write(&mut sink, &batch(1, single_source)).await),
         "www"
     );
-    let rows = format!("SELECT id FROM {table} ORDER BY id");
-    assert_eq!(select(&rows), "2");
-    let other = batch(4, [row("b", 3)]);
-    assert_eq!(outcome_codes(&write(&mut sink, &other).await), "w");
+    let rows_query = format!("SELECT id FROM {table} ORDER BY id");
+    assert_eq!(select(&rows_query), "2");
+    let second_source = batch(4, [row("b", 3)]);
+    assert_eq!(outcome_codes(&write(&mut sink, &second_source).await), "w");
     drop(sink);
     // Source tables seen before a restart still count.
     let mut sink = open(&config).await;
@@ -178,7 +178,7 @@ async fn truncates_target_only_if_it_has_single_source_table() {
     assert_eq!(outcome_codes(&outcomes), "x");
     let reason = format!("{outcomes:?}");
     assert!(reason.contains("rows from other tables"), "{reason}");
-    assert_eq!(select(&rows), "2 3");
+    assert_eq!(select(&rows_query), "2 3");
 }
 
 #[tokio::test]
@@ -216,8 +216,8 @@ async fn unique_value_can_move_between_rows_but_conflict_is_rejected() {
         outcome_codes(&write(&mut sink, &batch(3, second)).await),
         "www"
     );
-    let rows = format!("SELECT id, note FROM {schema}.users ORDER BY id");
-    assert_eq!(select(&rows), "1|b 2|a");
+    let rows_query = format!("SELECT id, note FROM {schema}.users ORDER BY id");
+    assert_eq!(select(&rows_query), "1|b 2|a");
     let third = [
         row(Operation::Create, 44, "a"),
         row(Operation::Create, 3, "c"),
@@ -226,7 +226,7 @@ async fn unique_value_can_move_between_rows_but_conflict_is_rejected() {
         outcome_codes(&write(&mut sink, &batch(6, third)).await),
         "xr"
     );
-    assert_eq!(select(&rows), "1|b 2|a");
+    assert_eq!(select(&rows_query), "1|b 2|a");
 }
 
 #[tokio::test]
@@ -279,17 +279,17 @@ async fn schemaless_messages_fill_columns_of_existing_table() {
     ));
     let config = config(shared(), &format!("{schema}.t"), json!({"mapping": "auto"}));
     let mut sink = open(&config).await;
-    let all = [
+    let messages = [
         r#"{"Name": "a", "at": 0, "twice": "no", "other": 1}"#,
         r#"{"id": 1, "at": "2024-02-29"}"#,
         r"[1]",
         r#"{"Name": "b"}"#,
     ];
-    let mut all = all.map(|payload| Message::new("x", payload));
-    all[1].operation = Operation::Update;
-    let outcomes = write(&mut sink, &batch(1, all.clone())).await;
+    let mut messages = messages.map(|payload| Message::new("x", payload));
+    messages[1].operation = Operation::Update;
+    let outcomes = write(&mut sink, &batch(1, messages.clone())).await;
     assert_eq!(outcome_codes(&outcomes), "wwxr");
-    let [.., last] = all;
+    let [.., last] = messages;
     assert_eq!(
         outcome_codes(&write(&mut sink, &batch(4, [last])).await),
         "w"
@@ -304,8 +304,8 @@ async fn schemaless_messages_fill_columns_of_existing_table() {
 async fn i5_stale_owner_cannot_write_to_any_table() {
     let schema = create_schema();
     let config = minimal_config(&schema, json!({}));
-    let mut old = open(&config).await;
-    let new = open_as(&config, context(2)).await.unwrap();
+    let mut old_owner = open(&config).await;
+    let new_owner = open_as(&config, context(2)).await.unwrap();
     let row = change(
         &schema,
         "t",
@@ -313,7 +313,7 @@ async fn i5_stale_owner_cannot_write_to_any_table() {
         &notes_schema(),
         &json!({"id": 1, "note": "a"}),
     );
-    let error = old.write(&batch(1, [row])).await.unwrap_err();
+    let error = old_owner.write(&batch(1, [row])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Fenced);
-    assert!(new.committed().is_empty());
+    assert!(new_owner.committed().is_empty());
 }

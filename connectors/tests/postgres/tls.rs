@@ -47,7 +47,7 @@ async fn each_sslmode_encrypts_and_verifies_as_documented() {
     fs::write(&untrusted, self::certificate().0).unwrap();
 
     let verified = json!({"sslrootcert": trusted});
-    let encrypted = "SELECT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE application_name = 'hermod'";
+    let ssl_query = "SELECT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE application_name = 'hermod'";
     for (mode, overrides, ssl) in [
         ("disable", json!({}), "f"),
         ("prefer", json!({}), "t"),
@@ -55,7 +55,7 @@ async fn each_sslmode_encrypts_and_verifies_as_documented() {
         ("verify-full", verified.clone(), "t"),
     ] {
         let mut sink = open(&tls_config(&server, mode, &overrides)).await;
-        assert_eq!(server.psql(encrypted), ssl, "{mode}");
+        assert_eq!(server.psql(ssl_query), ssl, "{mode}");
         sink.close().await.unwrap();
     }
 
@@ -115,9 +115,9 @@ async fn presents_client_certificate_and_ignores_byte_order_mark() {
     fs::write(&client_ca, client_pem).unwrap();
     server.give(&client_ca);
     let rules = server.data_dir().join("pg_hba.conf");
-    let old = fs::read_to_string(&rules).unwrap();
+    let existing_rules = fs::read_to_string(&rules).unwrap();
     let rule = "hostssl all all all trust clientcert=verify-ca";
-    fs::write(&rules, format!("{rule}\n{old}")).unwrap();
+    fs::write(&rules, format!("{rule}\n{existing_rules}")).unwrap();
     server.psql("ALTER SYSTEM SET ssl_ca_file = 'clients.crt'");
     server.restart();
 

@@ -37,16 +37,16 @@ async fn values_round_trip_unchanged() {
         );
         for (n, text) in payloads.iter().enumerate() {
             let escaped = text.replace('\'', "''");
-            let equal = match kind {
+            let condition = match kind {
                 "json" => "data::text = v",
                 "jsonb" => "data = v::jsonb",
                 _ => "data = v",
             };
-            let found = shared().psql(&format!(
+            let count = shared().psql(&format!(
                 "SET standard_conforming_strings = on; SELECT count(*) FROM {table}, (VALUES ('{escaped}')) AS x(v) \
-                 WHERE id = E'k{n} \\t\\\\é''\\n' AND {equal}"
+                 WHERE id = E'k{n} \\t\\\\é''\\n' AND {condition}"
             ));
-            assert_eq!(found, "1", "{kind}: {text}");
+            assert_eq!(count, "1", "{kind}: {text}");
         }
         let numbers = shared().psql(&format!(
             "SELECT data::text FROM {table} WHERE id LIKE 'k1 %'"
@@ -73,11 +73,11 @@ async fn all_byte_values_round_trip_unchanged() {
         sink.write(&batch(1, messages)).await.unwrap(),
         SinkWriteResult::All
     );
-    let found = shared().psql(&format!(
+    let actual = shared().psql(&format!(
         "SELECT id, encode(data, 'hex') FROM {table} ORDER BY id"
     ));
     assert_eq!(
-        found,
+        actual,
         format!("all|{hex}\nempty|\nuuid-like|{}", "07".repeat(16))
     );
 }
@@ -91,15 +91,15 @@ async fn rejects_only_invalid_message() {
         "ALTER TABLE {table} ADD CONSTRAINT small CHECK (data <> '\"too large\"')"
     ));
     // Detected by the client, by the server while parsing, and by the server while writing.
-    for (round, bad) in ["{", r#""\u0000""#, "\"too large\""]
+    for (round, invalid) in ["{", r#""\u0000""#, "\"too large\""]
         .into_iter()
         .enumerate()
     {
         let start = 1 + 10 * round as u64;
         let messages =
-            (0..10).map(|n| message(&format!("{round}-{n}"), if n == 6 { bad } else { "1" }));
+            (0..10).map(|n| message(&format!("{round}-{n}"), if n == 6 { invalid } else { "1" }));
         let outcomes = write(&mut sink, &batch(start, messages)).await;
-        assert_eq!(outcome_codes(&outcomes), "wwwwwwxrrr", "{bad}");
+        assert_eq!(outcome_codes(&outcomes), "wwwwwwxrrr", "{invalid}");
         assert_eq!(committed_offsets(&schema), format!("n1/1|1|{}", start + 5));
         // The engine dead-letters it and sends the rest.
         let rest = (7..10).map(|n| message(&format!("{round}-{n}"), "1"));
@@ -121,8 +121,14 @@ async fn messages_with_same_sequence_number_are_committed_atomically() {
         "ALTER TABLE {table} ADD CONSTRAINT small CHECK (data <> '\"too large\"')"
     ));
     // The workflow split one message into several: b, c and d share sequence number 2.
-    for bad in ["{", "\"too large\""] {
-        let payloads = [("a", "1"), ("b", "1"), ("c", bad), ("d", "1"), ("e", "1")];
+    for invalid in ["{", "\"too large\""] {
+        let payloads = [
+            ("a", "1"),
+            ("b", "1"),
+            ("c", invalid),
+            ("d", "1"),
+            ("e", "1"),
+        ];
         let mut batch = batch(1, payloads.map(|(id, payload)| message(id, payload)));
         for (record, seq) in batch.records.iter_mut().zip([1, 2, 2, 2, 3]) {
             record.seq = seq;
@@ -131,7 +137,7 @@ async fn messages_with_same_sequence_number_are_committed_atomically() {
         assert_eq!(
             outcome_codes(&write(&mut sink, &batch).await),
             "wrxrr",
-            "{bad}"
+            "{invalid}"
         );
         assert_eq!(
             (rows(&table).as_str(), &*committed_offsets(&schema)),
@@ -166,7 +172,7 @@ async fn valid_messages_are_written_once_wherever_rejections_occur() {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         (state >> 8) % limit
     };
-    let (mut seq, mut good) = (0, Vec::new());
+    let (mut seq, mut valid_ids) = (0, Vec::new());
     for round in 0..40 {
         let mut batch = batch(seq + 1, []);
         for index in 0..=next_below(25) {
@@ -181,7 +187,7 @@ async fn valid_messages_are_written_once_wherever_rejections_occur() {
                 _ => r#"{"n": 1}"#,
             };
             if payload.ends_with("1}") {
-                good.push(id.clone());
+                valid_ids.push(id.clone());
             }
             let message = message(&id, payload);
             batch.records.push(SinkRecord { seq, message });
@@ -195,12 +201,12 @@ async fn valid_messages_are_written_once_wherever_rejections_occur() {
                 .retain(|_| matches!(remaining.next(), Some(RecordOutcome::Retry { .. })));
         }
     }
-    good.sort();
-    let found = shared().psql(&format!("SELECT id FROM {table}"));
-    let mut found: Vec<_> = found.lines().collect();
-    found.sort_unstable();
-    assert_eq!(found, good);
-    assert!(good.len() > 200, "too few messages were tried");
+    valid_ids.sort();
+    let stored_ids = shared().psql(&format!("SELECT id FROM {table}"));
+    let mut stored_ids: Vec<_> = stored_ids.lines().collect();
+    stored_ids.sort_unstable();
+    assert_eq!(stored_ids, valid_ids);
+    assert!(valid_ids.len() > 200, "too few messages were tried");
 }
 
 #[tokio::test]

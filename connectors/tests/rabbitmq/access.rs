@@ -12,8 +12,8 @@ use super::{config, open_sink, sink_factory, text_batch, unique_name, write};
 async fn probe(port: u16, overrides: Value) -> Result<(), (ErrorKind, String)> {
     let mut config = config(port, &overrides);
     config["queue_name"] = "orders".into();
-    let probed = sink_factory("rabbitmq_queue", &config).probe().await;
-    probed.map_err(|error| (error.kind(), error.report()))
+    let result = sink_factory("rabbitmq_queue", &config).probe().await;
+    result.map_err(|error| (error.kind(), error.report()))
 }
 
 #[tokio::test]
@@ -63,22 +63,22 @@ async fn accepts_certificate_from_configured_ca() {
     let server = RabbitMqTestBroker::shared().read().await;
     let self_signed = generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let (authority, secret) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
-    fs::write(&authority, self_signed.cert.pem()).unwrap();
-    fs::write(&secret, self_signed.signing_key.serialize_pem()).unwrap();
+    let (cert_file, key_file) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+    fs::write(&cert_file, self_signed.cert.pem()).unwrap();
+    fs::write(&key_file, self_signed.signing_key.serialize_pem()).unwrap();
     let port = free_port();
     server.eval(&format!(
-        "{{ok, _}} = application:ensure_all_started(ssl), rabbit_networking:start_ssl_listener({{\"127.0.0.1\", {port}}}, [{{certfile, {authority:?}}}, {{keyfile, {secret:?}}}], 1).",
+        "{{ok, _}} = application:ensure_all_started(ssl), rabbit_networking:start_ssl_listener({{\"127.0.0.1\", {port}}}, [{{certfile, {cert_file:?}}}, {{keyfile, {key_file:?}}}], 1).",
     ));
     let url = format!("amqps://127.0.0.1:{port}");
-    let tls = json!({"ca_file": authority});
+    let tls = json!({"ca_file": cert_file});
     probe(0, json!({"url": url, "tls": tls})).await.unwrap();
     let (_, report) = probe(0, json!({"url": url})).await.unwrap_err();
     assert!(report.contains("certificate is not trusted"), "{report}");
     let (_, report) = probe(port, json!({"timeout_ms": 1000})).await.unwrap_err();
     assert!(report.contains("use `amqps://`"), "{report}");
-    let plain = format!("amqps://127.0.0.1:{}", server.port());
-    let (_, report) = probe(0, json!({"url": plain, "tls": tls}))
+    let plaintext_port_url = format!("amqps://127.0.0.1:{}", server.port());
+    let (_, report) = probe(0, json!({"url": plaintext_port_url, "tls": tls}))
         .await
         .unwrap_err();
     assert!(report.contains("use `amqp://`"), "{report}");

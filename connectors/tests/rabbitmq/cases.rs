@@ -81,11 +81,11 @@ async fn memory_alarm_pauses_sink() {
     let queue = unique_name("alarm");
     let overrides = json!({"queue_name": queue, "create": "classic", "timeout_ms": 1000});
     let mut sink = open_sink("rabbitmq_queue", &config(server.port(), &overrides)).await;
-    let before = server.eval("vm_memory_monitor:get_vm_memory_high_watermark().");
+    let original_watermark = server.eval("vm_memory_monitor:get_vm_memory_high_watermark().");
     server.eval("vm_memory_monitor:set_vm_memory_high_watermark(0.000001).");
     let error = sink.write(&text_batch(&["1"])).await.unwrap_err();
     server.eval(&format!(
-        "vm_memory_monitor:set_vm_memory_high_watermark({before})."
+        "vm_memory_monitor:set_vm_memory_high_watermark({original_watermark})."
     ));
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let report = error.report();
@@ -97,7 +97,7 @@ async fn memory_alarm_pauses_sink() {
 async fn rejects_oversized_message_and_reports_its_size() {
     let server = RabbitMqTestBroker::shared().write().await;
     let queue = unique_name("large");
-    let before = server.eval("application:get_env(rabbit, max_message_size, 134217728).");
+    let original_limit = server.eval("application:get_env(rabbit, max_message_size, 134217728).");
     server.eval("application:set_env(rabbit, max_message_size, 1000).");
     let overrides = json!({"queue_name": queue, "create": "classic"});
     let mut sink = open_sink("rabbitmq_queue", &config(server.port(), &overrides)).await;
@@ -115,6 +115,6 @@ async fn rejects_oversized_message_and_reports_its_size() {
     }
     write(&mut *sink, &batch([small()])).await;
     server.eval(&format!(
-        "application:set_env(rabbit, max_message_size, {before})."
+        "application:set_env(rabbit, max_message_size, {original_limit})."
     ));
 }

@@ -90,20 +90,20 @@ impl AmqpTestClient {
         // A restarted server returns messages for a stream until it has recovered that stream.
         let is_accepted = |confirmation| matches!(confirmation, Confirmation::Ack(None));
         loop {
-            let sending = self.publish(queue, first.as_bytes(), message(&first)).await;
-            if is_accepted(sending.await.unwrap()) {
+            let confirm = self.publish(queue, first.as_bytes(), message(&first)).await;
+            if is_accepted(confirm.await.unwrap()) {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        let mut sent = Vec::new();
+        let mut confirms = Vec::new();
         for text in payloads {
-            sent.push(self.publish(queue, text.as_bytes(), message(&text)).await);
+            confirms.push(self.publish(queue, text.as_bytes(), message(&text)).await);
         }
-        for sending in sent {
+        for confirm in confirms {
             assert!(
-                is_accepted(sending.await.unwrap()),
-                "the server accepted it"
+                is_accepted(confirm.await.unwrap()),
+                "the server should accept the message"
             );
         }
     }
@@ -138,9 +138,9 @@ impl AmqpTestClient {
             let declaring = self
                 .channel
                 .queue_declare(queue.into(), options, no_arguments.clone());
-            let found = declaring.await.unwrap();
-            if found.consumer_count() == 0 {
-                break found.message_count();
+            let queue_info = declaring.await.unwrap();
+            if queue_info.consumer_count() == 0 {
+                break queue_info.message_count();
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         };
@@ -156,11 +156,11 @@ impl AmqpTestClient {
                 Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         };
-        let all = consumer.take(count as usize).map(Result::unwrap);
-        let all = timeout(TIMEOUT, all.collect()).await;
-        let all = all.expect("draining the queue timed out");
+        let deliveries = consumer.take(count as usize).map(Result::unwrap);
+        let deliveries = timeout(TIMEOUT, deliveries.collect()).await;
+        let deliveries = deliveries.expect("draining the queue timed out");
         connection.close(200, "".into()).await.unwrap();
-        all
+        deliveries
     }
 
     /// Returns a stream's messages. Appends a marker message, which stays in the stream, to find
@@ -186,15 +186,15 @@ impl AmqpTestClient {
                 Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         };
-        let mut all = Vec::new();
+        let mut deliveries = Vec::new();
         loop {
             let delivery = consumer.next().await.unwrap().unwrap();
             delivery.ack(BasicAckOptions::default()).await.unwrap();
             if delivery.data == end.as_bytes() {
-                return all;
+                return deliveries;
             }
             if !delivery.data.starts_with(END_MARKER.as_bytes()) {
-                all.push(delivery);
+                deliveries.push(delivery);
             }
         }
     }

@@ -74,7 +74,7 @@ impl SinkDriver for RabbitmqDriver {
 
     async fn effects(&mut self) -> Vec<TargetEffect> {
         let client = AmqpTestClient::connect(&self.server).await;
-        let all = if self.is_stream() {
+        let deliveries = if self.is_stream() {
             client.list_stream(&self.name).await
         } else {
             client.list(&self.name).await
@@ -82,11 +82,15 @@ impl SinkDriver for RabbitmqDriver {
         let effect = |delivery: Delivery| {
             let id = delivery.properties.message_id().as_ref();
             TargetEffect {
-                id: id.expect("it has an id").as_str().to_owned().into(),
+                id: id
+                    .expect("the message has an ID")
+                    .as_str()
+                    .to_owned()
+                    .into(),
                 payload: delivery.data,
             }
         };
-        all.into_iter().map(effect).collect()
+        deliveries.into_iter().map(effect).collect()
     }
 
     async fn restart(&mut self) -> bool {

@@ -136,13 +136,13 @@ async fn rejects_only_unroutable_message() {
     client.declare(&queue, "classic", &[]).await;
     let options = ExchangeDeclareOptions::default();
     let (name, no_arguments) = (&*exchange, FieldTable::default());
-    let declaring = client.channel.exchange_declare(
+    let declaration = client.channel.exchange_declare(
         name.into(),
         ExchangeKind::Topic,
         options,
         no_arguments.clone(),
     );
-    declaring.await.unwrap();
+    declaration.await.unwrap();
     let options = QueueBindOptions::default();
     let binding = client.channel.queue_bind(
         (&*queue).into(),
@@ -172,9 +172,9 @@ async fn rejects_only_unroutable_message() {
         (&outcomes[0], &outcomes[2]),
         (&RecordOutcome::Written, &RecordOutcome::Written)
     );
-    let found = client.list(&queue).await;
-    let found: Vec<_> = found.iter().map(|found| found.data.clone()).collect();
-    assert_eq!(found, [b"1", b"3"]);
+    let queued = client.list(&queue).await;
+    let queued: Vec<_> = queued.iter().map(|queued| queued.data.clone()).collect();
+    assert_eq!(queued, [b"1", b"3"]);
 }
 
 #[tokio::test]
@@ -182,26 +182,26 @@ async fn full_queue_pauses_sink_and_preserves_order() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     let queue = unique_name("full");
-    let full = [
+    let arguments = [
         ("x-max-length", AMQPValue::LongInt(5)),
         ("x-overflow", AMQPValue::LongString("reject-publish".into())),
     ];
-    client.declare(&queue, "classic", &full).await;
+    client.declare(&queue, "classic", &arguments).await;
     let config = config(server.port(), &json!({"queue_name": queue}));
     let mut sink = open_sink("rabbitmq_queue", &config).await;
-    let all = numbers(0..30);
+    let payloads = numbers(0..30);
     let message = |text: &String| Message::new(text.clone(), text.clone());
-    let mut rest: Vec<Message> = all.iter().map(message).collect();
+    let mut unsent: Vec<Message> = payloads.iter().map(message).collect();
     let (mut reader, mut received) = (None, Vec::new());
-    while !rest.is_empty() {
-        match sink.write(&batch(rest.clone())).await {
+    while !unsent.is_empty() {
+        match sink.write(&batch(unsent.clone())).await {
             Ok(hermod_sdk::SinkWriteResult::All) => break,
             Ok(hermod_sdk::SinkWriteResult::Each(outcomes)) => {
                 let is_retry =
                     |outcome: &RecordOutcome| matches!(outcome, RecordOutcome::Retry { .. });
                 let written = outcomes.iter().position(is_retry).unwrap();
                 assert!(written > 0 && outcomes[written..].iter().all(is_retry));
-                rest.drain(..written);
+                unsent.drain(..written);
             }
             Err(error) => assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report()),
         }
@@ -213,7 +213,7 @@ async fn full_queue_pauses_sink_and_preserves_order() {
         reader.acknowledge().await;
     }
     let reader = reader.as_mut().expect("the queue was full");
-    while received.last() != all.last() {
+    while received.last() != payloads.last() {
         received.extend(reader.payloads(1).await);
         reader.acknowledge().await;
     }
@@ -224,7 +224,7 @@ async fn full_queue_pauses_sink_and_preserves_order() {
             first_deliveries.push(text);
         }
     }
-    assert_eq!(first_deliveries, all);
+    assert_eq!(first_deliveries, payloads);
 }
 
 #[tokio::test]
@@ -246,37 +246,39 @@ async fn check_reports_queue_findings() {
     let check = async |overrides: serde_json::Value| {
         let factory = source_factory("rabbitmq_queue", &config(server.port(), &overrides));
         let findings = factory.check().await.unwrap();
-        let texts = findings.into_iter().map(|found| (found.weight, found.text));
+        let texts = findings
+            .into_iter()
+            .map(|reported| (reported.weight, reported.text));
         texts.collect::<Vec<_>>()
     };
     assert_eq!(check(json!({"queue_name": classic})).await, []);
     assert_eq!(check(json!({"queue_name": safe})).await, []);
-    let found = check(json!({"queue_name": quorum})).await;
+    let reported = check(json!({"queue_name": quorum})).await;
     assert!(
-        found[0].1.contains("no dead-letter exchange"),
-        "case Q2: {found:?}"
+        reported[0].1.contains("no dead-letter exchange"),
+        "{reported:?}"
     );
-    let found = check(json!({"queue_name": classic, "create": "quorum"})).await;
+    let reported = check(json!({"queue_name": classic, "create": "quorum"})).await;
     assert!(
-        found[0]
+        reported[0]
             .1
             .contains("has type classic, but `create` specifies quorum"),
-        "{found:?}"
+        "{reported:?}"
     );
-    let found = check(json!({"queue_name": stream})).await;
-    assert_eq!(found[0].0, FindingSeverity::Fault, "{found:?}");
-    let found = check(json!({"queue_name": "missing"})).await;
-    assert_eq!(found[0].0, FindingSeverity::Fault, "{found:?}");
-    let found = check(json!({"queue_name": "missing", "create": "quorum"})).await;
-    assert_eq!(found[0].0, FindingSeverity::Note, "{found:?}");
+    let reported = check(json!({"queue_name": stream})).await;
+    assert_eq!(reported[0].0, FindingSeverity::Fault, "{reported:?}");
+    let reported = check(json!({"queue_name": "missing"})).await;
+    assert_eq!(reported[0].0, FindingSeverity::Fault, "{reported:?}");
+    let reported = check(json!({"queue_name": "missing", "create": "quorum"})).await;
+    assert_eq!(reported[0].0, FindingSeverity::Note, "{reported:?}");
     let sink = sink_factory(
         "rabbitmq_queue",
         &config(server.port(), &json!({"queue_name": stream})),
     );
-    let found = sink.check().await.unwrap();
-    assert!(found[0].text.contains("does not fsync"), "{found:?}");
-    let listed = sink.discover().await.unwrap();
-    assert_eq!(&*listed[0].name, &*stream);
+    let reported = sink.check().await.unwrap();
+    assert!(reported[0].text.contains("does not fsync"), "{reported:?}");
+    let discovered = sink.discover().await.unwrap();
+    assert_eq!(&*discovered[0].name, &*stream);
 }
 
 #[tokio::test]

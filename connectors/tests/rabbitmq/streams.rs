@@ -58,13 +58,13 @@ async fn counts_and_reports_messages_lost_to_retention() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     let stream = unique_name("short");
-    let small = [
+    let retention_limits = [
         ("x-max-length-bytes", AMQPValue::LongInt(20_000)),
         ("x-stream-max-segment-size-bytes", AMQPValue::LongInt(5_000)),
     ];
-    client.declare(&stream, "stream", &small).await;
-    let long = |n: u64| format!("{n:0100}");
-    client.send(&stream, (0..10).map(long)).await;
+    client.declare(&stream, "stream", &retention_limits).await;
+    let padded = |n: u64| format!("{n:0100}");
+    client.send(&stream, (0..10).map(padded)).await;
     let strict = config(server.port(), &json!({"stream_name": stream}));
     let mut reader = RabbitmqTestReader::open("rabbitmq", &strict, None).await;
     reader.messages(10).await;
@@ -72,7 +72,7 @@ async fn counts_and_reports_messages_lost_to_retention() {
     // The server applies retention whenever a segment fills up.
     for n in 0..100 {
         client
-            .send(&stream, (10 + n * 10..20 + n * 10).map(long))
+            .send(&stream, (10 + n * 10..20 + n * 10).map(padded))
             .await;
     }
     let opened = RabbitmqTestReader::try_open("rabbitmq", &strict, position.clone()).await;
@@ -164,15 +164,15 @@ async fn sink_creates_stream_and_sample_returns_newest_messages() {
     let overrides = json!({"stream_name": stream, "create": true});
     let config = config(server.port(), &overrides);
     let factory = sink_factory("rabbitmq", &config);
-    let found = factory.check().await.unwrap();
-    assert!(found[0].text.contains("does not fsync"), "{found:?}");
-    assert_eq!(found[1].weight, FindingSeverity::Note, "{found:?}");
+    let findings = factory.check().await.unwrap();
+    assert!(findings[0].text.contains("does not fsync"), "{findings:?}");
+    assert_eq!(findings[1].weight, FindingSeverity::Note, "{findings:?}");
     let mut sink = open_sink("rabbitmq", &config).await;
     write(&mut *sink, &text_batch(&["1", "2", "3"])).await;
     let source_config = super::config(server.port(), &json!({"stream_name": stream}));
     let factory = source_factory("rabbitmq", &source_config);
     assert_eq!(factory.check().await.unwrap(), []);
-    let listed = factory.discover().await.unwrap();
-    let sample = factory.sample(&listed[0], 1).await.unwrap();
+    let discovered = factory.discover().await.unwrap();
+    let sample = factory.sample(&discovered[0], 1).await.unwrap();
     assert_eq!(sample.iter().map(payload).collect::<Vec<_>>(), ["text 3"]);
 }

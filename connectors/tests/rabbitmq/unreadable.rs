@@ -99,13 +99,13 @@ async fn i13_binary_property_or_header_name_produces_one_dead_letter() {
     client.declare(&queue, "classic", &[]).await;
     let table = |name: &[u8], value: &[u8]| long_string(&[&short_string(name), value].concat());
     let nested = |name: &[u8], inner: Vec<u8>| table(name, &[&b"F"[..], &inner].concat());
-    let deep = (0..70).fold(long_string(b""), |inner, _| nested(b"n", inner));
+    let deeply_nested = (0..70).fold(long_string(b""), |inner, _| nested(b"n", inner));
     let cases = [
         (15, short_string(BINARY), "content_type"),
         (14, short_string(BINARY), "content_encoding"),
         (13, table(BINARY, b"t\x01"), "header name"),
         (13, nested(b"outer", table(BINARY, b"V")), "header name"),
-        (13, deep, "nested too deeply"),
+        (13, deeply_nested, "nested too deeply"),
         (10, short_string(BINARY), "correlation_id"),
         (9, short_string(BINARY), "reply_to"),
         (7, short_string(BINARY), "message_id"),

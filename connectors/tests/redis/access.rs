@@ -69,14 +69,14 @@ fn start_with_tls() -> (RedisTestServer, u16, PathBuf, TempDir) {
     let CertifiedKey { cert, signing_key } =
         generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let (certificate, secret) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+    let (certificate, key_file) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
     fs::write(&certificate, cert.pem()).unwrap();
-    fs::write(&secret, signing_key.serialize_pem()).unwrap();
+    fs::write(&key_file, signing_key.serialize_pem()).unwrap();
     let port = free_port();
     let server = RedisTestServer::start_with(&[
         ("tls-port", &port.to_string()),
         ("tls-cert-file", &certificate.display().to_string()),
-        ("tls-key-file", &secret.display().to_string()),
+        ("tls-key-file", &key_file.display().to_string()),
         ("tls-auth-clients", "no"),
     ]);
     (server, port, certificate, dir)
@@ -113,10 +113,10 @@ async fn accepts_certificate_from_configured_ca() {
         "{}",
         error.report()
     );
-    let plain = format!("rediss://{}", server.address());
-    let mut wrong = config_for("rediss://", &trusted);
-    wrong["addr"] = json!(plain);
-    let error = sink_factory(&wrong).probe().await.unwrap_err();
+    let plaintext_url = format!("rediss://{}", server.address());
+    let mut mismatched = config_for("rediss://", &trusted);
+    mismatched["addr"] = json!(plaintext_url);
+    let error = sink_factory(&mismatched).probe().await.unwrap_err();
     assert!(
         error.report().contains("use `redis://`"),
         "{}",

@@ -24,7 +24,7 @@ async fn entry_added_during_blocking_read_arrives_promptly_and_once() {
         assert!(pending.is_err(), "{pending:?}");
         xadd(server, &stream, "1-0", "1");
         let read = tokio::time::timeout(Duration::from_secs(2), reader.payloads(1)).await;
-        assert_eq!(read.expect("it comes at once"), ["1"]);
+        assert_eq!(read.expect("the entry arrives promptly"), ["1"]);
         xadd(server, &stream, "2-0", "2");
         assert_eq!(reader.payloads(1).await, ["2"]);
     }

@@ -61,14 +61,14 @@ impl SinkDriver for RedisSinkDriver {
 
 #[tokio::test]
 async fn sink_redis() {
-    let mut target = RedisSinkDriver {
+    let mut driver = RedisSinkDriver {
         server: RedisTestServer::start_durable(),
         stream: String::new(),
         overrides: json!({}),
     };
-    check_sink(&mut target).await;
-    target.overrides = json!({"deduplicate": false});
-    check_sink(&mut target).await;
+    check_sink(&mut driver).await;
+    driver.overrides = json!({"deduplicate": false});
+    check_sink(&mut driver).await;
 }
 
 /// Fills its streams round-robin.
@@ -93,12 +93,12 @@ impl SourceDriver for RedisSourceDriver {
     }
 
     async fn produce(&mut self, count: usize) {
-        let add = "for i = 1, ARGV[2] do redis.call('XADD', KEYS[i % #KEYS + 1], '*', 'payload', ARGV[1] + i) end";
-        let (count, from) = (count.to_string(), self.produced.to_string());
-        let number = self.streams.len().to_string();
-        let mut command = vec!["EVAL", add, &number];
+        let script = "for i = 1, ARGV[2] do redis.call('XADD', KEYS[i % #KEYS + 1], '*', 'payload', ARGV[1] + i) end";
+        let (count, first) = (count.to_string(), self.produced.to_string());
+        let key_count = self.streams.len().to_string();
+        let mut command = vec!["EVAL", script, &key_count];
         command.extend(self.streams.iter().map(String::as_str));
-        command.extend([&*from, &*count]);
+        command.extend([&*first, &*count]);
         self.server.cli(&command);
         self.produced += count.parse::<usize>().unwrap();
     }
@@ -125,13 +125,13 @@ impl SourceDriver for RedisSourceDriver {
 
 #[tokio::test]
 async fn source_redis() {
-    let mut origin = RedisSourceDriver {
+    let mut driver = RedisSourceDriver {
         server: RedisTestServer::start_durable(),
         streams: vec![String::new()],
         overrides: json!({}),
         produced: 0,
     };
-    check_source(&mut origin).await;
-    origin.overrides = json!({"group": "readers"});
-    check_source(&mut origin).await;
+    check_source(&mut driver).await;
+    driver.overrides = json!({"group": "readers"});
+    check_source(&mut driver).await;
 }

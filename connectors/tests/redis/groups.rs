@@ -61,9 +61,9 @@ async fn claims_entries_of_dead_consumer() {
         &json!({"group": "g", "claim_idle_ms": 200}),
     );
     let mut reader = RedisTestReader::open(&config, None).await;
-    let mut all = reader.payloads(3).await;
-    all.sort();
-    assert_eq!(all, ["1", "2", "3"]);
+    let mut payloads = reader.payloads(3).await;
+    payloads.sort();
+    assert_eq!(payloads, ["1", "2", "3"]);
     reader.acknowledge().await;
     assert_eq!(pending(server, &stream), 0);
 }
@@ -79,8 +79,8 @@ async fn slow_sink_does_not_make_source_claim_its_own_entries() {
     );
     let mut reader = RedisTestReader::open(&config, None).await;
     assert_eq!(reader.payloads(1).await, ["1"]);
-    let nothing = tokio::time::timeout(Duration::from_millis(500), reader.read_batch()).await;
-    assert!(nothing.is_err(), "{nothing:?}");
+    let idle_read = tokio::time::timeout(Duration::from_millis(500), reader.read_batch()).await;
+    assert!(idle_read.is_err(), "{idle_read:?}");
     xadd(server, &stream, "2-0", "2");
     assert_eq!(reader.payloads(1).await, ["2"]);
     reader.acknowledge().await;
@@ -113,11 +113,11 @@ async fn acknowledges_during_blocking_read() {
     let config = config(server, &stream, &json!({"group": "g"}));
     let mut reader = RedisTestReader::open(&config, None).await;
     reader.payloads(1).await;
-    let dropped = tokio::time::timeout(Duration::from_millis(100), reader.read_batch()).await;
-    assert!(dropped.is_err());
+    let canceled_read = tokio::time::timeout(Duration::from_millis(100), reader.read_batch()).await;
+    assert!(canceled_read.is_err());
     // The read for the next entry blocks on the server for several seconds.
-    let quick = tokio::time::timeout(Duration::from_secs(2), reader.acknowledge()).await;
-    quick.expect("it does not wait for the next entry");
+    let acknowledged = tokio::time::timeout(Duration::from_secs(2), reader.acknowledge()).await;
+    acknowledged.expect("the acknowledgment does not wait for the next entry");
     wait_until(TIMEOUT, || pending(server, &stream) == 0, String::new);
 }
 

@@ -183,11 +183,11 @@ async fn concurrent_writers_store_each_message_once() {
 async fn optimistically_added_duplicates_are_removed() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("back"));
     let config = config(server, &stream, &json!({"maxlen": 1_000_000}));
-    let (mut one, mut other) = (open_sink(&config).await, open_sink(&config).await);
-    let many = |name: &str| batch((0..200).map(|n| Message::new(format!("{name}{n}"), "x")));
-    write(&mut *one, &many("a")).await;
-    write(&mut *other, &many("b")).await;
-    write(&mut *one, &many("b")).await;
+    let (mut first_sink, mut second_sink) = (open_sink(&config).await, open_sink(&config).await);
+    let large_batch = |name: &str| batch((0..200).map(|n| Message::new(format!("{name}{n}"), "x")));
+    write(&mut *first_sink, &large_batch("a")).await;
+    write(&mut *second_sink, &large_batch("b")).await;
+    write(&mut *first_sink, &large_batch("b")).await;
     assert_eq!(server.cli(&["XLEN", &stream]), "400");
     let added = server.cli(&["XINFO", "STREAM", &stream]);
     let mut added = added.lines().skip_while(|line| *line != "entries-added");
@@ -231,10 +231,10 @@ async fn routes_by_table_and_wrong_key_type_rejects_only_its_messages() {
     let route = format!("{prefix}:{{table}}");
     let mut sink = open_sink(&config(server, &route, &json!({}))).await;
     let message = |(id, table): (&str, &str)| Message::new(id, id.to_owned()).with_table(table);
-    let all = batch([("1", "a"), ("2", "b"), ("3", "a"), ("4", "")].map(message));
-    let first = sink.write(&all).await.unwrap();
-    let hermod_sdk::SinkWriteResult::Each(outcomes) = first else {
-        panic!("{first:?}");
+    let messages = batch([("1", "a"), ("2", "b"), ("3", "a"), ("4", "")].map(message));
+    let result = sink.write(&messages).await.unwrap();
+    let hermod_sdk::SinkWriteResult::Each(outcomes) = result else {
+        panic!("{result:?}");
     };
     let debug = format!("{outcomes:?}");
     assert!(
@@ -263,10 +263,10 @@ async fn wrong_type_of_fixed_stream_key_needs_operator() {
         error.report()
     );
     let findings = sink_factory(&config).check().await.unwrap();
-    let found = findings
+    let reports_wrong_type = findings
         .iter()
         .any(|finding| finding.text.contains("is a list"));
-    assert!(found, "{findings:?}");
+    assert!(reports_wrong_type, "{findings:?}");
 }
 
 #[tokio::test]
@@ -274,9 +274,11 @@ async fn rejects_only_oversized_message_and_reports_both_sizes() {
     let server = RedisTestServer::start_with(&[("proto-max-bulk-len", "1mb")]);
     let mut sink = open_sink(&config(&server, "orders", &json!({}))).await;
     let large = Message::new("2", vec![b'x'; (1 << 20) + 1]);
-    let all = batch([Message::new("1", "a"), large, Message::new("3", "c")]);
-    let rejections = write(&mut *sink, &all).await;
-    let reason = rejections[1].as_ref().expect("it is too large");
+    let messages = batch([Message::new("1", "a"), large, Message::new("3", "c")]);
+    let rejections = write(&mut *sink, &messages).await;
+    let reason = rejections[1]
+        .as_ref()
+        .expect("the message is rejected as too large");
     assert!(
         reason.contains("1048577") && reason.contains("1048576"),
         "{reason}"

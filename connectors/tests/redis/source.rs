@@ -8,29 +8,38 @@ use super::{RedisTestReader, config, payload, source_factory, unique_key, xadd};
 
 #[tokio::test]
 async fn tracks_position_per_stream() {
-    let (server, one, two) = (
+    let (server, first_stream, second_stream) = (
         RedisTestServer::shared(),
         unique_key("one"),
         unique_key("two"),
     );
-    let both = config(server, &format!("{one}, {two}"), &json!({}));
+    let both_streams = config(
+        server,
+        &format!("{first_stream}, {second_stream}"),
+        &json!({}),
+    );
     for n in 1..=3 {
-        xadd(server, &one, &format!("{n}-0"), &format!("one {n}"));
+        xadd(
+            server,
+            &first_stream,
+            &format!("{n}-0"),
+            &format!("one {n}"),
+        );
     }
-    let mut reader = RedisTestReader::open(&both, None).await;
+    let mut reader = RedisTestReader::open(&both_streams, None).await;
     assert_eq!(reader.payloads(3).await, ["one 1", "one 2", "one 3"]);
-    xadd(server, &two, "1-0", "two 1");
+    xadd(server, &second_stream, "1-0", "two 1");
     assert_eq!(reader.payloads(1).await, ["two 1"]);
     let position = reader.position.clone();
     drop(reader);
-    xadd(server, &one, "4-0", "one 4");
-    xadd(server, &two, "2-0", "two 2");
-    let mut more = RedisTestReader::open(&both, position)
+    xadd(server, &first_stream, "4-0", "one 4");
+    xadd(server, &second_stream, "2-0", "two 2");
+    let mut payloads = RedisTestReader::open(&both_streams, position)
         .await
         .payloads(2)
         .await;
-    more.sort();
-    assert_eq!(more, ["one 4", "two 2"]);
+    payloads.sort();
+    assert_eq!(payloads, ["one 4", "two 2"]);
 }
 
 #[tokio::test]
@@ -86,9 +95,12 @@ async fn discovers_streams_and_samples_newest_entries() {
     }
     let factory = source_factory(&config(server, &stream, &json!({})));
     let streams = factory.discover().await.unwrap();
-    let found = streams.iter().find(|found| found.name == stream).unwrap();
-    assert_eq!((&*found.kind, found.rows), ("stream", Some(4)));
-    let sample = factory.sample(found, 2).await.unwrap();
+    let discovered = streams
+        .iter()
+        .find(|discovered| discovered.name == stream)
+        .unwrap();
+    assert_eq!((&*discovered.kind, discovered.rows), ("stream", Some(4)));
+    let sample = factory.sample(discovered, 2).await.unwrap();
     assert_eq!(sample.iter().map(payload).collect::<Vec<_>>(), ["3", "4"]);
 }
 
@@ -99,25 +111,25 @@ async fn check_reports_unsafe_server_settings() {
     server.cli(&["LPUSH", "list", "x"]);
     let factory = source_factory(&config(&server, "list,missing", &json!({})));
     let findings = factory.check().await.unwrap();
-    let found: Vec<_> = findings
+    let reported: Vec<_> = findings
         .iter()
-        .map(|found| (found.weight, &*found.text))
+        .map(|reported| (reported.weight, &*reported.text))
         .collect();
     assert!(
-        found[0].1.contains("may evict entire streams"),
-        "case R2: {found:?}"
+        reported[0].1.contains("may evict entire streams"),
+        "{reported:?}"
     );
     assert_eq!(
-        found[1],
+        reported[1],
         (FindingSeverity::Fault, "key `list` is a list, not a stream")
     );
-    assert_eq!(found[2].0, FindingSeverity::Note);
+    assert_eq!(reported[2].0, FindingSeverity::Note);
     let sink = super::sink_factory(&config(&server, "orders", &json!({})));
     let findings = sink.check().await.unwrap();
-    let found = findings
+    let reported = findings
         .iter()
-        .any(|found| found.mend.as_deref() == Some("CONFIG SET appendonly yes"));
-    assert!(found, "{findings:?}");
+        .any(|reported| reported.mend.as_deref() == Some("CONFIG SET appendonly yes"));
+    assert!(reported, "{findings:?}");
 }
 
 #[tokio::test]

@@ -66,9 +66,9 @@ async fn service_errors_report_cause_and_fix() {
             "`region: eu-west-1`",
         ),
     ] {
-        let (found, report) = probe_error(status, code, region).await;
+        let (actual_kind, report) = probe_error(status, code, region).await;
         assert!(report.contains(expected), "{report}");
-        assert_eq!(found, kind, "{report}");
+        assert_eq!(actual_kind, kind, "{report}");
     }
 }
 
@@ -84,9 +84,9 @@ async fn write_only_account_passes_probe_and_writes() {
     let factory = sink_factory(&config);
     factory.probe().await.unwrap();
     let findings = factory.check().await.unwrap();
-    let weights: Vec<_> = findings.iter().map(|finding| finding.weight).collect();
+    let severities: Vec<_> = findings.iter().map(|finding| finding.weight).collect();
     assert_eq!(
-        weights,
+        severities,
         [FindingSeverity::Warning, FindingSeverity::Note],
         "{findings:?}"
     );
@@ -162,7 +162,7 @@ async fn requests_are_unsigned_and_no_credentials_are_fetched_without_keys() {
         .configure(&config)
         .map(drop);
     let problems = problems.unwrap_err();
-    let pointers: Vec<_> = problems.iter().map(|one| &*one.pointer).collect();
+    let pointers: Vec<_> = problems.iter().map(|problem| &*problem.pointer).collect();
     assert_eq!(pointers, ["/access_key", "/secret_key"]);
 }
 

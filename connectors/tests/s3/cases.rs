@@ -77,20 +77,20 @@ async fn object_overwritten_mid_read_is_reread_from_start() {
     let mut reader = S3TestReader::open(&shared_config(&bucket, &overrides), None).await;
     reader.payloads(10).await;
     server.put(&bucket, "a.txt", version("new", 900).as_bytes());
-    let (mut old, mut new) = (10, 0);
-    while new < 900 {
+    let (mut old_rows, mut new_rows) = (10, 0);
+    while new_rows < 900 {
         for message in reader.read_batch(LIMIT).await.unwrap().unwrap() {
             if payload(&message).starts_with("old") {
-                assert_eq!(new, 0, "the versions are mixed");
-                old += 1;
+                assert_eq!(new_rows, 0, "the versions are mixed");
+                old_rows += 1;
             } else {
-                new += 1;
+                new_rows += 1;
             }
         }
     }
     assert!(
-        old < 1000 && new == 900,
-        "{old} old-version and {new} new-version rows"
+        old_rows < 1000 && new_rows == 900,
+        "{old_rows} old-version and {new_rows} new-version rows"
     );
 }
 
@@ -138,7 +138,7 @@ async fn failed_upload_leaves_no_object() {
     let text = "x".repeat(10_000);
     let message = |n: u64| Message::new(n.to_string(), format!("{n} {text}"));
     write(&mut *sink, &batch_from(0, (0..2400).map(message))).await;
-    let cutting = async {
+    let cut_forever = async {
         loop {
             tokio::time::sleep(std::time::Duration::from_millis(2)).await;
             proxy.cut();
@@ -146,7 +146,7 @@ async fn failed_upload_leaves_no_object() {
     };
     let error = tokio::select! {
         flushed = sink.flush() => flushed.unwrap_err(),
-        () = cutting => unreachable!("it is cut for ever"),
+        () = cut_forever => unreachable!("the cutting loop never ends"),
     };
     assert_eq!(
         error.kind().policy(),
@@ -216,8 +216,8 @@ async fn write_conflict_is_retried_instead_of_treated_as_existing_object() {
 #[tokio::test]
 async fn write_with_lost_response_is_not_duplicated() {
     let bucket = create_bucket();
-    let real = S3TestServer::shared().url();
-    let mut sink = open(&config(&real, &bucket, &json!({}))).await;
+    let url = S3TestServer::shared().url();
+    let mut sink = open(&config(&url, &bucket, &json!({}))).await;
     write(&mut *sink, &numbered_batch(0..3)).await;
     flush(&mut *sink).await;
     let before = S3TestServer::shared().list(&bucket);

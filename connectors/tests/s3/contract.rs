@@ -27,11 +27,11 @@ impl SinkDriver for S3SinkDriver {
 
     async fn effects(&mut self) -> Vec<TargetEffect> {
         let server = S3TestServer::shared();
-        let texts = server.list(&self.bucket).into_iter();
-        let text: Vec<u8> = texts
+        let names = server.list(&self.bucket).into_iter();
+        let contents: Vec<u8> = names
             .flat_map(|name| server.get(&self.bucket, &name))
             .collect();
-        let lines = text.split_inclusive(|&byte| byte == b'\n');
+        let lines = contents.split_inclusive(|&byte| byte == b'\n');
         let effect = |line: &[u8]| TargetEffect {
             id: "".into(),
             payload: line.strip_suffix(b"\n").unwrap_or(line).to_vec(),
@@ -48,11 +48,11 @@ impl SinkDriver for S3SinkDriver {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_s3() {
-    let mut target = S3SinkDriver {
+    let mut driver = S3SinkDriver {
         bucket: String::new(),
         overrides: json!({}),
     };
-    check_sink(&mut target).await;
+    check_sink(&mut driver).await;
 }
 
 /// Adds objects to a bucket in sequence.
@@ -90,11 +90,11 @@ impl SourceDriver for S3SourceDriver {
 #[tokio::test(flavor = "multi_thread")]
 async fn source_s3() {
     for order in ["time", "name"] {
-        let mut origin = S3SourceDriver {
+        let mut driver = S3SourceDriver {
             bucket: String::new(),
             overrides: json!({"key_prefix": "in/", "poll_interval_ms": 10, "order": order}),
             produced: 0,
         };
-        check_source(&mut origin).await;
+        check_source(&mut driver).await;
     }
 }

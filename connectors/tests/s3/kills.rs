@@ -164,7 +164,7 @@ async fn all_messages_are_stored_and_read_once_despite_faults() {
         };
         while matches!(sweep.run_until_crash().await, SinkRunOutcome::Interrupted) {}
 
-        let mut found: BTreeMap<u64, u32> = BTreeMap::new();
+        let mut counts: BTreeMap<u64, u32> = BTreeMap::new();
         let mut written = Vec::new();
         for name in S3TestServer::shared().list(&bucket) {
             let numbers = lines(&bucket, &name).into_iter();
@@ -173,20 +173,20 @@ async fn all_messages_are_stored_and_read_once_despite_faults() {
                 .collect();
             assert!(numbers.is_sorted(), "seed {seed}: `{name}` is out of order");
             for number in &numbers {
-                *found.entry(*number).or_default() += 1;
+                *counts.entry(*number).or_default() += 1;
             }
             written.extend(numbers);
         }
-        let missing: Vec<u64> = (0..MESSAGES).filter(|n| !found.contains_key(n)).collect();
+        let missing: Vec<u64> = (0..MESSAGES).filter(|n| !counts.contains_key(n)).collect();
         assert!(missing.is_empty(), "seed {seed}: {missing:?} are missing");
-        let duplicates = found.values().filter(|count| **count > 1).count();
+        let duplicates = counts.values().filter(|count| **count > 1).count();
         println!(
-            "seed {seed}: {} lives, {duplicates} messages stand there twice",
+            "seed {seed}: {} sink instances, {duplicates} duplicated messages",
             sweep.epoch
         );
 
         sweep.config.as_object_mut().unwrap().remove("compression");
-        let read = read(&mut sweep).await;
-        assert_eq!(read, written, "seed {seed}: data read back");
+        let read_back = read(&mut sweep).await;
+        assert_eq!(read_back, written, "seed {seed}: data read back");
     }
 }

@@ -66,8 +66,8 @@ async fn parquet_columns_use_source_column_types() {
     let text = r#"{"id":1,"amount":12.50,"day":"2026-12-20","at":"2026-12-20T10:00:00.25Z","raw":"/wA=","odd":"infinity"}"#;
     let message = Message::new("1", text).with_row(RowMetadata::new(row_schema.clone()));
     // Rows with a different schema go to a separate file.
-    let other = RowSchema::new(vec![Column::new("id", ColumnKind::Text)]);
-    let second = Message::new("2", r#"{"id":"a"}"#).with_row(RowMetadata::new(other));
+    let other_schema = RowSchema::new(vec![Column::new("id", ColumnKind::Text)]);
+    let second = Message::new("2", r#"{"id":"a"}"#).with_row(RowMetadata::new(other_schema));
     write(
         &mut *sink,
         &batch_from(0, [message.clone(), second, message]),

@@ -26,7 +26,7 @@ async fn partitions_objects_by_event_time() {
     assert_eq!(rejections, [const { None }; 4]);
     assert!(
         S3TestServer::shared().list(&bucket).is_empty(),
-        "nothing is there before the flush"
+        "no object exists before the flush"
     );
     flush(&mut *sink).await;
     let names = S3TestServer::shared().list(&bucket);
@@ -117,10 +117,10 @@ async fn large_objects_are_spooled_to_disk_and_uploaded_in_parts() {
     flush(&mut *sink).await;
     let names = S3TestServer::shared().list(&bucket);
     assert_eq!(names.len(), 1);
-    let found = lines(&bucket, &names[0]);
-    assert_eq!(found.len(), 2000);
+    let stored_lines = lines(&bucket, &names[0]);
+    assert_eq!(stored_lines.len(), 2000);
     assert!(
-        found
+        stored_lines
             .iter()
             .enumerate()
             .all(|(n, line)| *line == format!("{n} {text}"))

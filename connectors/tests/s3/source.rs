@@ -33,9 +33,9 @@ async fn reads_objects_with_any_compression() {
     server.put(&bucket, "other/6.csv", text.as_bytes());
     let config = once_config(&bucket, &json!({"key_prefix": "in/", "format": "csv"}));
     let mut reader = S3TestReader::open(&config, None).await;
-    let all = reader.read_to_end().await;
+    let payloads = reader.read_to_end().await;
     let rows = [r#"{"id":"1","name":"Ann"}"#, r#"{"id":"2","name":"Be\nn"}"#];
-    assert_eq!(all, [rows, rows, rows].concat());
+    assert_eq!(payloads, [rows, rows, rows].concat());
 
     // Only the new object is read.
     server.put(&bucket, "in/0.csv", text.as_bytes());
@@ -53,12 +53,13 @@ async fn resumes_in_middle_of_compressed_object() {
     server.put(&bucket, "a.gz", &encoder.finish().unwrap());
     let config = once_config(&bucket, &json!({}));
     let mut reader = S3TestReader::open(&config, None).await;
-    let mut all = reader.payloads(1234).await;
+    let mut payloads = reader.payloads(1234).await;
     let mut reader = S3TestReader::open(&config, reader.position).await;
-    all.extend(reader.read_to_end().await);
-    assert_eq!(all.len(), 5000);
+    payloads.extend(reader.read_to_end().await);
+    assert_eq!(payloads.len(), 5000);
     assert!(
-        all.iter()
+        payloads
+            .iter()
             .enumerate()
             .all(|(n, text)| *text == format!("{{\"n\":{n}}}"))
     );
@@ -68,11 +69,11 @@ async fn resumes_in_middle_of_compressed_object() {
 async fn unreadable_object_stops_source_or_is_skipped() {
     let (server, bucket) = (S3TestServer::shared(), create_bucket());
     server.put(&bucket, "1.json", b"{\"n\":1}\n");
-    let mut damaged = GzEncoder::new(Vec::new(), Compression::fast());
-    damaged.write_all(b"{\"n\":2}\n").unwrap();
-    let mut damaged = damaged.finish().unwrap();
-    damaged.truncate(damaged.len() - 6);
-    server.put(&bucket, "2.json.gz", &damaged);
+    let mut corrupt = GzEncoder::new(Vec::new(), Compression::fast());
+    corrupt.write_all(b"{\"n\":2}\n").unwrap();
+    let mut corrupt = corrupt.finish().unwrap();
+    corrupt.truncate(corrupt.len() - 6);
+    server.put(&bucket, "2.json.gz", &corrupt);
     server.put(&bucket, "3.json", b"{\"n\":3}\n");
     let config = once_config(&bucket, &json!({"order": "name", "on_trouble": "stop"}));
     let mut reader = S3TestReader::open(&config, None).await;
@@ -103,13 +104,13 @@ async fn discovers_and_samples_objects_and_folders() {
         &json!({"key_prefix": "in/", "format": "csv"}),
     ));
     factory.probe().await.unwrap();
-    let found = factory.discover().await.unwrap();
-    let names: Vec<_> = found
+    let datasets = factory.discover().await.unwrap();
+    let names: Vec<_> = datasets
         .iter()
-        .map(|found| (&*found.kind, &*found.name))
+        .map(|datasets| (&*datasets.kind, &*datasets.name))
         .collect();
     assert_eq!(names, [("folder", "in/b/"), ("object", "in/a.csv")]);
-    let sample = factory.sample(&found[1], 1).await.unwrap();
+    let sample = factory.sample(&datasets[1], 1).await.unwrap();
     assert_eq!(
         sample.iter().map(payload).collect::<Vec<_>>(),
         [r#"{"id":"7","total":"1.50"}"#]

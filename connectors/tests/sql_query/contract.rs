@@ -66,10 +66,10 @@ impl SourceDriver for SqlQueryDriver {
     }
 
     async fn produce(&mut self, count: usize) {
-        let row = |nth: usize| {
-            let second = nth / 4;
+        let row = |index: usize| {
+            let second = index / 4;
             format!(
-                "({nth}, '2026-12-20 10:{:02}:{:02}', 'row {nth}')",
+                "({index}, '2026-12-20 10:{:02}:{:02}', 'row {index}')",
                 second / 60,
                 second % 60
             )

@@ -30,7 +30,7 @@ async fn reports_each_misconfiguration_on_every_database() {
         sqlite(&file, sql);
     }
     for url in [postgres.url(), maria.url(), sqlite_url(&file)] {
-        for (overrides, parts) in [
+        for (overrides, fragments) in [
             (
                 json!({"table": "nowhere"}),
                 &["nowhere", "correct `table`"][..],
@@ -68,8 +68,8 @@ async fn reports_each_misconfiguration_on_every_database() {
             ),
         ] {
             let report = first_error(&config(&url, overrides.clone())).await;
-            for part in parts {
-                assert!(report.contains(part), "{url} {overrides}: {report}");
+            for fragment in fragments {
+                assert!(report.contains(fragment), "{url} {overrides}: {report}");
             }
         }
     }
@@ -144,8 +144,8 @@ async fn check_reports_read_order_and_risks() {
     assert_eq!(findings[0].text, "rows are ordered by `id`");
     let warnings = findings
         .iter()
-        .filter(|one| one.weight == FindingSeverity::Warning);
-    let warnings: Vec<_> = warnings.map(|one| &*one.text).collect();
+        .filter(|finding| finding.weight == FindingSeverity::Warning);
+    let warnings: Vec<_> = warnings.map(|finding| &*finding.text).collect();
     assert!(
         warnings[0].contains("`10` comes before `9`"),
         "{warnings:?}"
@@ -176,14 +176,17 @@ async fn discovers_tables_with_columns_and_samples_them() {
     for url in [postgres.url(), maria.url(), sqlite_url(&file)] {
         let factory = factory(&config(&url, json!({"table": "orders"})));
         factory.probe().await.unwrap();
-        let found = factory.discover().await.unwrap();
-        let names: Vec<_> = found.iter().map(|one| (&*one.name, &*one.kind)).collect();
+        let datasets = factory.discover().await.unwrap();
+        let names: Vec<_> = datasets
+            .iter()
+            .map(|dataset| (&*dataset.name, &*dataset.kind))
+            .collect();
         assert_eq!(names, [("notes", "view"), ("orders", "table")], "{url}");
-        let row_schema = found[1].shape.as_ref().unwrap();
+        let row_schema = datasets[1].shape.as_ref().unwrap();
         assert!(row_schema.columns()[0].key && !row_schema.columns()[1].key);
-        let sample = factory.sample(&found[1], 1).await.unwrap();
+        let sample = factory.sample(&datasets[1], 1).await.unwrap();
         assert_eq!(payloads(&sample), [r#"{"id":1,"note":"a"}"#]);
-        assert_eq!(factory.sample(&found[0], 5).await.unwrap().len(), 2);
+        assert_eq!(factory.sample(&datasets[0], 5).await.unwrap().len(), 2);
     }
 }
 
@@ -295,7 +298,7 @@ async fn rejects_corrupt_position_naming_column_and_value() {
         let position: SqlQueryPosition = serde_json::from_value(position).unwrap();
         Some(Position::encode(1, &position))
     };
-    for (n, k, part) in [
+    for (n, k, expected) in [
         ("1", "abzz", "`k` is `abzz`"),
         ("1", "abc", "`k` is `abc`"),
         ("1", "+f", "`k` is `+f`"),
@@ -306,7 +309,7 @@ async fn rejects_corrupt_position_naming_column_and_value() {
             .err()
             .unwrap();
         assert_eq!(error.kind(), ErrorKind::Corrupt);
-        assert!(error.report().contains(part), "{}", error.report());
+        assert!(error.report().contains(expected), "{}", error.report());
     }
     let mut source = super::try_open(&config, position_after("1", "ab"))
         .await

@@ -30,7 +30,8 @@ async fn rows_with_equal_timestamps_are_read_once_across_pages_and_restarts() {
         let rows: Vec<_> = (0..400).map(row).collect();
         format!("INSERT INTO t VALUES {}", rows.join(", "))
     };
-    let exact = "ALTER TABLE t MODIFY region varchar(9) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
+    let use_binary_collation =
+        "ALTER TABLE t MODIFY region varchar(9) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
     for sql in [
         create.to_owned(),
         insert("north"),
@@ -41,24 +42,24 @@ async fn rows_with_equal_timestamps_are_read_once_across_pages_and_restarts() {
         maria.sql(&sql);
         sqlite(&file, &sql);
     }
-    maria.sql(exact);
+    maria.sql(use_binary_collation);
     for url in [postgres.url(), maria.url(), sqlite_url(&file)] {
         let config = config(&url, json!({"table": "t", "incremental_column": "at"}));
         let mut source = open(&config).await;
-        let mut all = Vec::new();
-        while all.len() < 1200 {
+        let mut messages = Vec::new();
+        while messages.len() < 1200 {
             // Simulate a crash: only the stored position survives.
-            let page = read(&mut source, 240.min(1200 - all.len())).await;
+            let page = read(&mut source, 240.min(1200 - messages.len())).await;
             let position = page.last().unwrap().position.clone();
             let stored = position.map(|position| bytes::Bytes::from(position.to_bytes()));
             let stored = stored.map(|bytes| Position::from_bytes(&bytes).unwrap());
             assert!(stored.as_ref().unwrap().to_bytes().len() < 200);
-            all.extend(page);
+            messages.extend(page);
             drop(source);
             source = try_open(&config, stored).await.unwrap();
         }
-        let mut ids: Vec<_> = all.iter().map(|message| message.id.clone()).collect();
-        assert!(all.is_sorted_by_key(|message| field(message, "at").to_string()));
+        let mut ids: Vec<_> = messages.iter().map(|message| message.id.clone()).collect();
+        assert!(messages.is_sorted_by_key(|message| field(message, "at").to_string()));
         ids.sort();
         ids.dedup();
         assert_eq!(ids.len(), 1200, "{url}");
@@ -120,11 +121,11 @@ async fn does_not_skip_row_committed_after_row_with_higher_id() {
         .arg(maria.name());
     postgres.sql("CREATE TABLE t (id bigserial PRIMARY KEY, note text)");
     maria.sql("CREATE TABLE t (id bigint AUTO_INCREMENT PRIMARY KEY, note text)");
-    let run: [(String, Command, SqlExecutor<'_>); 2] = [
+    let cases: [(String, Command, SqlExecutor<'_>); 2] = [
         (postgres.url(), psql, &|sql| postgres.sql(sql)),
         (maria.url(), client, &|sql| maria.sql(sql)),
     ];
-    for (url, command, sql) in run {
+    for (url, command, sql) in cases {
         let transaction =
             OpenTransactionClient::begin(command, "INSERT INTO t (note) VALUES ('late')");
         sql("INSERT INTO t (note) VALUES ('early')");
@@ -157,11 +158,11 @@ async fn once_mode_reads_table_once_and_resumes_after_interruption() {
     );
     let config = config(&database.url(), json!({"table": "t", "once": true}));
     let mut source = open(&config).await;
-    let mut all = read(&mut source, 333).await;
+    let mut messages = read(&mut source, 333).await;
     drop(source);
-    let position = all.last().unwrap().position.clone();
+    let position = messages.last().unwrap().position.clone();
     let mut source = try_open(&config, position).await.unwrap();
-    all.extend(read_all(&mut source).await);
+    messages.extend(read_all(&mut source).await);
     let expected = database.sql(
         "SELECT json_build_object('a', a, 'b', b, 'c', c)->>'c', a, b FROM t ORDER BY c, a, b",
     );
@@ -169,19 +170,21 @@ async fn once_mode_reads_table_once_and_resumes_after_interruption() {
         let text = field(message, "c").as_str().unwrap().to_owned();
         format!("{text}|{}|{}", field(message, "a"), field(message, "b"))
     };
-    let found: Vec<_> = all.iter().map(text).collect();
-    assert_eq!(found.join("\n"), expected);
+    let actual: Vec<_> = messages.iter().map(text).collect();
+    assert_eq!(actual.join("\n"), expected);
     // The position is meaningless under a different sort order.
-    let mut other = config.clone();
-    other["key"] = json!(["a", "b", "c"]);
-    let error = try_open(&other, all[0].position.clone()).await.err();
-    let report = error.expect("it is rejected").report();
+    let mut reordered = config.clone();
+    reordered["key"] = json!(["a", "b", "c"]);
+    let error = try_open(&reordered, messages[0].position.clone())
+        .await
+        .err();
+    let report = error.expect("the position is rejected").report();
     assert!(
         report.contains("order changed from `c`, `a`, `b`"),
         "{report}"
     );
     // Once finished, the source stays finished when it is reopened.
-    let position = all.last().unwrap().position.clone();
+    let position = messages.last().unwrap().position.clone();
     let mut source = try_open(&config, position).await.unwrap();
     assert_eq!(source.read(LIMIT).await.unwrap(), ReadOutcome::End);
 }
@@ -211,9 +214,9 @@ async fn polled_query_keeps_row_id_until_row_changes() {
     ];
     assert_eq!(payloads(&first), expected);
     assert_eq!(first[0].table, "sums");
-    let again = read(&mut source, 2).await;
+    let second = read(&mut source, 2).await;
     let ids = |rows: &[hermod_sdk::Message]| [rows[0].id.clone(), rows[1].id.clone()];
-    assert_eq!(ids(&again), ids(&first));
+    assert_eq!(ids(&second), ids(&first));
     sqlite(&file, "INSERT INTO orders VALUES (4, 'south', 1)");
     let changed = async {
         loop {
@@ -266,10 +269,15 @@ async fn paginates_by_non_numeric_keys() {
     );
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("shop.db");
-    let digits = |nth: u32| format!("{:032x}", u128::from(nth.wrapping_mul(2_654_435_761)) << 90);
+    let digits = |index: u32| {
+        format!(
+            "{:032x}",
+            u128::from(index.wrapping_mul(2_654_435_761)) << 90
+        )
+    };
     let insert = |literal: &dyn Fn(String) -> String| {
         let rows: Vec<_> = (0..300)
-            .map(|nth| format!("({})", literal(digits(nth))))
+            .map(|index| format!("({})", literal(digits(index))))
             .collect();
         format!("INSERT INTO t VALUES {}", rows.join(", "))
     };
@@ -283,11 +291,14 @@ async fn paginates_by_non_numeric_keys() {
     sqlite(&file, &insert(&bytes));
     for url in [postgres.url(), maria.url(), sqlite_url(&file)] {
         let config = config(&url, json!({"table": "t", "once": true}));
-        let all = read_all(&mut open(&config).await).await;
-        let mut keys: Vec<_> = all.iter().map(|row| field(row, "k").to_string()).collect();
+        let rows_read = read_all(&mut open(&config).await).await;
+        let mut keys: Vec<_> = rows_read
+            .iter()
+            .map(|row| field(row, "k").to_string())
+            .collect();
         keys.sort();
         keys.dedup();
-        assert_eq!((all.len(), keys.len()), (300, 300), "{url}");
+        assert_eq!((rows_read.len(), keys.len()), (300, 300), "{url}");
     }
 }
 

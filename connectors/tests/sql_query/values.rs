@@ -43,8 +43,8 @@ async fn postgres_rows_round_trip_through_sink() {
     assert_eq!(rows[1].key.as_deref(), Some(&b"9007199254740993"[..]));
     let mut sink = sink("postgres", json!({"connection_string": target.url()})).await;
     write(&mut sink, rows).await;
-    let all = "SELECT * FROM \"All\" ORDER BY id";
-    assert_eq!(target.sql(all), source.sql(all));
+    let select_all = "SELECT * FROM \"All\" ORDER BY id";
+    assert_eq!(target.sql(select_all), source.sql(select_all));
     let types = "SELECT string_agg(format_type(atttypid, atttypmod), ' ' ORDER BY attnum) FROM pg_attribute \
                  WHERE attrelid = '\"All\"'::regclass AND attnum > 0";
     assert_eq!(
@@ -73,8 +73,8 @@ async fn mariadb_rows_round_trip_through_sink() {
     .await;
     let mut sink = sink("mysql", json!({"connection_string": target.url()})).await;
     write(&mut sink, rows).await;
-    let all = "SELECT id, price, ratio * 1e0, code, HEX(raw), at, stamp, day, span, mood, bits + 0 FROM t";
-    assert_eq!(target.sql(all), source.sql(all));
+    let select_all = "SELECT id, price, ratio * 1e0, code, HEX(raw), at, stamp, day, span, mood, bits + 0 FROM t";
+    assert_eq!(target.sql(select_all), source.sql(select_all));
     // Computed columns have types too.
     let query = json!({
         "table": "computed",

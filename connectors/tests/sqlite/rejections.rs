@@ -13,13 +13,13 @@ async fn deliver(sink: &mut Box<dyn Sink>, first: u64, messages: &[Message]) -> 
     let mut remaining: Vec<usize> = (0..messages.len()).collect();
     let mut dead_letters = Vec::new();
     while !remaining.is_empty() {
-        let mut part = batch(first, messages.iter().cloned());
-        part.records = remaining
+        let mut retry_batch = batch(first, messages.iter().cloned());
+        retry_batch.records = remaining
             .iter()
-            .map(|index| part.records[*index].clone())
+            .map(|index| retry_batch.records[*index].clone())
             .collect::<Vec<_>>();
         let before = remaining.len();
-        let mut outcomes = write(sink, &part).await.into_iter();
+        let mut outcomes = write(sink, &retry_batch).await.into_iter();
         remaining.retain(|index| match outcomes.next() {
             Some(RecordOutcome::Rejected { .. }) => {
                 dead_letters.push(*index);
@@ -41,7 +41,7 @@ fn child_schema() -> Arc<RowSchema> {
 #[tokio::test]
 async fn deferred_foreign_key_rejects_only_violating_message() {
     let (create, children) = ("CREATE TABLE", child_schema());
-    for bad in 0..5 {
+    for bad_index in 0..5 {
         let file = TempSqliteFile::new();
         // An existing orphan row must not be blamed on the batch.
         file.sql(&format!(
@@ -61,22 +61,22 @@ async fn deferred_foreign_key_rejects_only_violating_message() {
                 &json!({"id": id, "parent": parent}),
             )
         };
-        let mut all = vec![
+        let mut messages = vec![
             // Its parent comes later in the batch, in another table.
             child(1, 5),
             note_change("parent", CREATE, 4, "a"),
             child(2, 4),
             note_change("parent", CREATE, 5, "b"),
         ];
-        all.insert(bad, child(66, 99));
-        assert_eq!(deliver(&mut sink, 1, &all).await, [bad]);
+        messages.insert(bad_index, child(66, 99));
+        assert_eq!(deliver(&mut sink, 1, &messages).await, [bad_index]);
         // A row that is still referenced cannot be deleted.
-        let more = [
+        let second_batch = [
             note_change("parent", CREATE, 6, "c"),
             note_change("parent", DELETE, 1, "old"),
             child(3, 6),
         ];
-        assert_eq!(deliver(&mut sink, 6, &more).await, [1]);
+        assert_eq!(deliver(&mut sink, 6, &second_batch).await, [1]);
         assert_eq!(
             file.sql("SELECT * FROM child ORDER BY id; SELECT id FROM parent ORDER BY id"),
             "1|5 2|4 3|6 100|77 101|1 1 4 5 6"
@@ -87,7 +87,7 @@ async fn deferred_foreign_key_rejects_only_violating_message() {
 
 #[tokio::test]
 async fn trigger_rollback_rejects_only_its_message() {
-    for bad in [vec![0], vec![3], vec![6], vec![0, 1, 5], vec![2, 3, 6]] {
+    for bad_indexes in [vec![0], vec![3], vec![6], vec![0, 1, 5], vec![2, 3, 6]] {
         let file = TempSqliteFile::new();
         file.sql(
             "CREATE TABLE t (id INTEGER PRIMARY KEY, note TEXT); CREATE TABLE written (id INTEGER); \
@@ -95,17 +95,25 @@ async fn trigger_rollback_rejects_only_its_message() {
              CREATE TRIGGER t AFTER INSERT ON t BEGIN INSERT INTO written VALUES (NEW.id); END",
         );
         let mut sink = file.open(json!({})).await;
-        let note = |index: usize| if bad.contains(&index) { "bad" } else { "good" };
-        let all: Vec<_> = (0..7)
+        let note = |index: usize| {
+            if bad_indexes.contains(&index) {
+                "bad"
+            } else {
+                "good"
+            }
+        };
+        let messages: Vec<_> = (0..7)
             .map(|index| note_change("t", CREATE, index as u64, note(index)))
             .collect();
-        assert_eq!(deliver(&mut sink, 1, &all).await, bad);
-        let good: Vec<_> = (0..7).filter(|index| !bad.contains(index)).collect();
-        let good: Vec<_> = good.iter().map(ToString::to_string).collect();
-        assert_eq!(file.sql("SELECT id FROM t ORDER BY id"), good.join(" "));
+        assert_eq!(deliver(&mut sink, 1, &messages).await, bad_indexes);
+        let good_ids: Vec<_> = (0..7)
+            .filter(|index| !bad_indexes.contains(index))
+            .collect();
+        let good_ids: Vec<_> = good_ids.iter().map(ToString::to_string).collect();
+        assert_eq!(file.sql("SELECT id FROM t ORDER BY id"), good_ids.join(" "));
         assert_eq!(
             file.sql("SELECT id FROM written ORDER BY id"),
-            good.join(" ")
+            good_ids.join(" ")
         );
     }
 }
@@ -123,8 +131,8 @@ async fn truncates_target_only_if_it_has_single_source_table() {
     ];
     assert!(deliver(&mut sink, 1, &single_source).await.is_empty());
     assert_eq!(file.sql("SELECT id FROM \"all\""), "2");
-    let other = [note_change("b", CREATE, 3, "")];
-    assert!(deliver(&mut sink, 4, &other).await.is_empty());
+    let second_source = [note_change("b", CREATE, 3, "")];
+    assert!(deliver(&mut sink, 4, &second_source).await.is_empty());
     drop(sink);
     // Source tables seen before a restart still count.
     let mut sink = file.open(config).await;

@@ -151,8 +151,8 @@ async fn wait_for_reader_holds_messages_until_client_connects() {
         error.report()
     );
     let subscription = host.broadcasts.find("suite").unwrap();
-    let one = batch([b"1".to_vec()]);
-    let (written, initial) = tokio::join!(sink.write(&one), subscription.next(None));
+    let single_message = batch([b"1".to_vec()]);
+    let (written, initial) = tokio::join!(sink.write(&single_message), subscription.next(None));
     assert_eq!(written.unwrap(), SinkWriteResult::All);
     let received = subscription.next(Some(&initial.place.to_string())).await;
     assert_eq!(decode_data(&received.events[0]), b"1");
@@ -169,12 +169,12 @@ async fn rejects_only_oversized_event() {
     assert!(
         matches!(&outcomes[1], RecordOutcome::Rejected { reason } if reason.contains("16777216"))
     );
-    let found: Vec<_> = retained_events(&host.broadcasts)
+    let payloads: Vec<_> = retained_events(&host.broadcasts)
         .await
         .iter()
         .map(decode_data)
         .collect();
-    assert_eq!(found, [b"1", b"3"]);
+    assert_eq!(payloads, [b"1", b"3"]);
 }
 
 #[tokio::test]
@@ -203,11 +203,11 @@ async fn enforces_auth_token_and_validates_allowed_origins() {
             "/allowed_origins/0"
         );
     }
-    let open = sink_factory(&json!({"stream": "suite"}))
+    let unauthenticated_findings = sink_factory(&json!({"stream": "suite"}))
         .check()
         .await
         .unwrap();
-    assert_eq!(open[0].weight, FindingSeverity::Warning);
+    assert_eq!(unauthenticated_findings[0].weight, FindingSeverity::Warning);
     assert!(sink_factory(&config).check().await.unwrap().is_empty());
 }
 

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Cursor updates within this interval are written together.
-const COALESCE: Duration = Duration::from_millis(25);
+const COALESCE_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Interval between checks for retained messages that have expired.
 const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,12 +48,12 @@ pub(crate) struct Checkpointer {
     /// Source position at the start of this run.
     start_position: Option<Position>,
     /// Latest position that satisfies the workflow's acknowledgment level on this node.
-    local: watch::Sender<Option<ResumePoint>>,
+    local_point: watch::Sender<Option<ResumePoint>>,
     /// Latest position replicated to the metadata store.
-    replicated: Mutex<Option<ResumePoint>>,
+    replicated_point: Mutex<Option<ResumePoint>>,
     /// Position that is safe to acknowledge to a re-readable source.
-    pub(crate) safe: watch::Sender<Option<Position>>,
-    written: Mutex<LastCheckpoint>,
+    pub(crate) safe_position: watch::Sender<Option<Position>>,
+    last_checkpoint: Mutex<LastCheckpoint>,
 }
 
 /// The run that a [`Checkpointer`] records.
@@ -87,7 +87,7 @@ struct LastCheckpoint {
     cursors: Vec<u64>,
     position: Option<Position>,
     /// First sequence number retained in the buffer.
-    first: u64,
+    first_retained: u64,
 }
 
 impl Checkpointer {
@@ -119,10 +119,10 @@ impl Checkpointer {
             replica,
             awaits_savepoints,
             start_position,
-            local: watch::Sender::new(None),
-            replicated: Mutex::default(),
-            safe: watch::Sender::new(None),
-            written: Mutex::default(),
+            local_point: watch::Sender::new(None),
+            replicated_point: Mutex::default(),
+            safe_position: watch::Sender::new(None),
+            last_checkpoint: Mutex::default(),
         }
     }
 
@@ -130,7 +130,7 @@ impl Checkpointer {
     pub(crate) async fn run(&self) -> Result<(), StopReason> {
         loop {
             tokio::select! {
-                () = self.progress.moved() => tokio::time::sleep(COALESCE).await,
+                () = self.progress.wait_for_move() => tokio::time::sleep(COALESCE_INTERVAL).await,
                 () = tokio::time::sleep(RETENTION_CHECK_INTERVAL), if self.retention.is_some() => {}
             }
             match self.write().await {
@@ -139,34 +139,39 @@ impl Checkpointer {
                     // I8: a stale cursor loses no data; it is written once disk space is available.
                     tracing::warn!(workflow = %self.workflow, %error, "cannot store sink cursors; retrying");
                     tokio::time::sleep(Duration::from_secs(1)).await;
-                    self.progress.nudge();
+                    self.progress.notify_moved();
                 }
-                Err(stop) => return Err(stop),
+                Err(reason) => return Err(reason),
             }
         }
     }
 
     /// Writes any changes and waits until they are durable.
     pub(crate) async fn write(&self) -> Result<(), StopReason> {
-        let mut written = self.written.lock().await;
-        let (cursors, low) = (self.progress.cursors(), self.progress.low());
-        let first = match &self.retention {
-            Some(keep) => keep.first_retained(low.next).await,
-            None => low.next,
+        let mut last_checkpoint = self.last_checkpoint.lock().await;
+        let (cursors, low_mark) = (self.progress.cursors(), self.progress.low());
+        let first_retained = match &self.retention {
+            Some(retention) => retention.first_retained(low_mark.next).await,
+            None => low_mark.next,
         };
         if let Some(log) = &self.log {
             self.check_epoch(log)?;
             let changed = match &self.buffer {
-                WorkflowBuffer::File(_) => cursors != written.cursors || first != written.first,
+                WorkflowBuffer::File(_) => {
+                    cursors != last_checkpoint.cursors
+                        || first_retained != last_checkpoint.first_retained
+                }
                 WorkflowBuffer::Ring(_) => {
-                    self.position_key.is_some() && low.position != written.position
+                    self.position_key.is_some() && low_mark.position != last_checkpoint.position
                 }
             };
             if changed {
-                let appended = log
-                    .append(|| self.batch(&cursors, first, &written, &low))
+                let result = log
+                    .append(|| {
+                        self.build_batch(&cursors, first_retained, &last_checkpoint, &low_mark)
+                    })
                     .await;
-                appended.map_err(|error| match error {
+                result.map_err(|error| match error {
                     LogError::Full(_) => StopReason::Full {
                         error: error.to_string(),
                     },
@@ -176,21 +181,21 @@ impl Checkpointer {
         }
         // I2: a position is acknowledged to the source only after our copy is durable.
         if self.level == AcknowledgmentLevel::Delivered
-            && low.position.is_some()
+            && low_mark.position.is_some()
             && !self.awaits_savepoints
         {
-            self.record_position(low.position.as_ref());
+            self.record_position(low_mark.position.as_ref());
         }
-        *written = LastCheckpoint {
+        *last_checkpoint = LastCheckpoint {
             cursors,
-            position: low.position,
-            first,
+            position: low_mark.position,
+            first_retained,
         };
         Ok(())
     }
 
     /// Records a position that arrived without messages, after all sequence numbers below `next`.
-    pub(crate) fn follow(&self, next: u64, position: &Position) {
+    pub(crate) fn record_idle_position(&self, next: u64, position: &Position) {
         self.progress.record_position(next, position);
     }
 
@@ -201,9 +206,9 @@ impl Checkpointer {
                 position: position.clone(),
                 operator_state: None,
             });
-            send_if_changed(&self.local, point);
+            send_if_changed(&self.local_point, point);
         } else {
-            send_if_changed(&self.safe, position.cloned());
+            send_if_changed(&self.safe_position, position.cloned());
         }
     }
 
@@ -213,7 +218,7 @@ impl Checkpointer {
             position,
             operator_state: Some(operator_state),
         };
-        send_if_changed(&self.local, Some(point));
+        send_if_changed(&self.local_point, Some(point));
     }
 
     /// Returns whether positions are acknowledged to the source only at savepoints.
@@ -229,10 +234,10 @@ impl Checkpointer {
 
     /// Replicates positions to the metadata store as they advance, until canceled.
     pub(crate) async fn replicate(&self) -> Result<(), StopReason> {
-        let mut local = self.local.subscribe();
+        let mut local_point = self.local_point.subscribe();
         // The sender lives as long as `self`.
-        while local.changed().await.is_ok() {
-            let point = local.borrow_and_update().clone();
+        while local_point.changed().await.is_ok() {
+            let point = local_point.borrow_and_update().clone();
             self.replicate_one(point).await?;
         }
         Ok(())
@@ -240,8 +245,8 @@ impl Checkpointer {
 
     /// Replicates the latest position unless the store already has it.
     pub(crate) async fn replicate_last(&self) -> Result<(), StopReason> {
-        let point = self.local.borrow().clone();
-        if point == *self.replicated.lock().await {
+        let point = self.local_point.borrow().clone();
+        if point == *self.replicated_point.lock().await {
             return Ok(());
         }
         self.replicate_one(point).await
@@ -261,23 +266,24 @@ impl Checkpointer {
         };
         result.map_err(|error| StopReason::failed(error.to_string()))?;
         // I2: after a takeover, the source is never ahead of the store.
-        self.safe.send_replace(Some(point.position.clone()));
-        *self.replicated.lock().await = Some(point);
+        self.safe_position
+            .send_replace(Some(point.position.clone()));
+        *self.replicated_point.lock().await = Some(point);
         Ok(())
     }
 
-    fn batch(
+    fn build_batch(
         &self,
         cursors: &[u64],
-        first: u64,
-        written: &LastCheckpoint,
-        low: &super::progress::ProgressMark,
+        first_retained: u64,
+        last_checkpoint: &LastCheckpoint,
+        low_mark: &super::progress::ProgressMark,
     ) -> Batch {
         let mut batch = Batch::new();
         match &self.buffer {
             WorkflowBuffer::File(file) => {
                 for (index, (sink, next)) in self.sinks.iter().zip(cursors).enumerate() {
-                    if written.cursors.get(index) != Some(next) {
+                    if last_checkpoint.cursors.get(index) != Some(next) {
                         let stream = file.name().clone();
                         let cursor = StoredCursor {
                             next: *next,
@@ -287,10 +293,10 @@ impl Checkpointer {
                         batch.set(&keys::cursor(&self.scope, sink), &cursor.to_bytes());
                     }
                 }
-                batch.trim(file.stream_id(), Seq(first));
+                batch.trim(file.stream_id(), Seq(first_retained));
             }
             WorkflowBuffer::Ring(_) => {
-                if let (Some(key), Some(position)) = (&self.position_key, &low.position) {
+                if let (Some(key), Some(position)) = (&self.position_key, &low_mark.position) {
                     source_position::put(&mut batch, key, position);
                 }
             }
@@ -306,20 +312,20 @@ impl Checkpointer {
         if latest == self.epoch {
             return Ok(());
         }
-        let own = self.epoch;
+        let epoch = self.epoch;
         Err(StopReason::failed(format!(
-            "fenced by a newer owner with epoch {latest}; this node has epoch {own}"
+            "fenced by a newer owner with epoch {latest}; this node has epoch {epoch}"
         )))
     }
 }
 
-fn send_if_changed<T: PartialEq>(to: &watch::Sender<Option<T>>, new: Option<T>) {
-    to.send_if_modified(|current| {
-        let moved = *current != new;
-        if moved {
-            *current = new;
+fn send_if_changed<T: PartialEq>(sender: &watch::Sender<Option<T>>, value: Option<T>) {
+    sender.send_if_modified(|current| {
+        let is_changed = *current != value;
+        if is_changed {
+            *current = value;
         }
-        moved
+        is_changed
     });
 }
 

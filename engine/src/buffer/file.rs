@@ -17,25 +17,25 @@ use crate::storage::{
 };
 
 /// A reader within this many records of the log's end is served from memory, without a blocking thread.
-const NEAR_END: u64 = 2048;
+const NEAR_END_RECORDS: u64 = 2048;
 
 pub(crate) struct FileBuffer {
     log: DataLog,
     name: Text,
     stream: StreamId,
-    shapes: Arc<BufferRowSchemas>,
+    row_schemas: Arc<BufferRowSchemas>,
     // 0 until the first message arrives.
     newest_ms: AtomicI64,
 }
 
 impl FileBuffer {
     pub(crate) fn new(log: DataLog, name: Text, stream: StreamId) -> Self {
-        let shapes = Arc::new(BufferRowSchemas::new(log.log().clone(), name.clone()));
+        let row_schemas = Arc::new(BufferRowSchemas::new(log.log().clone(), name.clone()));
         Self {
             log,
             name,
             stream,
-            shapes,
+            row_schemas,
             newest_ms: AtomicI64::new(0),
         }
     }
@@ -66,21 +66,21 @@ impl FileBuffer {
     /// Enqueues messages in one atomic batch, together with the source position that follows them
     /// and the name of its register.
     ///
-    /// Returns the ticket and the sequence number after the last message. `exceeds_quota` bypasses
+    /// Returns the ticket and the sequence number after the last message. `bypass_quota` bypasses
     /// the workflow's quota.
     pub(crate) async fn enqueue(
         &self,
         messages: &[Message],
         position_entry: Option<(&str, &Position)>,
-        exceeds_quota: bool,
+        bypass_quota: bool,
     ) -> Result<(AppendTicket, u64), LogError> {
         let bytes: usize = messages.iter().map(|message| message.size() + 64).sum();
         let ticket = self
             .log
             .enqueue(|| {
                 let mut batch = Batch::with_capacity(bytes);
-                for shape in self.shapes.missing(messages) {
-                    self.shapes.put(shape, &mut batch);
+                for row_schema in self.row_schemas.missing(messages) {
+                    self.row_schemas.put(row_schema, &mut batch);
                 }
                 for message in messages {
                     batch.append_with(self.stream, |out| {
@@ -91,7 +91,7 @@ impl FileBuffer {
                     // I2: the position is written atomically with the messages that precede it.
                     source_position::put(&mut batch, key, position);
                 }
-                if exceeds_quota {
+                if bypass_quota {
                     batch.reserved();
                 }
                 batch
@@ -116,16 +116,16 @@ impl FileBuffer {
     }
 
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
-        let one = LogReadLimit {
+        let one_record = LogReadLimit {
             records: 1,
             bytes: 1,
         };
         let log = self.log.log();
         // The buffer reader has already reported any unreadable record.
-        let record = log.read(self.stream, Seq(seq), one, ReadVisibility::Durable);
+        let record = log.read(self.stream, Seq(seq), one_record, ReadVisibility::Durable);
         let record = record.ok()?.pop()?;
-        let find = |id| self.shapes.find(id);
-        envelope::decode(&record.payload, &find)
+        let find_schema = |id| self.row_schemas.find(id);
+        envelope::decode(&record.payload, &find_schema)
             .ok()?
             .replay?
             .origin
@@ -136,7 +136,7 @@ impl FileBuffer {
             log: self.log.clone(),
             name: self.name.clone(),
             stream: self.stream,
-            shapes: self.shapes.clone(),
+            row_schemas: self.row_schemas.clone(),
             reader: Some(self.log.log().reader(self.stream, Seq(from))),
             next: from,
         }
@@ -147,7 +147,7 @@ pub(crate) struct FileBufferReader {
     log: DataLog,
     name: Text,
     stream: StreamId,
-    shapes: Arc<BufferRowSchemas>,
+    row_schemas: Arc<BufferRowSchemas>,
     // Moved out while a blocking thread uses it. After a canceled read, it is recreated at `next`.
     reader: Option<hermod_wal::LogStreamReader>,
     next: u64,
@@ -161,21 +161,23 @@ impl FileBufferReader {
         };
         let records = loop {
             let arrival = self.log.log().arrival(self.stream, Seq(self.next));
-            arrival.await.map_err(|error| self.unreadable(error))?;
+            arrival
+                .await
+                .map_err(|error| self.unreadable_error(error))?;
             match self.read_records(limit).await? {
                 Ok(records) if records.is_empty() => {}
                 Ok(records) => break records,
-                Err(hole) => {
-                    self.next = hole.to;
-                    return Ok(BufferRead::Lost(hole));
+                Err(lost) => {
+                    self.next = lost.to;
+                    return Ok(BufferRead::Lost(lost));
                 }
             }
         };
         let mut entries = Vec::with_capacity(records.len());
-        let find = self.shapes.finder();
+        let find_schema = self.row_schemas.finder();
         for record in records {
-            let envelope =
-                envelope::decode(&record.payload, &find).map_err(|error| self.unreadable(error))?;
+            let envelope = envelope::decode(&record.payload, &find_schema)
+                .map_err(|error| self.unreadable_error(error))?;
             entries.push(BufferEntry {
                 seq: record.seq.0,
                 message: envelope.message,
@@ -200,7 +202,7 @@ impl FileBufferReader {
             .log()
             .bounds(self.stream)
             .map_or(self.next, |bounds| bounds.next.0);
-        let result = if end.saturating_sub(self.next) <= NEAR_END {
+        let result = if end.saturating_sub(self.next) <= NEAR_END_RECORDS {
             let result = reader.read(limit);
             self.reader = Some(reader);
             result
@@ -209,13 +211,13 @@ impl FileBufferReader {
                 let result = reader.read(limit);
                 (reader, result)
             });
-            let (reader, result) = read.await.map_err(|error| self.unreadable(error))?;
+            let (reader, result) = read.await.map_err(|error| self.unreadable_error(error))?;
             self.reader = Some(reader);
             result
         };
         match result {
             Ok(records) => Ok(Ok(records)),
-            // I6: damage is reported to the caller, which decides how to handle it. It is never
+            // I6: corruption is reported to the caller, which decides how to handle it. It is never
             // skipped silently.
             Err(hermod_wal::LogReadError::Damaged {
                 from,
@@ -230,11 +232,11 @@ impl FileBufferReader {
                 segment,
                 offset,
             })),
-            Err(error) => Err(self.unreadable(error)),
+            Err(error) => Err(self.unreadable_error(error)),
         }
     }
 
-    fn unreadable(&self, reason: impl std::fmt::Display) -> BufferReadError {
+    fn unreadable_error(&self, reason: impl std::fmt::Display) -> BufferReadError {
         let reason = reason.to_string();
         BufferReadError::Unreadable {
             stream: self.name.clone(),

@@ -79,10 +79,10 @@ pub(crate) fn stream_of(log: &Log, scope: &str) -> Option<(String, StreamId)> {
 /// Returns whether the workflow's data in the log predates this node's current ownership.
 ///
 /// Data whose epoch was not issued by a store is this node's own history and stays in use.
-pub(crate) fn is_fenced(log: &Log, workflow: &str, store: &str, since: u64) -> bool {
+pub(crate) fn is_fenced(log: &Log, workflow: &str, store: &str, first_owned_epoch: u64) -> bool {
     let latest = epoch::latest(log, workflow);
     match log.register(&keys::store(workflow)) {
-        Some(stored) if stored == store.as_bytes() => latest < since,
+        Some(stored) if stored == store.as_bytes() => latest < first_owned_epoch,
         Some(_) => true,
         None => false,
     }
@@ -105,19 +105,21 @@ pub enum FencedBufferOutcome {
 
 /// Decides what to do with a fenced buffer.
 pub(crate) fn classify(log: &Log, workflow: &str) -> FencedBufferOutcome {
-    let Some(found) = backlog(log, workflow) else {
+    let Some(buffer) = backlog(log, workflow) else {
         return FencedBufferOutcome::Nothing;
     };
-    let delivered = is_level_delivered(log, workflow);
+    let is_delivered_level = is_level_delivered(log, workflow);
     // I3: a replayed dead letter exists nowhere else.
-    let replays = replayed(log, workflow) > found.cursor;
-    match found.messages() {
+    let has_replays = replayed_end(log, workflow) > buffer.cursor;
+    match buffer.messages() {
         0 => FencedBufferOutcome::Nothing,
-        messages if delivered && !replays => FencedBufferOutcome::Discarded { messages },
+        messages if is_delivered_level && !has_replays => {
+            FencedBufferOutcome::Discarded { messages }
+        }
         _ => {
-            let instance = found.stream.rsplit('/').next().unwrap_or_default();
+            let instance = buffer.stream.rsplit('/').next().unwrap_or_default();
             let scope = format!("{workflow}~{instance}");
-            FencedBufferOutcome::Stranded(BufferBacklog { scope, ..found })
+            FencedBufferOutcome::Stranded(BufferBacklog { scope, ..buffer })
         }
     }
 }
@@ -130,7 +132,7 @@ pub(crate) fn is_level_delivered(log: &Log, scope: &str) -> bool {
 }
 
 /// Returns the sequence number after the last replayed dead letter in a buffer.
-fn replayed(log: &Log, scope: &str) -> u64 {
+fn replayed_end(log: &Log, scope: &str) -> u64 {
     let value = log.register(&keys::replayed(scope));
     let bytes = value.and_then(|bytes| bytes.first_chunk::<8>().copied());
     bytes.map_or(0, u64::from_le_bytes)
@@ -171,21 +173,21 @@ pub(crate) fn remove_buffer(log: &Log, scope: &str, batch: &mut Batch) {
 
 /// Returns the registers tied to the sequence numbers of a scope's buffer.
 fn registers(log: &Log, scope: &str) -> Vec<String> {
-    let single = [
+    let fixed_names = [
         keys::buffer(scope),
         keys::epoch(scope),
         keys::level(scope),
         keys::replayed(scope),
         keys::store(scope),
     ];
-    let mut names: Vec<String> = single
+    let mut names: Vec<String> = fixed_names
         .into_iter()
         .filter(|name| log.register(name).is_some())
         .collect();
     let prefixes = [
         keys::cursors(scope),
         keys::graphs(scope),
-        keys::all_closed(scope),
+        keys::sink_watermarks(scope),
     ];
     for prefix in prefixes {
         names.extend(log.registers(&prefix).into_iter().map(|(name, _)| name));

@@ -1,7 +1,7 @@
 //! Interface between a workflow's owner and the metadata store.
 //!
 //! The engine does not depend on a store. In a cluster, the caller acquires the lease, passes it in
-//! as an [`WorkflowOwnership`], and stores the source position where other nodes can find it
+//! as a [`WorkflowOwnership`], and stores the source position where other nodes can find it
 //! ([`PositionReplica`]).
 
 use std::{fmt, sync::Arc};

@@ -38,7 +38,7 @@ impl ProgressMark {
 
 /// Cursors of all sinks of a workflow.
 pub(crate) struct DeliveryProgress {
-    marks: Mutex<ProgressState>,
+    state: Mutex<ProgressState>,
     low: watch::Sender<ProgressMark>,
     moved: Notify,
     // Trimmed inline rather than by a task, because ingest may be waiting for the space.
@@ -50,7 +50,7 @@ struct ProgressState {
     sinks: Vec<SinkProgress>,
     /// A position that arrived without messages. It applies once everything below its sequence
     /// number is passed.
-    standalone: ProgressMark,
+    idle_mark: ProgressMark,
     successes: Option<SuccessCounter>,
 }
 
@@ -71,8 +71,8 @@ impl ProgressState {
             mut mark,
             position_seq,
         } = lowest.cloned().unwrap_or_default();
-        if let Some(position) = &self.standalone.position
-            && (position_seq..=mark.next).contains(&self.standalone.next)
+        if let Some(position) = &self.idle_mark.position
+            && (position_seq..=mark.next).contains(&self.idle_mark.next)
         {
             source_position::merge(&mut mark.position, position);
         }
@@ -90,14 +90,14 @@ impl DeliveryProgress {
             },
             position_seq: 0,
         };
-        let marks = ProgressState {
+        let state = ProgressState {
             sinks: cursors.iter().map(at_cursor).collect(),
-            standalone: ProgressMark::default(),
+            idle_mark: ProgressMark::default(),
             successes: None,
         };
-        let low = watch::Sender::new(marks.low());
+        let low = watch::Sender::new(state.low());
         Self {
-            marks: Mutex::new(marks),
+            state: Mutex::new(state),
             low,
             moved: Notify::new(),
             ring,
@@ -106,9 +106,9 @@ impl DeliveryProgress {
 
     /// Counts the messages that all sinks pass from now on, except those that are [excluded](Self::exclude).
     pub(crate) fn count_successes(&self, counter: IntCounter) {
-        let mut marks = self.lock();
-        let from = marks.low().next;
-        marks.successes = Some(SuccessCounter::new(counter, from));
+        let mut state = self.lock();
+        let from = state.low().next;
+        state.successes = Some(SuccessCounter::new(counter, from));
     }
 
     /// Records that messages were not processed successfully. Must be called before a cursor passes
@@ -121,8 +121,8 @@ impl DeliveryProgress {
 
     /// Advances a sink's cursor. Everything that it passes must already be safe.
     pub(crate) fn advance(&self, sink: usize, mark: ProgressMark) {
-        let mut marks = self.lock();
-        let Some(progress) = marks.sinks.get_mut(sink) else {
+        let mut state = self.lock();
+        let Some(progress) = state.sinks.get_mut(sink) else {
             return;
         };
         debug_assert!(mark.next >= progress.mark.next, "a cursor never moves back");
@@ -130,54 +130,55 @@ impl DeliveryProgress {
             progress.position_seq = mark.next;
         }
         progress.mark.advance_to(mark);
-        let low = marks.low();
-        if let Some(successes) = &mut marks.successes {
+        let low = state.low();
+        if let Some(successes) = &mut state.successes {
             successes.advance(low.next);
         }
-        drop(marks);
+        drop(state);
         self.publish(low);
     }
 
     /// Records a position that arrived without messages. It takes effect once everything below
     /// `next` is passed.
     pub(crate) fn record_position(&self, next: u64, position: &Position) {
-        let mut marks = self.lock();
-        if marks.standalone.next != next {
-            // Messages have arrived since the earlier position, so it may be stale for their parts.
-            marks.standalone = ProgressMark {
+        let mut state = self.lock();
+        if state.idle_mark.next != next {
+            // Messages have arrived since the earlier position, so it may be stale for their
+            // partitions.
+            state.idle_mark = ProgressMark {
                 next,
                 position: None,
             };
         }
-        source_position::merge(&mut marks.standalone.position, position);
-        let low = marks.low();
-        drop(marks);
+        source_position::merge(&mut state.idle_mark.position, position);
+        let low = state.low();
+        drop(state);
         self.publish(low);
     }
 
     fn publish(&self, low: ProgressMark) {
-        let freed = low.next;
+        let trim_below = low.next;
         self.low.send_if_modified(|current| {
             // Sinks can get here out of order; the shared mark only moves forward.
-            let moved = low.next >= current.next && *current != low;
-            if moved {
+            let is_advanced = low.next >= current.next && *current != low;
+            if is_advanced {
                 *current = low;
             }
-            moved
+            is_advanced
         });
         if let Some(ring) = &self.ring {
-            ring.trim(freed);
+            ring.trim(trim_below);
         }
         self.moved.notify_one();
     }
 
     /// Waits until a cursor has moved since the last call.
-    pub(crate) async fn moved(&self) {
+    pub(crate) async fn wait_for_move(&self) {
         self.moved.notified().await;
     }
 
-    /// Wakes [`DeliveryProgress::moved`] without moving a cursor.
-    pub(crate) fn nudge(&self) {
+    /// Wakes [`DeliveryProgress::wait_for_move`] without moving a cursor.
+    pub(crate) fn notify_moved(&self) {
         self.moved.notify_one();
     }
 
@@ -193,14 +194,14 @@ impl DeliveryProgress {
     }
 
     /// Waits until all sinks have passed everything below `next`.
-    pub(crate) async fn passed(&self, next: u64) {
+    pub(crate) async fn wait_until_passed(&self, next: u64) {
         let mut low = self.low.subscribe();
         // The sender lives as long as `self`, so the wait cannot fail.
         let _closed = low.wait_for(|mark| mark.next >= next).await.is_err();
     }
 
     fn lock(&self) -> MutexGuard<'_, ProgressState> {
-        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -242,10 +243,10 @@ mod tests {
         }
     }
 
-    fn mark(next: u64, at: u64) -> ProgressMark {
+    fn mark(next: u64, offset: u64) -> ProgressMark {
         ProgressMark {
             next,
-            position: Some(Position::encode(1, &TestPosition(at))),
+            position: Some(Position::encode(1, &TestPosition(offset))),
         }
     }
 

@@ -56,7 +56,7 @@ impl RemoteBufferLog {
         // Use a fresh directory, because an earlier instance may still be shutting down.
         drop(std::fs::remove_dir_all(&base_dir));
         let dir = base_dir.join(uuid::Uuid::new_v4().simple().to_string());
-        let (uploader, promise, remote_only) =
+        let (uploader, guarantees, remote_only) =
             SegmentUploader::start(factory, name, dir.clone()).await?;
         let uploader = Arc::new(uploader);
         let options = LogOptions {
@@ -70,12 +70,12 @@ impl RemoteBufferLog {
         } else {
             MirroredDisk::new(uploader.clone())
         });
-        let opened = tokio::task::spawn_blocking(move || Log::open_on(options, disk)).await;
-        let opened = opened.map_err(|error| error.to_string())?;
-        let log = opened.map_err(|error| error.to_string())?;
+        let result = tokio::task::spawn_blocking(move || Log::open_on(options, disk)).await;
+        let result = result.map_err(|error| error.to_string())?;
+        let log = result.map_err(|error| error.to_string())?;
         Ok(Self {
             log: DataLog::new(log),
-            guarantees: promise,
+            guarantees,
             uploader,
             dir,
         })
@@ -85,25 +85,25 @@ impl RemoteBufferLog {
     /// none yet.
     pub(crate) async fn adopt_positions(
         &self,
-        node: &DataLog,
+        node_log: &DataLog,
         workflow: &str,
     ) -> Result<(), LogError> {
         let prefix = keys::positions(workflow);
-        let positions = node.log().registers(&prefix);
+        let positions = node_log.log().registers(&prefix);
         if positions.is_empty() {
             return Ok(());
         }
         if self.log.log().registers(&prefix).is_empty() {
-            let put = self.log.append(|| {
+            let copy = self.log.append(|| {
                 let mut batch = Batch::new();
                 for (name, value) in &positions {
                     batch.set(name, value);
                 }
                 batch
             });
-            put.await?;
+            copy.await?;
         }
-        let removal = node.append(|| {
+        let removal = node_log.append(|| {
             let mut batch = Batch::new();
             for (name, _) in &positions {
                 batch.unset(name);
@@ -117,10 +117,10 @@ impl RemoteBufferLog {
     /// Flushes pending writes, releases the remote buffer, and removes the local files.
     pub(crate) async fn close(self) {
         let log = self.log.log().clone();
-        let closing = tokio::task::spawn_blocking(move || log.close());
+        let close_task = tokio::task::spawn_blocking(move || log.close());
         let uploader = self.uploader.clone();
-        let closed = tokio::select! {
-            closed = closing => closed.ok(),
+        let result = tokio::select! {
+            result = close_task => result.ok(),
             // Unblock writers that are waiting for an unreachable remote buffer.
             () = async {
                 tokio::time::sleep(CLOSE_TIMEOUT).await;
@@ -128,13 +128,13 @@ impl RemoteBufferLog {
                 std::future::pending::<()>().await;
             } => None,
         };
-        if let Some(Err(error)) = closed {
+        if let Some(Err(error)) = result {
             tracing::warn!(dir = %self.dir.display(), %error, "some writes did not reach the remote buffer; they were not acknowledged to the source or sender");
         }
         self.uploader.abort("the log is closed");
         let dir = self.dir;
-        let removed = tokio::task::spawn_blocking(move || std::fs::remove_dir_all(dir)).await;
-        if let Ok(Err(error)) = removed {
+        let removal = tokio::task::spawn_blocking(move || std::fs::remove_dir_all(dir)).await;
+        if let Ok(Err(error)) = removal {
             tracing::debug!(%error, "cannot remove the remote buffer's local files; they remain until it is opened again");
         }
     }

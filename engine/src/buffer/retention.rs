@@ -54,11 +54,11 @@ impl BufferRetention {
         }
         let retention = self.clone();
         // This reads from disk.
-        let found =
+        let first =
             tokio::task::spawn_blocking(move || retention.compute_first_retained(low)).await;
         // If the check did not finish, for example during shutdown, evict nothing.
-        let found = found.unwrap_or_default().min(low);
-        self.first.fetch_max(found, Relaxed);
+        let first = first.unwrap_or_default().min(low);
+        self.first.fetch_max(first, Relaxed);
         self.first.load(Relaxed).min(low)
     }
 
@@ -67,7 +67,7 @@ impl BufferRetention {
             .last_check
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        let is_due = last_check.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL);
+        let is_due = last_check.is_none_or(|checked_at| checked_at.elapsed() >= CHECK_INTERVAL);
         if is_due {
             *last_check = Some(Instant::now());
         }
@@ -89,9 +89,9 @@ impl BufferRetention {
             let needed = backlog_bytes + usage.used_bytes.saturating_sub(bytes);
             (usage.limit_bytes / 4 * 3).saturating_sub(needed)
         });
-        let by_size = low.saturating_sub(self.plan.bytes.min(available) / bytes_per_message);
-        let from = first.max(by_size);
-        let oldest = clock::now_ms() - i64::try_from(self.plan.duration_ms).unwrap_or(i64::MAX);
-        seek::first_at(log, stream, from..low, oldest)
+        let first_by_size = low.saturating_sub(self.plan.bytes.min(available) / bytes_per_message);
+        let from = first.max(first_by_size);
+        let oldest_ms = clock::now_ms() - i64::try_from(self.plan.duration_ms).unwrap_or(i64::MAX);
+        seek::first_at(log, stream, from..low, oldest_ms)
     }
 }

@@ -103,12 +103,12 @@ impl RingBuffer {
         replay: Option<&ReplayInfo>,
     ) -> (usize, u64) {
         let mut state = self.lock();
-        let before = state.entries.len();
+        let previous_len = state.entries.len();
         while let Some(message) = messages.peek() {
-            let full = state.entries.len() >= self.limits.messages
+            let is_full = state.entries.len() >= self.limits.messages
                 || state.bytes + message.size() > self.limits.bytes;
             // A message larger than the whole ring is still accepted when the ring is empty.
-            if full && !state.entries.is_empty() {
+            if is_full && !state.entries.is_empty() {
                 break;
             }
             if let Some(message) = messages.next() {
@@ -116,7 +116,7 @@ impl RingBuffer {
             }
         }
         (
-            state.entries.len() - before,
+            state.entries.len() - previous_len,
             state.first + state.entries.len() as u64,
         )
     }
@@ -153,8 +153,8 @@ impl RingBuffer {
 
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
         let state = self.lock();
-        let at = usize::try_from(seq.checked_sub(state.first)?).ok()?;
-        state.entries.get(at)?.replay.as_ref()?.origin
+        let index = usize::try_from(seq.checked_sub(state.first)?).ok()?;
+        state.entries.get(index)?.replay.as_ref()?.origin
     }
 
     /// Frees everything below `below`.
@@ -240,14 +240,14 @@ mod tests {
             },
         ));
         let mut push = Box::pin(ring.push(messages(3), None));
-        assert!(futures_poll_once(&mut push).await.is_none());
+        assert!(poll_once(&mut push).await.is_none());
         assert!(ring.try_push(messages(1)).is_err());
         assert_eq!(ring.bounds(), (0, 2));
         ring.trim(1);
         assert_eq!(push.await, 3);
     }
 
-    async fn futures_poll_once<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
+    async fn poll_once<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
         tokio::select! { biased; out = future => Some(out), () = std::future::ready(()) => None }
     }
 }

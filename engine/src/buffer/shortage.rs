@@ -40,7 +40,7 @@ impl CapacityShortage {
         }
     }
 
-    /// Returns whether capacity is available again. A buffer that was full when it started at
+    /// Returns whether capacity is available again. A full ring whose first sequence number was
     /// `first` must have been trimmed since: space for a few small messages is of no use to
     /// rejected senders.
     pub(crate) fn is_resolved(self, buffer: &WorkflowBuffer, first: u64) -> bool {
@@ -49,17 +49,17 @@ impl CapacityShortage {
                 !matches!(file.log().state(), LogWriteState::Full { .. })
             }
             (Self::Quota { used, limit, .. }, WorkflowBuffer::File(file)) => {
-                let now = file.log().quota_usage(file.stream_id());
-                now.is_none_or(|now| {
+                let usage = file.log().quota_usage(file.stream_id());
+                usage.is_none_or(|usage| {
                     // A default quota follows the free disk space, which always fluctuates a
                     // little.
-                    let is_raised = now.limit_bytes.saturating_sub(limit) > limit / 16;
-                    now.used_bytes < now.limit_bytes && (now.used_bytes < used || is_raised)
+                    let is_raised = usage.limit_bytes.saturating_sub(limit) > limit / 16;
+                    usage.used_bytes < usage.limit_bytes && (usage.used_bytes < used || is_raised)
                 })
             }
             (Self::Ring, _) => {
-                let (begin, end) = buffer.bounds();
-                begin > first || begin == end
+                let (start, end) = buffer.bounds();
+                start > first || start == end
             }
             _ => true,
         }

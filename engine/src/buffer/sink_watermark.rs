@@ -1,4 +1,5 @@
-//! Detects a transactional sink whose committed offset comes from a later state of the log.
+//! Detects a transactional sink whose committed offset is ahead of the log, because the log has
+//! lost its tail.
 //!
 //! After a data directory is restored from a backup, or a machine crashes before syncing, sequence
 //! numbers are reused, and a sink that deduplicates by them would mistake new messages for
@@ -30,22 +31,23 @@ pub(crate) fn registers(
     let sinks = plan.sinks.iter();
     let sinks = sinks.filter(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional);
     // A sink that was never opened in an earlier run keeps the end recorded then.
-    let unknown = sinks.filter(|sink| end_of(log, &plan.id, &sink.id, buffer.stream()).is_none());
+    let unrecorded =
+        sinks.filter(|sink| end_at_close(log, &plan.id, &sink.id, buffer.stream()).is_none());
     let register = |sink: &Text| {
         let end = StoredCursor {
             next: end,
             epoch,
             stream: buffer.stream().clone(),
         };
-        (keys::closed(&plan.id, sink), end.to_bytes())
+        (keys::sink_watermark(&plan.id, sink), end.to_bytes())
     };
-    unknown.map(|sink| register(&sink.id)).collect()
+    unrecorded.map(|sink| register(&sink.id)).collect()
 }
 
 /// Returns where the buffer ended when a sink was last closed, or `None` if it has been opened
 /// since.
-pub(crate) fn end_of(log: &Log, workflow: &str, sink: &str, stream: &Text) -> Option<u64> {
-    let bytes = log.register(&keys::closed(workflow, sink))?;
+pub(crate) fn end_at_close(log: &Log, workflow: &str, sink: &str, stream: &Text) -> Option<u64> {
+    let bytes = log.register(&keys::sink_watermark(workflow, sink))?;
     let end = StoredCursor::from_bytes(&bytes).filter(|end| end.stream == *stream);
     end.map(|end| end.next)
 }

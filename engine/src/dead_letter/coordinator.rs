@@ -12,17 +12,18 @@ use hermod_sdk::Text;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-/// How long after startup pushed messages wait for prioritized dead letters.
+/// How long after startup pushed messages wait for the startup replay, which buffers open dead
+/// letters ahead of new messages.
 const PUSH_WAIT: Duration = Duration::from_secs(5);
 
 /// Automatic replay state shared with the workflow's other components.
 pub(crate) struct ReplayCoordinator {
     is_enabled: bool,
-    since: Instant,
+    started_at: Instant,
     /// Canceled once the keys with open dead letters are indexed, which lets sinks start.
     indexed: CancellationToken,
-    /// Canceled once prioritized dead letters are in the buffer, which lets the source start.
-    replayed: CancellationToken,
+    /// Canceled once the startup replay has buffered its dead letters, which lets the source start.
+    startup_replayed: CancellationToken,
     outages: Mutex<SinkOutages>,
     notify: Notify,
 }
@@ -46,19 +47,19 @@ pub(crate) struct RecoveredSinks {
 impl ReplayCoordinator {
     /// Creates the coordinator. If automatic replay is disabled, all waits return immediately.
     pub(crate) fn new(is_enabled: bool) -> Self {
-        let recovery = Self {
+        let coordinator = Self {
             is_enabled,
-            since: Instant::now(),
+            started_at: Instant::now(),
             indexed: CancellationToken::new(),
-            replayed: CancellationToken::new(),
+            startup_replayed: CancellationToken::new(),
             outages: Mutex::default(),
             notify: Notify::new(),
         };
         if !is_enabled {
-            recovery.indexed.cancel();
-            recovery.replayed.cancel();
+            coordinator.indexed.cancel();
+            coordinator.startup_replayed.cancel();
         }
-        recovery
+        coordinator
     }
 
     /// Waits until sinks may start.
@@ -68,15 +69,15 @@ impl ReplayCoordinator {
 
     /// Waits until the source may start.
     pub(crate) async fn wait_for_startup_replay(&self) {
-        self.replayed.cancelled().await;
+        self.startup_replayed.cancelled().await;
     }
 
-    /// Waits for a limited time until prioritized dead letters are buffered ahead of pushed
-    /// messages.
+    /// Waits for a limited time until the startup replay has buffered its dead letters ahead of
+    /// pushed messages.
     pub(crate) async fn wait_before_push(&self) {
-        if !self.replayed.is_cancelled() {
-            let until = self.since + PUSH_WAIT;
-            drop(tokio::time::timeout_at(until, self.wait_for_startup_replay()).await);
+        if !self.startup_replayed.is_cancelled() {
+            let deadline = self.started_at + PUSH_WAIT;
+            drop(tokio::time::timeout_at(deadline, self.wait_for_startup_replay()).await);
         }
     }
 
@@ -105,9 +106,9 @@ impl ReplayCoordinator {
         self.indexed.cancel();
     }
 
-    /// Lets the source start, because prioritized dead letters are in the buffer.
+    /// Lets the source start, because the startup replay has buffered its dead letters.
     pub(crate) fn mark_startup_replayed(&self) {
-        self.replayed.cancel();
+        self.startup_replayed.cancel();
     }
 
     /// Waits until a sink's outage ends.

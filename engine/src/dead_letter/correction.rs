@@ -31,8 +31,8 @@ impl DeadLetterCorrection {
     /// # Errors
     /// Fails if the program raises an error or drops the message. The dead letter is left
     /// unchanged.
-    pub fn apply(&self, letter: &DeadLetter) -> Result<Bytes, String> {
-        let mut message = letter.message.clone();
+    pub fn apply(&self, dead_letter: &DeadLetter) -> Result<Bytes, String> {
+        let mut message = dead_letter.message.clone();
         match self.0.change(&mut message) {
             Ok(ProgramOutcome::GoesOn) => Ok(message.payload.bytes()),
             Ok(_) => {

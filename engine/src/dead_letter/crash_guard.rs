@@ -46,7 +46,7 @@ const GROWTH_BYTES: u64 = 64 << 20;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Maximum wait for the retry of another suspect, which may hang in a sink.
-const TURN_WAIT: Duration = Duration::from_secs(15);
+const RETRY_LOCK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Number of records watched in a ring buffer, which is refilled from the source's last checkpoint.
 const RING_RECORDS: u64 = 100_000;
@@ -56,7 +56,7 @@ pub(crate) struct CrashGuard {
     path: PathBuf,
     table: Mutex<CrashTable>,
     /// Held while a suspect is retried, so that one crash never counts against two records.
-    testing: Arc<tokio::sync::Mutex<()>>,
+    retry_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Default)]
@@ -70,7 +70,7 @@ struct CrashTable {
     slots: Vec<Option<CrashSlot>>,
     /// Slots of the records that were executing during a crash, by key.
     suspects: HashMap<u64, usize>,
-    is_sampled: bool,
+    is_sampler_running: bool,
     resident_bytes: u64,
 }
 
@@ -85,7 +85,7 @@ impl CrashGuard {
         Arc::new(Self {
             path: log_dir.join(FILE_NAME),
             table: Mutex::default(),
-            testing: Arc::default(),
+            retry_lock: Arc::default(),
         })
     }
 
@@ -120,18 +120,18 @@ impl CrashGuard {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn set(self: &Arc<Self>, index: usize, activity: RecordActivity) {
+    fn set_activity(self: &Arc<Self>, index: usize, activity: RecordActivity) {
         let mut table = self.table();
         let is_executing = activity == RecordActivity::Executing;
-        if is_executing && !table.is_sampled {
+        if is_executing && !table.is_sampler_running {
             table.resident_bytes = resident_bytes();
             let guard = Arc::downgrade(self);
             let thread = std::thread::Builder::new().name("hermod-crash-guard".to_owned());
-            table.is_sampled = thread.spawn(move || sample(&guard)).is_ok();
+            table.is_sampler_running = thread.spawn(move || run_sampler(&guard)).is_ok();
         }
         let started = is_executing.then(|| (Instant::now(), table.resident_bytes));
         // Without the sampler, there is no way to tell that a crash was immediate.
-        let is_unknown = is_executing && !table.is_sampled;
+        let is_unknown = is_executing && !table.is_sampler_running;
         if let Some(slot) = &mut table.slots[index] {
             slot.started = started;
             slot.evidence.activity = if is_unknown {
@@ -194,7 +194,7 @@ impl CrashTable {
 }
 
 /// Updates the file for long-running executions. Exits after one second without any execution.
-fn sample(guard: &Weak<CrashGuard>) {
+fn run_sampler(guard: &Weak<CrashGuard>) {
     let mut last_seen = Instant::now();
     while let Some(guard) = guard.upgrade() {
         std::thread::sleep(SAMPLE_INTERVAL);
@@ -205,12 +205,12 @@ fn sample(guard: &Weak<CrashGuard>) {
             let Some(slot) = &mut table.slots[index] else {
                 continue;
             };
-            let Some((started, before)) = slot.started else {
+            let Some((started, resident_at_start)) = slot.started else {
                 continue;
             };
             last_seen = Instant::now();
             let activity = if started.elapsed() < IMMEDIATE_CRASH_WINDOW
-                || resident >= before + GROWTH_BYTES
+                || resident >= resident_at_start + GROWTH_BYTES
             {
                 RecordActivity::Executing
             } else {
@@ -221,7 +221,7 @@ fn sample(guard: &Weak<CrashGuard>) {
             }
         }
         if last_seen.elapsed() > Duration::from_secs(1) {
-            table.is_sampled = false;
+            table.is_sampler_running = false;
             return;
         }
     }
@@ -243,7 +243,7 @@ impl CrashRegistration {
     /// Returns a watch on the workflow's backlog if the previous process crashed.
     pub(crate) fn watch(&self, workflow: &Text, buffer: &WorkflowBuffer) -> Option<CrashWatch> {
         let follows_crash = self.0.table().follows_crash == Some(true);
-        let (stream, until) = match buffer {
+        let (stream, end_seq) = match buffer {
             WorkflowBuffer::File(file) => (Some(file.name().clone()), file.bounds().1),
             WorkflowBuffer::Ring(_) => (None, RING_RECORDS),
         };
@@ -251,7 +251,7 @@ impl CrashRegistration {
             guard: self.0.clone(),
             workflow: workflow.clone(),
             stream,
-            until,
+            end_seq,
         })
     }
 }
@@ -275,12 +275,12 @@ pub(crate) struct CrashWatch {
     workflow: Text,
     /// The buffer stream, if its sequence numbers survive a restart.
     stream: Option<Text>,
-    until: u64,
+    end_seq: u64,
 }
 
 impl CrashWatch {
     pub(crate) fn covers(&self, seq: u64) -> bool {
-        seq < self.until
+        seq < self.end_seq
     }
 
     /// Returns the key that identifies a record in a sink, or in the graph if `sink` is `None`.
@@ -311,18 +311,20 @@ impl CrashWatch {
             guard: self.guard.clone(),
             slot: self.guard.table().insert(evidence),
             inactive_state: RecordActivity::Idle,
-            _turn: None,
+            _retry_guard: None,
         }
     }
 
-    /// Starts an attempt on a record. A suspect first waits for its turn and its delay; any other
-    /// record starts with the evidence in `prior`.
+    /// Starts an attempt on a record. A suspect first waits for other suspects' retries and then
+    /// for its own delay; any other record starts with the evidence in `prior`.
     pub(crate) async fn attempt(&self, prior: CrashEvidence) -> GuardedAttempt {
         let Some(evidence) = self.evidence(prior.key) else {
             return self.attempt_now(prior);
         };
-        let turn = self.guard.testing.clone().lock_owned();
-        let turn = tokio::time::timeout(TURN_WAIT, turn).await.ok();
+        let retry_guard = self.guard.retry_lock.clone().lock_owned();
+        let retry_guard = tokio::time::timeout(RETRY_LOCK_TIMEOUT, retry_guard)
+            .await
+            .ok();
         // Another reader may have claimed the same record first.
         let Some(slot) = self.guard.table().claim_suspect(prior.key) else {
             return self.attempt_now(prior);
@@ -331,9 +333,9 @@ impl CrashWatch {
             guard: self.guard.clone(),
             slot,
             inactive_state: RecordActivity::Waiting,
-            _turn: turn,
+            _retry_guard: retry_guard,
         };
-        self.guard.set(slot, RecordActivity::Waiting);
+        self.guard.set_activity(slot, RecordActivity::Waiting);
         tracing::warn!(
             workflow = %self.workflow, crashes = evidence.crashes(),
             "the process crashed while handling a record; retrying the record after a delay"
@@ -349,15 +351,16 @@ pub(crate) struct GuardedAttempt {
     slot: usize,
     /// Activity recorded while the record is not executing.
     inactive_state: RecordActivity,
-    _turn: Option<OwnedMutexGuard<()>>,
+    _retry_guard: Option<OwnedMutexGuard<()>>,
 }
 
 impl GuardedAttempt {
     /// Calls a function. A crash during the call counts against the record.
     pub(crate) fn execute<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.guard.set(self.slot, RecordActivity::Executing);
+        self.guard
+            .set_activity(self.slot, RecordActivity::Executing);
         let output = work();
-        self.guard.set(self.slot, self.inactive_state);
+        self.guard.set_activity(self.slot, self.inactive_state);
         output
     }
 

@@ -58,7 +58,7 @@ struct DeadLetterDocumentRef<'a> {
     node: &'a str,
     number: u64,
     #[serde(flatten)]
-    said: Option<OpenLetterDetails<'a>>,
+    details: Option<OpenLetterDetails<'a>>,
 }
 
 /// Fields that only an open dead letter has.
@@ -82,7 +82,7 @@ pub(crate) enum DeadLetterDocumentError {
     #[error("not a dead-letter document: {0}")]
     Json(#[from] serde_json::Error),
     #[error("the document has format {0}, but this version supports only format {FORMAT}")]
-    Newer(u32),
+    UnsupportedFormat(u32),
     #[error("the `record` field is missing or corrupt")]
     Record,
     #[error(transparent)]
@@ -117,16 +117,16 @@ impl DeadLetterRef<'_> {
             node,
             number,
         } = *self;
-        let written = DeadLetterDocumentRef {
+        let document = DeadLetterDocumentRef {
             hermod_dead_letter: FORMAT,
             state,
             workflow,
             node,
             number,
-            said: details,
+            details,
         };
         let id = document_id(workflow, node, number);
-        let payload = serde_json::to_vec(&written).unwrap_or_default();
+        let payload = serde_json::to_vec(&document).unwrap_or_default();
         let mut message = Message::new(id.clone(), payload).with_table("dead_letters");
         message.key = Some(id.into_bytes());
         message.operation = match state {
@@ -138,18 +138,18 @@ impl DeadLetterRef<'_> {
     }
 
     /// Returns the message that exports an open dead letter to a sink.
-    pub(crate) fn open(&self, letter: &DeadLetter) -> Message {
+    pub(crate) fn open(&self, dead_letter: &DeadLetter) -> Message {
         let mut encoded = Vec::new();
-        record::encode(&letter.clone().into(), &mut encoded);
-        let message = OutputFormat::Json.body(&letter.message);
+        record::encode(&dead_letter.clone().into(), &mut encoded);
+        let message = OutputFormat::Json.body(&dead_letter.message);
         let details = OpenLetterDetails {
-            time_ms: letter.time_ms,
-            first_time_ms: letter.first_ms(),
-            attempts: letter.total_attempts(),
-            kind: &letter.kind,
-            reason: &letter.reason,
-            failed_at: &letter.origin,
-            sinks: letter.sinks.iter().map(|sink| &**sink).collect(),
+            time_ms: dead_letter.time_ms,
+            first_time_ms: dead_letter.first_ms(),
+            attempts: dead_letter.total_attempts(),
+            kind: &dead_letter.kind,
+            reason: &dead_letter.reason,
+            failed_at: &dead_letter.origin,
+            sinks: dead_letter.sinks.iter().map(|sink| &**sink).collect(),
             message: parse_stored_json(&message).unwrap_or_default(),
             record: STANDARD.encode(encoded),
         };
@@ -183,7 +183,9 @@ impl DeadLetterDocument {
             },
         };
         if document.hermod_dead_letter > FORMAT {
-            return Err(DeadLetterDocumentError::Newer(document.hermod_dead_letter));
+            return Err(DeadLetterDocumentError::UnsupportedFormat(
+                document.hermod_dead_letter,
+            ));
         }
         Ok(document)
     }
@@ -210,16 +212,16 @@ impl DeadLetterDocument {
 }
 
 impl From<DeadLetter> for DeadLetterEntry {
-    fn from(letter: DeadLetter) -> Self {
+    fn from(dead_letter: DeadLetter) -> Self {
         Self {
-            message: letter.message,
-            origin: letter.origin,
-            sinks: letter.sinks,
-            kind: letter.kind,
-            reason: letter.reason,
-            attempts: letter.attempts,
-            time_ms: letter.time_ms,
-            replay_of: letter.replay_of,
+            message: dead_letter.message,
+            origin: dead_letter.origin,
+            sinks: dead_letter.sinks,
+            kind: dead_letter.kind,
+            reason: dead_letter.reason,
+            attempts: dead_letter.attempts,
+            time_ms: dead_letter.time_ms,
+            replay_of: dead_letter.replay_of,
         }
     }
 }
@@ -229,7 +231,7 @@ mod tests {
     use super::*;
     use crate::{dead_letter::DeadLetterState, storage::envelope::ReplayOf};
 
-    fn letter() -> DeadLetter {
+    fn dead_letter() -> DeadLetter {
         let mut message = Message::new("7", r#"{"n": 1.50, "t": "é"}"#).with_key(vec![0xff, 0]);
         message.metadata.set("content_type", "application/json");
         DeadLetter {
@@ -257,7 +259,7 @@ mod tests {
             node: "node",
             number: 17,
         };
-        let message = id_parts.open(&letter());
+        let message = id_parts.open(&dead_letter());
         assert_eq!(&*message.id, "w/node/00000000000000000017");
         let value: serde_json::Value = serde_json::from_slice(&message.payload.bytes()).unwrap();
         assert_eq!(value["message"]["payload"]["t"], "é");
@@ -274,7 +276,7 @@ mod tests {
                 (ExportedLetterState::Open, 17)
             );
             let entry = document.entry().unwrap();
-            assert_eq!(entry.message, letter().message);
+            assert_eq!(entry.message, dead_letter().message);
             assert_eq!((entry.time_ms, entry.attempts), (1_767_225_000_000, 12));
             assert_eq!(
                 (entry.replay_of, &*entry.reason),
@@ -300,9 +302,9 @@ mod tests {
         }
         let open =
             r#"{"hermod_dead_letter":1,"state":"open","workflow":"w","node":"n","number":1}"#;
-        let read = DeadLetterDocument::parse(open.as_bytes()).unwrap();
+        let document = DeadLetterDocument::parse(open.as_bytes()).unwrap();
         assert_eq!(
-            read.entry().unwrap_err().to_string(),
+            document.entry().unwrap_err().to_string(),
             "the `record` field is missing or corrupt"
         );
     }

@@ -25,7 +25,7 @@ pub enum DeadLetterError {
         /// Sequence number of the dead letter.
         seq: u64,
     },
-    /// The dead letter is a placeholder for damaged messages or for one too large for the log, so
+    /// The dead letter is a placeholder for corrupt messages or for one too large for the log, so
     /// there is nothing to replay.
     #[error(
         "dead letter {seq} has no content to replay because the message was damaged or too \
@@ -48,12 +48,12 @@ pub enum DeadLetterError {
         /// The sink that did not receive the message.
         sink: Text,
     },
-    /// The record is damaged. Adjacent records are not affected (I6).
+    /// The record is corrupt. Adjacent records are not affected (I6).
     #[error("cannot read dead letter {seq}: {reason}")]
     Damaged {
         /// Sequence number of the dead letter.
         seq: u64,
-        /// Description of the damage.
+        /// Description of the corruption.
         reason: String,
     },
     /// The workflow uses an in-memory buffer, so it must be running for a replay.

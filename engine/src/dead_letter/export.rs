@@ -55,7 +55,8 @@ impl DeadLetterQueue {
         let Some(stream) = self.closed_stream.get() else {
             return Ok(());
         };
-        self.change(|batch| batch.trim(*stream, Seq(next))).await
+        self.commit_batch(|batch| batch.trim(*stream, Seq(next)))
+            .await
     }
 
     /// Trims all closed entries. Used when there is no dead-letter sink.
@@ -81,9 +82,9 @@ impl DeadLetterQueue {
     /// Closes dead letters that another node has taken over.
     pub(crate) async fn close_taken_over(&self, seqs: &[u64]) -> Result<(), LogError> {
         let _guard = self.lock_updates().await;
-        let letters = seqs.iter().filter_map(|seq| self.get(*seq).ok());
-        let open: Vec<_> = letters
-            .filter(|letter| letter.state == DeadLetterState::Open)
+        let dead_letters = seqs.iter().filter_map(|seq| self.get(*seq).ok());
+        let open: Vec<_> = dead_letters
+            .filter(|dead_letter| dead_letter.state == DeadLetterState::Open)
             .collect();
         if open.is_empty() {
             return Ok(());
@@ -92,20 +93,20 @@ impl DeadLetterQueue {
     }
 
     /// Sets a register.
-    pub(crate) async fn set(&self, register: &str, value: &[u8]) -> Result<(), LogError> {
-        self.change(|batch| batch.set(register, value)).await
+    pub(crate) async fn set_register(&self, register: &str, value: &[u8]) -> Result<(), LogError> {
+        self.commit_batch(|batch| batch.set(register, value)).await
     }
 
     /// Removes a register.
-    pub(crate) async fn unset(&self, register: &str) -> Result<(), LogError> {
-        self.change(|batch| batch.unset(register)).await
+    pub(crate) async fn remove_register(&self, register: &str) -> Result<(), LogError> {
+        self.commit_batch(|batch| batch.unset(register)).await
     }
 
-    async fn change(&self, change: impl Fn(&mut Batch)) -> Result<(), LogError> {
+    async fn commit_batch(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
         self.log
             .append(|| {
                 let mut batch = Batch::new();
-                change(&mut batch);
+                build(&mut batch);
                 batch.reserved();
                 batch
             })

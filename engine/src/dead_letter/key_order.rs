@@ -39,7 +39,7 @@ struct KeyQueueState {
     /// Queues that may make progress. Most dead letters wait for a user.
     active: HashSet<(Text, u64)>,
     hasher: RandomState,
-    orders: HashMap<Text, SinkOrdering>,
+    orderings: HashMap<Text, SinkOrdering>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +70,7 @@ impl KeyQueueState {
         };
         // Store our own copy of the name: one read from the log would keep its entire read buffer
         // alive.
-        let (sink, order) = self.orders.get_key_value(sink)?;
+        let (sink, order) = self.orderings.get_key_value(sink)?;
         let hash = match order {
             SinkOrdering::Id => self.hasher.hash_one(message.id.as_bytes()),
             SinkOrdering::Key => hash_key(message.key.as_ref()?),
@@ -88,42 +88,43 @@ impl KeyQueueState {
         message: &Message,
     ) {
         for sink in sinks {
-            if let Some(queue) = self.queue_key(sink, message) {
-                let waiting = KeyQueueItem {
+            if let Some(queue_key) = self.queue_key(sink, message) {
+                let item = KeyQueueItem {
                     seq,
                     has_failed,
                     replay_seq: None,
                 };
                 if !has_failed {
                     // The dead letter it waits for may already be resolved.
-                    self.active.insert(queue.clone());
+                    self.active.insert(queue_key.clone());
                 }
-                self.queues.entry(queue).or_default().insert(rank, waiting);
+                self.queues.entry(queue_key).or_default().insert(rank, item);
             }
         }
     }
 
-    /// Updates the entries of the given dead letters, removing those for which `change` returns
+    /// Updates the entries of the given dead letters, removing those for which `update_item` returns
     /// false.
-    fn update(&mut self, letters: &[DeadLetter], change: impl Fn(&mut KeyQueueItem) -> bool) {
-        for letter in letters {
-            for sink in &letter.sinks {
-                let Some(queue) = self.queue_key(sink, &letter.message) else {
+    fn update(
+        &mut self,
+        dead_letters: &[DeadLetter],
+        update_item: impl Fn(&mut KeyQueueItem) -> bool,
+    ) {
+        for dead_letter in dead_letters {
+            for sink in &dead_letter.sinks {
+                let Some(queue_key) = self.queue_key(sink, &dead_letter.message) else {
                     continue;
                 };
-                let Some(waiting) = self.queues.get_mut(&queue) else {
+                let Some(item) = self.queues.get_mut(&queue_key) else {
                     continue;
                 };
-                let Some(rank) = find_rank(waiting, letter.first_ms(), letter.seq) else {
+                let Some(rank) = find_rank(item, dead_letter.first_ms(), dead_letter.seq) else {
                     continue;
                 };
-                if waiting
-                    .get_mut(&rank)
-                    .is_some_and(|waiting| !change(waiting))
-                {
-                    waiting.remove(&rank);
+                if item.get_mut(&rank).is_some_and(|item| !update_item(item)) {
+                    item.remove(&rank);
                 }
-                self.active.insert(queue);
+                self.active.insert(queue_key);
             }
         }
     }
@@ -137,7 +138,7 @@ fn find_rank(
 ) -> Option<QueueRank> {
     let mut candidates = queue.range((first_ms, 0)..=(first_ms, u64::MAX));
     candidates
-        .find(|(_, waiting)| waiting.seq == seq)
+        .find(|(_, item)| item.seq == seq)
         .map(|(rank, _)| *rank)
 }
 
@@ -150,7 +151,7 @@ impl KeyQueues {
     pub(crate) fn start(&self, epoch: u64, sinks: impl IntoIterator<Item = (Text, SinkOrdering)>) {
         let state = KeyQueueState {
             epoch,
-            orders: sinks.into_iter().collect(),
+            orderings: sinks.into_iter().collect(),
             ..KeyQueueState::default()
         };
         *self.lock() = Some(state);
@@ -165,13 +166,24 @@ impl KeyQueues {
     }
 
     /// Loads dead letters that were already open.
-    pub(crate) fn load(&self, letters: &[DeadLetter]) {
+    pub(crate) fn load(&self, dead_letters: &[DeadLetter]) {
         if let Some(state) = &mut *self.lock() {
-            for letter in letters.iter().filter(|letter| !letter.is_lost()) {
-                let number = letter.replay_of.map_or(letter.seq, |before| before.seq);
-                let rank = (letter.first_ms(), number);
-                let has_failed = *letter.kind != *WAITS;
-                state.add(letter.seq, rank, has_failed, &letter.sinks, &letter.message);
+            for dead_letter in dead_letters
+                .iter()
+                .filter(|dead_letter| !dead_letter.is_lost())
+            {
+                let original_seq = dead_letter
+                    .replay_of
+                    .map_or(dead_letter.seq, |previous| previous.seq);
+                let rank = (dead_letter.first_ms(), original_seq);
+                let has_failed = *dead_letter.kind != *WAITS;
+                state.add(
+                    dead_letter.seq,
+                    rank,
+                    has_failed,
+                    &dead_letter.sinks,
+                    &dead_letter.message,
+                );
             }
         }
     }
@@ -187,15 +199,15 @@ impl KeyQueues {
             }
             let has_failed = *entry.kind != *WAITS;
             let mut rank = (entry.time_ms, seq);
-            if let Some(before) = entry.replay_of {
+            if let Some(previous) = entry.replay_of {
                 // A replay that failed again keeps its rank.
-                let first_ms = before.first_ms.unwrap_or(entry.time_ms);
-                rank = (first_ms, before.seq);
+                let first_ms = previous.first_ms.unwrap_or(entry.time_ms);
+                rank = (first_ms, previous.seq);
                 for sink in &entry.sinks {
                     let queue = state.queue_key(sink, &entry.message);
                     let queue = queue.and_then(|queue| state.queues.get_mut(&queue));
                     let Some(queue) = queue else { continue };
-                    if let Some(existing) = find_rank(queue, first_ms, before.seq) {
+                    if let Some(existing) = find_rank(queue, first_ms, previous.seq) {
                         queue.remove(&existing);
                         rank = existing;
                     }
@@ -209,15 +221,15 @@ impl KeyQueues {
     /// returns the first of them.
     pub(super) fn append_replays<T, E>(
         &self,
-        letters: &[DeadLetter],
+        dead_letters: &[DeadLetter],
         append: impl FnOnce() -> Result<(u64, T), E>,
     ) -> Result<(u64, T), E> {
         let mut state = self.lock();
         let appended = append()?;
         if let Some(state) = &mut *state {
-            for (letter, at) in letters.iter().zip(appended.0..) {
-                state.update(std::slice::from_ref(letter), |waiting| {
-                    waiting.replay_seq = Some(at);
+            for (dead_letter, replay_seq) in dead_letters.iter().zip(appended.0..) {
+                state.update(std::slice::from_ref(dead_letter), |item| {
+                    item.replay_seq = Some(replay_seq);
                     true
                 });
             }
@@ -226,25 +238,27 @@ impl KeyQueues {
     }
 
     /// Records the buffer sequence number of a replayed dead letter.
-    pub(crate) fn on_replayed(&self, letter: &DeadLetter, at: u64) {
-        let result = self.append_replays(std::slice::from_ref(letter), || Ok::<_, ()>((at, ())));
+    pub(crate) fn on_replayed(&self, dead_letter: &DeadLetter, replay_seq: u64) {
+        let result = self.append_replays(std::slice::from_ref(dead_letter), || {
+            Ok::<_, ()>((replay_seq, ()))
+        });
         result.unwrap_or_default();
     }
 
     /// Records that a replay of these dead letters failed.
-    pub(super) fn on_replay_failed(&self, letters: &[DeadLetter]) {
+    pub(super) fn on_replay_failed(&self, dead_letters: &[DeadLetter]) {
         if let Some(state) = &mut *self.lock() {
-            state.update(letters, |waiting| {
-                waiting.replay_seq = None;
+            state.update(dead_letters, |item| {
+                item.replay_seq = None;
                 true
             });
         }
     }
 
     /// Removes closed dead letters from their queues.
-    pub(super) fn on_closed(&self, letters: &[DeadLetter]) {
+    pub(super) fn on_closed(&self, dead_letters: &[DeadLetter]) {
         if let Some(state) = &mut *self.lock() {
-            state.update(letters, |_| false);
+            state.update(dead_letters, |_| false);
         }
     }
 
@@ -269,11 +283,8 @@ impl KeyQueues {
         let queue = state.queue_key(sink, message)?;
         let queue = state.queues.get_mut(&queue)?;
         // Replays that precede this message in the buffer are resolved by now.
-        let is_settled = |waiting: &KeyQueueItem| {
-            waiting
-                .replay_seq
-                .is_some_and(|replay_seq| replay_seq < seq)
-        };
+        let is_settled =
+            |item: &KeyQueueItem| item.replay_seq.is_some_and(|replay_seq| replay_seq < seq);
         while queue
             .first_key_value()
             .is_some_and(|(_, first)| is_settled(first))
@@ -281,10 +292,10 @@ impl KeyQueues {
             queue.pop_first();
         }
         let (rank, first) = queue.first_key_value()?;
-        if let Some(own) = replay_of() {
-            let first_ms = own.first_ms.unwrap_or(i64::MAX);
-            let own = find_rank(queue, first_ms, own.seq).unwrap_or((first_ms, own.seq));
-            if *rank >= own {
+        if let Some(origin) = replay_of() {
+            let first_ms = origin.first_ms.unwrap_or(i64::MAX);
+            let origin = find_rank(queue, first_ms, origin.seq).unwrap_or((first_ms, origin.seq));
+            if *rank >= origin {
                 return None;
             }
         }
@@ -308,18 +319,16 @@ impl KeyQueues {
             let Some(queue) = queues.get_mut(queue_key) else {
                 return false;
             };
-            let next = cursor_of(&queue_key.0);
-            queue.retain(|_, waiting| {
-                waiting
-                    .replay_seq
-                    .is_none_or(|replay_seq| replay_seq >= next)
+            let cursor = cursor_of(&queue_key.0);
+            queue.retain(|_, item| {
+                item.replay_seq
+                    .is_none_or(|replay_seq| replay_seq >= cursor)
             });
-            let waits =
-                |waiting: &&KeyQueueItem| !waiting.has_failed && waiting.replay_seq.is_none();
-            let heads = queue.iter().take_while(|(_, waiting)| waits(waiting));
-            let mut heads = heads.map(|(rank, waiting)| (*rank, waiting.seq)).peekable();
+            let is_waiting = |item: &&KeyQueueItem| !item.has_failed && item.replay_seq.is_none();
+            let heads = queue.iter().take_while(|(_, item)| is_waiting(item));
+            let mut heads = heads.map(|(rank, item)| (*rank, item.seq)).peekable();
             let is_active =
-                heads.peek().is_some() || queue.values().any(|one| one.replay_seq.is_some());
+                heads.peek().is_some() || queue.values().any(|entry| entry.replay_seq.is_some());
             released.extend(heads);
             if queue.is_empty() {
                 queues.remove(queue_key);

@@ -9,8 +9,8 @@ use super::DeadLetterState;
 use crate::storage::keys;
 
 /// Dead letters per register.
-const CHUNK: u64 = 8192;
-const BYTES: usize = (CHUNK / 4) as usize;
+const MARKS_PER_CHUNK: u64 = 8192;
+const CHUNK_BYTES: usize = (MARKS_PER_CHUNK / 4) as usize;
 
 /// Reads the marks of nearby dead letters, caching the current register.
 pub(super) struct MarkReader<'a> {
@@ -30,14 +30,14 @@ impl<'a> MarkReader<'a> {
 
     /// Returns the state of a dead letter.
     pub(super) fn state(&mut self, seq: u64) -> DeadLetterState {
-        let number = seq / CHUNK;
+        let chunk_index = seq / MARKS_PER_CHUNK;
         if self
             .chunk
             .as_ref()
-            .is_none_or(|(cached, _)| *cached != number)
+            .is_none_or(|(cached, _)| *cached != chunk_index)
         {
-            let found = self.log.register(&keys::marks(self.workflow, number));
-            self.chunk = Some((number, found));
+            let register = self.log.register(&keys::marks(self.workflow, chunk_index));
+            self.chunk = Some((chunk_index, register));
         }
         let bytes = self.chunk.as_ref().and_then(|(_, bytes)| bytes.as_ref());
         bytes.map_or(DeadLetterState::Open, |bytes| get(bytes, seq))
@@ -48,8 +48,8 @@ pub(super) fn count_open(log: &Log, workflow: &str, first: u64, next: u64) -> u6
     let mut open = 0;
     let mut seq = first;
     while seq < next {
-        let end = ((seq / CHUNK + 1) * CHUNK).min(next);
-        match log.register(&keys::marks(workflow, seq / CHUNK)) {
+        let end = ((seq / MARKS_PER_CHUNK + 1) * MARKS_PER_CHUNK).min(next);
+        match log.register(&keys::marks(workflow, seq / MARKS_PER_CHUNK)) {
             None => open += end - seq,
             Some(chunk) => {
                 open += (seq..end)
@@ -75,14 +75,14 @@ pub(super) fn put(
 ) -> u64 {
     let mut chunks: std::collections::BTreeMap<u64, Vec<u8>> = std::collections::BTreeMap::new();
     for seq in seqs {
-        let chunk = seq / CHUNK;
+        let chunk = seq / MARKS_PER_CHUNK;
         let bytes = chunks
             .entry(chunk)
             .or_insert_with(|| load(log, workflow, chunk));
         set(bytes, *seq, new_state);
     }
     let mut reader = MarkReader::new(log, workflow);
-    let mut state = |seq: u64| match chunks.get(&(seq / CHUNK)) {
+    let mut state = |seq: u64| match chunks.get(&(seq / MARKS_PER_CHUNK)) {
         Some(bytes) => get(bytes, seq),
         None => reader.state(seq),
     };
@@ -91,11 +91,11 @@ pub(super) fn put(
         .find(|seq| state(*seq) == DeadLetterState::Open)
         .unwrap_or(bounds.end);
     for (chunk, bytes) in &chunks {
-        if *chunk >= first_open / CHUNK {
+        if *chunk >= first_open / MARKS_PER_CHUNK {
             batch.set(&keys::marks(workflow, *chunk), bytes);
         }
     }
-    for chunk in bounds.start / CHUNK..first_open / CHUNK {
+    for chunk in bounds.start / MARKS_PER_CHUNK..first_open / MARKS_PER_CHUNK {
         batch.unset(&keys::marks(workflow, chunk));
     }
     first_open
@@ -105,12 +105,12 @@ fn load(log: &Log, workflow: &str, chunk: u64) -> Vec<u8> {
     let mut bytes = log
         .register(&keys::marks(workflow, chunk))
         .map_or_else(Vec::new, |bytes| bytes.to_vec());
-    bytes.resize(BYTES, 0);
+    bytes.resize(CHUNK_BYTES, 0);
     bytes
 }
 
 fn bit_position(seq: u64) -> (usize, u32) {
-    let index = seq % CHUNK;
+    let index = seq % MARKS_PER_CHUNK;
     ((index / 4) as usize, (index % 4) as u32 * 2)
 }
 

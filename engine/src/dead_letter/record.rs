@@ -27,7 +27,7 @@ const FORMAT: u8 = 4;
 /// possible.
 fn min_format(entry: &DeadLetterEntry) -> u8 {
     match (&entry.replay_of, &entry.origin) {
-        (Some(before), _) if before.first_ms.is_some() => 4,
+        (Some(previous), _) if previous.first_ms.is_some() => 4,
         (Some(_), _) => 3,
         (None, DeadLetterOrigin::Log(_)) => 2,
         (None, DeadLetterOrigin::Sink(_) | DeadLetterOrigin::Node(_)) => 1,
@@ -49,7 +49,7 @@ pub(crate) struct DeadLetterEntry {
 }
 
 impl DeadLetterEntry {
-    pub(super) fn into_letter(self, seq: u64, state: DeadLetterState) -> DeadLetter {
+    pub(super) fn into_dead_letter(self, seq: u64, state: DeadLetterState) -> DeadLetter {
         let Self {
             message,
             origin,
@@ -123,7 +123,7 @@ fn read_failure(fields: &mut WireFieldReader<'_>) -> Result<DeadLetterEntry, Wir
             supported: FORMAT,
         });
     }
-    let at = fields.offset();
+    let origin_offset = fields.offset();
     let origin = fields.u8()?;
     let attempts = fields.u32()?;
     let time_ms = fields.i64()?;
@@ -136,7 +136,7 @@ fn read_failure(fields: &mut WireFieldReader<'_>) -> Result<DeadLetterEntry, Wir
             return Err(WireError::Unknown {
                 what: "origin",
                 value: u64::from(other),
-                at,
+                at: origin_offset,
             });
         }
     };
@@ -190,9 +190,9 @@ mod tests {
     }
 
     fn replayed_entry_since(first_ms: i64) -> DeadLetterEntry {
-        let replay_of = replayed_entry().replay_of.map(|before| ReplayOf {
+        let replay_of = replayed_entry().replay_of.map(|previous| ReplayOf {
             first_ms: Some(first_ms),
-            ..before
+            ..previous
         });
         DeadLetterEntry {
             replay_of,
@@ -229,11 +229,11 @@ mod tests {
             "/testdata/dead_letter/format-4.bin"
         );
         let golden = Bytes::from(std::fs::read(path).expect("golden file"));
-        let since = replayed_entry_since(1_767_225_500_000);
+        let entry = replayed_entry_since(1_767_225_500_000);
         let mut bytes = Vec::new();
-        encode(&since, &mut bytes);
+        encode(&entry, &mut bytes);
         assert_eq!(bytes, golden);
-        assert_eq!(decode(&golden).unwrap(), since);
+        assert_eq!(decode(&golden).unwrap(), entry);
     }
 
     #[test]

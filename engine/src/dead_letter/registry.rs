@@ -21,9 +21,9 @@ impl DeadLetterRegistry {
         if let Some(cached) = queues.get(workflow) {
             return Some(cached.clone());
         }
-        let letters = DeadLetterQueue::open(log.log(), workflow)?;
-        queues.insert(workflow.into(), letters.clone());
-        Some(letters)
+        let queue = DeadLetterQueue::open(log.log(), workflow)?;
+        queues.insert(workflow.into(), queue.clone());
+        Some(queue)
     }
 
     /// Returns a workflow's dead-letter queue, creating the stream if needed.
@@ -36,9 +36,9 @@ impl DeadLetterRegistry {
         if let Some(cached) = queues.get(workflow) {
             return Ok(cached.clone());
         }
-        let letters = DeadLetterQueue::create(log, workflow)?;
-        queues.insert(workflow.clone(), letters.clone());
-        Ok(letters)
+        let queue = DeadLetterQueue::create(log, workflow)?;
+        queues.insert(workflow.clone(), queue.clone());
+        Ok(queue)
     }
 
     /// Drops the cached handle of a workflow that is moving to a different log.

@@ -38,13 +38,19 @@ impl DeadLetter {
                 ReplayTarget::Graph(self.sinks.clone())
             }
         };
-        let of = ReplayOf {
+        let replay_of = ReplayOf {
             seq: self.seq,
             attempts: self.total_attempts(),
             first_ms: Some(self.first_ms()),
         };
-        let of = Some(of);
-        (message, ReplayInfo { target, origin: of })
+        let replay_of = Some(replay_of);
+        (
+            message,
+            ReplayInfo {
+                target,
+                origin: replay_of,
+            },
+        )
     }
 
     /// Returns the time of the first failure across all replays, in milliseconds since the Unix
@@ -65,10 +71,15 @@ impl DeadLetterQueue {
     /// Returns the dead letters in `seqs` for replay. Fails like [`Self::get_open`], or if any of
     /// them has no message.
     pub(crate) fn replayable(&self, seqs: &[u64]) -> Result<Vec<DeadLetter>, DeadLetterError> {
-        let letters = self.get_open(seqs)?;
-        match letters.iter().find(|letter| letter.is_lost()) {
-            Some(letter) => Err(DeadLetterError::Lost { seq: letter.seq }),
-            None => Ok(letters),
+        let dead_letters = self.get_open(seqs)?;
+        match dead_letters
+            .iter()
+            .find(|dead_letter| dead_letter.is_lost())
+        {
+            Some(dead_letter) => Err(DeadLetterError::Lost {
+                seq: dead_letter.seq,
+            }),
+            None => Ok(dead_letters),
         }
     }
 
@@ -91,7 +102,7 @@ impl DeadLetterQueue {
         overrides: &[(u64, Option<Bytes>)],
     ) -> Result<u64, DeadLetterError> {
         let _guard = self.lock_updates().await;
-        self.replay_letters(self.replayable_with_payloads(overrides)?)
+        self.replay_dead_letters(self.replayable_with_payloads(overrides)?)
             .await
     }
 
@@ -101,9 +112,9 @@ impl DeadLetterQueue {
         overrides: &[(u64, Option<Bytes>)],
     ) -> Result<Vec<DeadLetter>, DeadLetterError> {
         let seqs: Vec<_> = overrides.iter().map(|(seq, _)| *seq).collect();
-        let letters = self.replayable(&seqs)?.into_iter().zip(overrides);
-        Ok(letters
-            .map(|(letter, (_, payload))| letter.with_payload(payload.clone()))
+        let dead_letters = self.replayable(&seqs)?.into_iter().zip(overrides);
+        Ok(dead_letters
+            .map(|(dead_letter, (_, payload))| dead_letter.with_payload(payload.clone()))
             .collect())
     }
 
@@ -120,24 +131,27 @@ impl DeadLetterQueue {
             .await
     }
 
-    async fn replay_letters(&self, letters: Vec<DeadLetter>) -> Result<u64, DeadLetterError> {
+    async fn replay_dead_letters(
+        &self,
+        dead_letters: Vec<DeadLetter>,
+    ) -> Result<u64, DeadLetterError> {
         let buffer = if self.is_owned_elsewhere {
             ReplayBuffer::orphaned(self.log.log(), &self.workflow)?
         } else {
             self.active_buffer()?
         };
-        buffer.check_sinks(self.log.log(), &letters)?;
-        self.replay_into(&buffer, &letters).await?;
-        Ok(letters.len() as u64)
+        buffer.check_sinks(self.log.log(), &dead_letters)?;
+        self.replay_into(&buffer, &dead_letters).await?;
+        Ok(dead_letters.len() as u64)
     }
 
     /// Appends the messages to a buffer and marks them as replayed, in one atomic batch.
     pub(crate) async fn replay_into(
         &self,
         buffer: &ReplayBuffer,
-        letters: &[DeadLetter],
+        dead_letters: &[DeadLetter],
     ) -> Result<(), LogError> {
-        let replays: Vec<_> = letters.iter().map(DeadLetter::to_replay).collect();
+        let replays: Vec<_> = dead_letters.iter().map(DeadLetter::to_replay).collect();
         let log = self.log.log();
         let build_batch = || {
             let mut batch = Batch::new();
@@ -147,23 +161,23 @@ impl DeadLetterQueue {
                     envelope::encode(message, Some(replay), RowSchemaEncoding::Inline, out);
                 });
             }
-            buffer.record(log, letters, &mut batch);
-            self.put_marks(letters, DeadLetterState::Replayed, &mut batch);
+            buffer.record(log, dead_letters, &mut batch);
+            self.put_marks(dead_letters, DeadLetterState::Replayed, &mut batch);
             batch
         };
         let enqueued = self.log.enqueue_with(|log| {
             // I4: record their sequence numbers before any sink can read them.
-            self.key_queues.append_replays(letters, || {
+            self.key_queues.append_replays(dead_letters, || {
                 let ticket = log.append(build_batch())?;
                 let first = ticket.first(buffer.stream).map_or(0, |first| first.0);
                 Ok((first, ticket))
             })
         });
         let (first, ticket) = enqueued.await?;
-        let synced = ticket.await.map_err(LogError::from);
-        synced.inspect_err(|_| self.key_queues.on_replay_failed(letters))?;
+        let result = ticket.await.map_err(LogError::from);
+        result.inspect_err(|_| self.key_queues.on_replay_failed(dead_letters))?;
         let mut batch = Batch::new();
-        buffer.record_end(log, first + letters.len() as u64, &mut batch);
+        buffer.record_end(log, first + dead_letters.len() as u64, &mut batch);
         if !batch.is_empty() {
             // No need to wait: until this write lands, the buffer is assumed to contain replays.
             drop(log.append(batch));

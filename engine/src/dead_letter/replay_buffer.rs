@@ -84,7 +84,7 @@ impl ReplayBuffer {
     pub(super) fn check_sinks(
         &self,
         log: &Log,
-        letters: &[DeadLetter],
+        dead_letters: &[DeadLetter],
     ) -> Result<(), DeadLetterError> {
         if self.is_orphaned() {
             return Ok(());
@@ -94,7 +94,7 @@ impl ReplayBuffer {
         let registers: BTreeSet<String> = registers
             .filter_map(|(name, _)| name.strip_prefix(&prefix).map(str::to_owned))
             .collect();
-        ensure_sinks_exist(letters, |sink| registers.contains(sink))
+        ensure_sinks_exist(dead_letters, |sink| registers.contains(sink))
     }
 
     fn is_orphaned(&self) -> bool {
@@ -108,14 +108,14 @@ impl ReplayBuffer {
     }
 
     /// Adds the buffer's metadata to a replay batch.
-    pub(crate) fn record(&self, log: &Log, letters: &[DeadLetter], batch: &mut Batch) {
+    pub(crate) fn record(&self, log: &Log, dead_letters: &[DeadLetter], batch: &mut Batch) {
         if self.is_dropped_on_takeover(log) {
             // Sequence numbers are not assigned until the batch is appended.
             let unknown_end = u64::MAX;
             batch.set(&keys::replayed(&self.scope), &unknown_end.to_le_bytes());
         }
         if self.is_orphaned() {
-            self.record_orphaned(log, letters, batch);
+            self.record_orphaned(log, dead_letters, batch);
         }
     }
 
@@ -127,7 +127,7 @@ impl ReplayBuffer {
         }
     }
 
-    fn record_orphaned(&self, log: &Log, letters: &[DeadLetter], batch: &mut Batch) {
+    fn record_orphaned(&self, log: &Log, dead_letters: &[DeadLetter], batch: &mut Batch) {
         if self.is_new {
             batch.set(&keys::buffer(&self.scope), self.name.as_bytes());
             let level = AcknowledgmentLevel::Durable.as_str().as_bytes();
@@ -135,7 +135,10 @@ impl ReplayBuffer {
         }
         // A sink without a cursor would start at the end.
         let next = log.bounds(self.stream).map_or(0, |bounds| bounds.next.0);
-        let sinks: BTreeSet<&Text> = letters.iter().flat_map(|letter| &letter.sinks).collect();
+        let sinks: BTreeSet<&Text> = dead_letters
+            .iter()
+            .flat_map(|dead_letter| &dead_letter.sinks)
+            .collect();
         for sink in sinks {
             let key = keys::cursor(&self.scope, sink);
             if log.register(&key).is_none() {
@@ -152,15 +155,16 @@ impl ReplayBuffer {
 
 /// Checks that at least one of each dead letter's sinks exists.
 pub(crate) fn ensure_sinks_exist(
-    letters: &[DeadLetter],
+    dead_letters: &[DeadLetter],
     exists: impl Fn(&str) -> bool,
 ) -> Result<(), DeadLetterError> {
-    let has_none = |letter: &&DeadLetter| !letter.sinks.iter().any(|sink| exists(sink));
-    match letters.iter().find(has_none) {
+    let has_no_sink =
+        |dead_letter: &&DeadLetter| !dead_letter.sinks.iter().any(|sink| exists(sink));
+    match dead_letters.iter().find(has_no_sink) {
         None => Ok(()),
-        Some(letter) => Err(DeadLetterError::NoSink {
-            seq: letter.seq,
-            sink: letter.sinks.first().cloned().unwrap_or_default(),
+        Some(dead_letter) => Err(DeadLetterError::NoSink {
+            seq: dead_letter.seq,
+            sink: dead_letter.sinks.first().cloned().unwrap_or_default(),
         }),
     }
 }

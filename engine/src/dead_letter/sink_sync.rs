@@ -34,7 +34,7 @@ use crate::{
 };
 
 /// Number of dead letters to read or write at a time.
-const CHUNK: usize = 256;
+const CHUNK_LEN: usize = 256;
 
 /// Interval between checks for new or closed dead letters.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -81,16 +81,16 @@ impl DeadLetterSinkSync {
                     self.report_status(None);
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
-                Err(failure) => self.pause(failure, &mut backoff).await?,
+                Err(sync_error) => self.report_and_back_off(sync_error, &mut backoff).await?,
             }
         }
     }
 
     /// Sends pending updates to the sink before the workflow stops.
     pub(crate) async fn finish(&self) {
-        if let Err(failure) = self.sync().await {
+        if let Err(sync_error) = self.sync().await {
             tracing::warn!(
-                workflow = %self.workflow, sink = %self.sink.id, error = error_message(&failure),
+                workflow = %self.workflow, sink = %self.sink.id, error = error_message(&sync_error),
                 "the dead-letter sink is missing some dead letters; they will be sent when the \
                  workflow restarts"
             );
@@ -102,13 +102,13 @@ impl DeadLetterSinkSync {
         Backoff::new(retry.interval(), retry.interval_max())
     }
 
-    async fn pause(
+    async fn report_and_back_off(
         &self,
-        failure: DeadLetterSyncError,
+        sync_error: DeadLetterSyncError,
         backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
-        let error = error_message(&failure);
-        if let DeadLetterSyncError::Log(LogError::Failed(_)) = failure {
+        let error = error_message(&sync_error);
+        if let DeadLetterSyncError::Log(LogError::Failed(_)) = sync_error {
             return Err(StopReason::failed(error));
         }
         tracing::warn!(
@@ -135,19 +135,19 @@ impl DeadLetterSinkSync {
         let _guard = self.sync_lock.lock().await;
         loop {
             // Read the closed ones first, so that each is copied before it is removed.
-            let closed = self.dead_letters.pending_closed(CHUNK);
-            self.copy().await?;
-            let Some((numbers, next)) = closed else {
+            let closed = self.dead_letters.pending_closed(CHUNK_LEN);
+            self.copy_open().await?;
+            let Some((seqs, next)) = closed else {
                 return Ok(());
             };
-            let messages = numbers.iter().map(|number| self.named(*number).closed());
+            let messages = seqs.iter().map(|seq| self.dead_letter_ref(*seq).closed());
             self.write(ExportedLetterState::Closed, messages.collect())
                 .await?;
             self.dead_letters.trim_closed(next).await?;
         }
     }
 
-    fn named(&self, number: u64) -> DeadLetterRef<'_> {
+    fn dead_letter_ref(&self, number: u64) -> DeadLetterRef<'_> {
         DeadLetterRef {
             workflow: &self.workflow,
             node: &self.node,
@@ -156,7 +156,7 @@ impl DeadLetterSinkSync {
     }
 
     /// Returns the sequence number after the last dead letter copied to the sink.
-    fn copied(&self) -> u64 {
+    fn copied_end(&self) -> u64 {
         let value = self.log.log().register(&keys::copied(&self.workflow));
         let value = value.and_then(|value| {
             let (next, sink) = value.split_first_chunk::<8>()?;
@@ -165,23 +165,24 @@ impl DeadLetterSinkSync {
         value.unwrap_or(0)
     }
 
-    async fn copy(&self) -> Result<(), DeadLetterSyncError> {
+    async fn copy_open(&self) -> Result<(), DeadLetterSyncError> {
         let (first, end) = self.dead_letters.bounds();
-        let mut next = self.copied().max(first);
+        let mut next = self.copied_end().max(first);
         while next < end {
             // Unreadable dead letters are reported when they are listed for users.
-            let dead_letters = self.dead_letters.list(next, CHUNK).unwrap_or_default();
+            let dead_letters = self.dead_letters.list(next, CHUNK_LEN).unwrap_or_default();
             next = dead_letters.last().map_or(next + 1, |last| last.seq + 1);
             let open = dead_letters
                 .iter()
                 .filter(|dead_letter| dead_letter.state == DeadLetterState::Open);
-            let messages = open.map(|dead_letter| self.named(dead_letter.seq).open(dead_letter));
+            let messages =
+                open.map(|dead_letter| self.dead_letter_ref(dead_letter.seq).open(dead_letter));
             self.write(ExportedLetterState::Open, messages.collect())
                 .await?;
             let mut value = next.to_le_bytes().to_vec();
             value.extend_from_slice(self.sink.id.as_bytes());
             self.dead_letters
-                .set(&keys::copied(&self.workflow), &value)
+                .set_register(&keys::copied(&self.workflow), &value)
                 .await?;
         }
         Ok(())
@@ -204,7 +205,7 @@ impl DeadLetterSinkSync {
                 message.id = format!("{}/{state_name}", message.id).into();
             }
         }
-        let first = self
+        let first_seq = self
             .next_seq
             .fetch_add(messages.len() as u64, Ordering::Relaxed);
         let cx = SinkContext {
@@ -216,22 +217,29 @@ impl DeadLetterSinkSync {
         };
         let stream = cx.stream.clone();
         let mut sink = self.sink.factory.open_in(cx, &self.host).await?;
-        let committed = sink.committed().iter().find(|row| row.stream == stream);
-        if committed.is_some_and(|committed| committed.last >= first) {
-            sink.rewind(first.checked_sub(1)).await?;
+        let committed = sink
+            .committed()
+            .iter()
+            .find(|offset| offset.stream == stream);
+        if committed.is_some_and(|committed| committed.last >= first_seq) {
+            sink.rewind(first_seq.checked_sub(1)).await?;
         }
-        let records = messages.into_iter().zip(first..);
+        let records = messages.into_iter().zip(first_seq..);
         let mut records: Vec<_> = records
             .map(|(message, seq)| SinkRecord { seq, message })
             .collect();
-        let size = &self.sink.delivery.batch;
+        let batch_limits = &self.sink.delivery.batch;
         while !records.is_empty() {
             let mut bytes = 0;
             let fits = |record: &&SinkRecord| {
                 bytes += record.message.size();
-                bytes <= size.bytes
+                bytes <= batch_limits.bytes
             };
-            let count = records.iter().take(size.messages).take_while(fits).count();
+            let count = records
+                .iter()
+                .take(batch_limits.messages)
+                .take_while(fits)
+                .count();
             let rest = records.split_off(count.max(1));
             self.write_batch(&mut *sink, &stream, records).await?;
             records = rest;
@@ -299,7 +307,7 @@ impl DeadLetterSinkSync {
     pub(crate) async fn take_over(&self) -> Result<(), StopReason> {
         let mut backoff = self.backoff();
         loop {
-            match self.take_all().await {
+            match self.take_over_all().await {
                 Ok(()) => {
                     self.report_status(None);
                     return Ok(());
@@ -311,49 +319,50 @@ impl DeadLetterSinkSync {
                     );
                     return Ok(());
                 }
-                Err(failure) => self.pause(failure, &mut backoff).await?,
+                Err(sync_error) => self.report_and_back_off(sync_error, &mut backoff).await?,
             }
         }
     }
 
-    async fn take_all(&self) -> Result<(), DeadLetterSyncError> {
+    async fn take_over_all(&self) -> Result<(), DeadLetterSyncError> {
         let factory = &self.sink.factory;
-        if let Some(mut sink) = factory.read_back().await? {
+        if let Some(mut reader) = factory.read_back().await? {
             let _guard = self.sync_lock.lock().await;
             self.mark_taken().await?;
             let (prefix, mut after) = (prefix(&self.workflow), String::new());
             loop {
-                let stored = sink.read(&prefix, &after, CHUNK).await?;
+                let stored = reader.read(&prefix, &after, CHUNK_LEN).await?;
                 let Some(last) = stored.last() else {
                     return Ok(());
                 };
                 after = last.id.to_string();
-                self.take(stored.iter().map(|item| &item.payload)).await?;
+                self.take_over_documents(stored.iter().map(|document| &document.payload))
+                    .await?;
             }
         }
         let _guard = self.sync_lock.lock().await;
         self.mark_taken().await?;
-        self.take_scanned().await
+        self.take_over_by_scan().await
     }
 
     /// Takes over open dead letters from a target that may keep every update, where the last update
     /// of each wins.
-    async fn take_scanned(&self) -> Result<(), DeadLetterSyncError> {
+    async fn take_over_by_scan(&self) -> Result<(), DeadLetterSyncError> {
         let factory = &self.sink.factory;
-        let Some(mut log) = factory.scan().await? else {
+        let Some(mut scan) = factory.scan().await? else {
             return Ok(());
         };
         let mut states = BTreeMap::new();
         loop {
-            let payloads = log.next().await?;
+            let payloads = scan.next().await?;
             if payloads.is_empty() {
                 break;
             }
             // Other writers may share the target.
             let documents = payloads
                 .iter()
-                .filter_map(|item| DeadLetterDocument::parse(item).ok());
-            for document in documents.filter(|item| *item.workflow == *self.workflow) {
+                .filter_map(|entry| DeadLetterDocument::parse(entry).ok());
+            for document in documents.filter(|entry| *entry.workflow == *self.workflow) {
                 let dead_letter = (document.node, document.number);
                 match document.state {
                     ExportedLetterState::Closed => states.remove(&dead_letter),
@@ -368,11 +377,11 @@ impl DeadLetterSinkSync {
             return Ok(());
         }
         // Scan again: the first scan kept only IDs, because there can be many dead letters.
-        let Some(mut log) = factory.scan().await? else {
+        let Some(mut scan) = factory.scan().await? else {
             return Ok(());
         };
         while !states.is_empty() {
-            let payloads = log.next().await?;
+            let payloads = scan.next().await?;
             if payloads.is_empty() {
                 break;
             }
@@ -380,59 +389,61 @@ impl DeadLetterSinkSync {
                 DeadLetterDocument::parse(payload).is_ok_and(|document| {
                     let is_ours = *document.workflow == *self.workflow;
                     let dead_letter = (document.node, document.number);
-                    let is_last = is_ours && states.get(&dead_letter) == Some(&document.state);
-                    is_last && states.remove(&dead_letter).is_some()
+                    let is_latest = is_ours && states.get(&dead_letter) == Some(&document.state);
+                    is_latest && states.remove(&dead_letter).is_some()
                 })
             };
-            let pending: Vec<&Bytes> = payloads.iter().filter(|item| is_pending(item)).collect();
-            self.take(pending.into_iter()).await?;
+            let pending: Vec<&Bytes> = payloads.iter().filter(|entry| is_pending(entry)).collect();
+            self.take_over_documents(pending.into_iter()).await?;
         }
         Ok(())
     }
 
     /// Takes over dead letters that other nodes left open, and releases those that another node has
     /// taken over.
-    async fn take(
+    async fn take_over_documents(
         &self,
         payloads: impl Iterator<Item = &Bytes>,
     ) -> Result<(), DeadLetterSyncError> {
-        let (mut entries, mut names, mut lost) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut entries, mut refs, mut taken_by_others) = (Vec::new(), Vec::new(), Vec::new());
         for payload in payloads {
-            let read = DeadLetterDocument::parse(payload).and_then(|document| {
-                let is_own = document.node == self.node;
+            let result = DeadLetterDocument::parse(payload).and_then(|document| {
+                let is_ours = document.node == self.node;
                 match document.state {
-                    ExportedLetterState::Taken if is_own => lost.push(document.number),
-                    ExportedLetterState::Open if !is_own => {
+                    ExportedLetterState::Taken if is_ours => taken_by_others.push(document.number),
+                    ExportedLetterState::Open if !is_ours => {
                         entries.push(document.entry()?);
-                        names.push(format!("{} {}\n", document.node, document.number));
+                        refs.push(format!("{} {}\n", document.node, document.number));
                     }
                     _ => {}
                 }
                 Ok(())
             });
-            if let Err(error) = read {
+            if let Err(error) = result {
                 tracing::error!(
                     workflow = %self.workflow, sink = %self.sink.id, %error,
                     "cannot take over an entry in the dead-letter sink"
                 );
             }
         }
-        let (mut entries, mut names) = (&entries[..], &names[..]);
+        let (mut entries, mut refs) = (&entries[..], &refs[..]);
         while !entries.is_empty() {
             let count = chunk_len(entries);
             // Use one write, so that after a crash it is known which of them this node owns.
             let register = keys::taken_over(&self.workflow);
-            let taken = names[..count].concat();
+            let taken = refs[..count].concat();
             self.dead_letters
                 .take_over(&entries[..count], &register, &taken)
                 .await?;
             tracing::info!(workflow = %self.workflow, count, "took over dead letters from another node");
             self.mark_taken().await?;
-            (entries, names) = (&entries[count..], &names[count..]);
+            (entries, refs) = (&entries[count..], &refs[count..]);
         }
-        if !lost.is_empty() {
-            self.dead_letters.close_taken_over(&lost).await?;
-            let messages = lost.iter().map(|number| self.named(*number).closed());
+        if !taken_by_others.is_empty() {
+            self.dead_letters.close_taken_over(&taken_by_others).await?;
+            let messages = taken_by_others
+                .iter()
+                .map(|number| self.dead_letter_ref(*number).closed());
             self.write(ExportedLetterState::Closed, messages.collect())
                 .await?;
         }
@@ -448,22 +459,22 @@ impl DeadLetterSinkSync {
         let taken = String::from_utf8_lossy(&taken);
         let messages = taken.lines().filter_map(|line| {
             let (node, number) = line.split_once(' ')?;
-            let named = DeadLetterRef {
+            let dead_letter_ref = DeadLetterRef {
                 workflow: &self.workflow,
                 node,
                 number: number.parse().ok()?,
             };
-            Some(named.taken())
+            Some(dead_letter_ref.taken())
         });
         self.write(ExportedLetterState::Taken, messages.collect())
             .await?;
-        self.dead_letters.unset(&register).await?;
+        self.dead_letters.remove_register(&register).await?;
         Ok(())
     }
 }
 
-fn error_message(failure: &DeadLetterSyncError) -> String {
-    match failure {
+fn error_message(sync_error: &DeadLetterSyncError) -> String {
+    match sync_error {
         DeadLetterSyncError::Sink(error) => error.report(),
         DeadLetterSyncError::Log(error) => error.to_string(),
     }

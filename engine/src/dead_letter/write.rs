@@ -45,9 +45,9 @@ pub(crate) async fn store_dead_letters(
 ) -> Result<(), StopReason> {
     let mut rest = entries;
     while !rest.is_empty() {
-        let (chunk, others) = rest.split_at(chunk_len(rest));
+        let (chunk, remaining) = rest.split_at(chunk_len(rest));
         store_chunk(dead_letters, chunk, status, metrics, workflow).await?;
-        rest = others;
+        rest = remaining;
     }
     Ok(())
 }

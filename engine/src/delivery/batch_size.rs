@@ -28,7 +28,7 @@ struct BatchSizeState {
     target: Duration,
     /// Size and latency of the last slow batch, kept until the next write shows whether a smaller
     /// batch is faster.
-    slow: Option<(usize, Duration)>,
+    last_slow_batch: Option<(usize, Duration)>,
 }
 
 impl AdaptiveBatchSize {
@@ -40,7 +40,7 @@ impl AdaptiveBatchSize {
             state: Mutex::new(BatchSizeState {
                 current: max,
                 target: TARGET_LATENCY,
-                slow: None,
+                last_slow_batch: None,
             }),
         }
     }
@@ -52,21 +52,21 @@ impl AdaptiveBatchSize {
     /// Records the latency of a batch.
     pub(super) fn record_latency(&self, messages: usize, elapsed: Duration) {
         let mut state = self.lock();
-        if let Some((before, slow)) = state.slow.take()
-            && messages <= before
-            && elapsed > slow.mul_f64(0.75)
+        if let Some((slow_messages, slow_latency)) = state.last_slow_batch.take()
+            && messages <= slow_messages
+            && elapsed > slow_latency.mul_f64(0.75)
         {
             // Latency does not depend on the size, so smaller batches would only incur it more
             // often.
-            state.current = before.max(state.current);
-            state.target = slow * 2;
+            state.current = slow_messages.max(state.current);
+            state.target = slow_latency * 2;
             return;
         }
         if elapsed < TARGET_LATENCY / 2 {
             state.target = TARGET_LATENCY;
         }
         if elapsed > state.target {
-            state.slow = (messages > 1).then_some((messages, elapsed));
+            state.last_slow_batch = (messages > 1).then_some((messages, elapsed));
             state.halve(messages);
         } else if messages >= state.current && elapsed < state.target / 2 {
             state.current = (state.current + state.current.div_ceil(10)).min(self.max);
@@ -82,7 +82,7 @@ impl AdaptiveBatchSize {
     pub(super) fn record_outage(&self) {
         let mut state = self.lock();
         state.current = state.current.min(self.max.div_ceil(OUTAGE_DIVISOR));
-        state.slow = None;
+        state.last_slow_batch = None;
     }
 
     fn lock(&self) -> MutexGuard<'_, BatchSizeState> {

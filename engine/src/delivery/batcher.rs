@@ -38,7 +38,7 @@ pub(super) struct SinkBatcher {
     transactions: TransactionBoundaries,
     // When a message that may be part of a transaction last arrived.
     last_progress: Instant,
-    // A damaged range that follows all pending records.
+    // A corrupt range that follows all pending records.
     lost: Option<LostRange>,
 }
 
@@ -47,7 +47,7 @@ pub(super) enum DeliveryAction {
     /// Write these records, keeping transactions intact. May be empty if everything was filtered
     /// out.
     Write(Vec<SinkRecord>, BatchBoundary, TransactionBoundaries),
-    /// Advance past messages lost to log damage.
+    /// Advance past messages lost to log corruption.
     Lost(LostRange),
     /// Flush earlier writes, because nothing arrived before the deadline.
     Flush,
@@ -58,16 +58,16 @@ impl SinkBatcher {
         feed: impl Into<WriterInput>,
         plan: &DeliveryPlan,
         partial: bool,
-        terms: SinkCapabilities,
+        capabilities: SinkCapabilities,
     ) -> Self {
-        let one_per = (partial && plan.ordered && terms.order != SinkOrdering::Nothing)
-            .then_some(terms.order);
+        let unique_by = (partial && plan.ordered && capabilities.order != SinkOrdering::Nothing)
+            .then_some(capabilities.order);
         Self {
             feed: feed.into(),
             messages_max: plan.batch.messages.max(1),
             bytes_max: plan.batch.bytes,
             wait: Duration::from_millis(plan.batch.wait_ms),
-            unique_by: one_per,
+            unique_by,
             pending: Vec::new(),
             bytes: 0,
             boundary: BatchBoundary::default(),
@@ -102,7 +102,7 @@ impl SinkBatcher {
     ) -> Result<Option<DeliveryAction>, StopReason> {
         if self.pending.is_empty() && !self.can_advance && self.lost.is_none() {
             let work = match flush_at {
-                Some(at) => match self.feed.next_until(Some(at)).await? {
+                Some(deadline) => match self.feed.next_until(Some(deadline)).await? {
                     None if !self.feed.is_finished() => return Ok(Some(DeliveryAction::Flush)),
                     None => self.feed.next().await?,
                     work => work,
@@ -112,7 +112,7 @@ impl SinkBatcher {
             let Some(work) = work else { return Ok(None) };
             self.add(work);
         }
-        let until = (!self.wait.is_zero()).then(|| Instant::now() + self.wait);
+        let linger_deadline = (!self.wait.is_zero()).then(|| Instant::now() + self.wait);
         while self.lost.is_none() {
             let has_capacity =
                 self.pending.len() < self.messages_max && self.bytes < self.bytes_max;
@@ -125,7 +125,7 @@ impl SinkBatcher {
                     // The rest will arrive: a source keeps reading until its transaction ends.
                     self.feed.next().await?
                 } else if has_capacity {
-                    self.feed.next_until(until).await?
+                    self.feed.next_until(linger_deadline).await?
                 } else {
                     None
                 };
@@ -141,7 +141,7 @@ impl SinkBatcher {
         {
             return Ok(Some(DeliveryAction::Lost(lost)));
         }
-        let (records, boundary) = self.cut();
+        let (records, boundary) = self.take_batch();
         let transactions = self.transactions.before(boundary.next);
         self.transactions.remove_before(boundary.next);
         Ok(Some(DeliveryAction::Write(records, boundary, transactions)))
@@ -150,12 +150,14 @@ impl SinkBatcher {
     /// Returns whether all pending records belong to a transaction that is still incomplete.
     fn is_mid_transaction(&self) -> bool {
         let first = self.pending.first().map(|record| record.seq);
-        let open = self
+        let open_start = self
             .transactions
             .open_start()
             .filter(|_| self.unique_by.is_none());
         self.bytes < TRANSACTION_BYTES_MAX
-            && first.zip(open).is_some_and(|(first, open)| open <= first)
+            && first
+                .zip(open_start)
+                .is_some_and(|(first, open_start)| open_start <= first)
     }
 
     fn add(&mut self, mut work: super::dispatcher::SinkWork) {
@@ -183,21 +185,21 @@ impl SinkBatcher {
         self.can_advance = true;
     }
 
-    fn cut(&mut self) -> (Vec<SinkRecord>, BatchBoundary) {
+    fn take_batch(&mut self) -> (Vec<SinkRecord>, BatchBoundary) {
         let fits = self.pending.len() <= self.messages_max && self.bytes <= self.bytes_max;
-        let at = if self.unique_by.is_none() && !self.transactions.is_empty() {
-            self.cut_at_transaction_end(fits && self.transactions.open_start().is_none())
+        let split_at = if self.unique_by.is_none() && !self.transactions.is_empty() {
+            self.transaction_split_index(fits && self.transactions.open_start().is_none())
         } else if fits && self.unique_by.is_none() {
             self.pending.len()
         } else {
-            self.cut_at()
+            self.batch_split_index()
         };
-        if at >= self.pending.len() {
+        if split_at >= self.pending.len() {
             self.can_advance = false;
             self.bytes = 0;
             return (std::mem::take(&mut self.pending), self.boundary.clone());
         }
-        let rest = self.pending.split_off(at);
+        let rest = self.pending.split_off(split_at);
         let records = std::mem::replace(&mut self.pending, rest);
         self.bytes -= size(&records);
         let boundary = boundary_between(&records, &self.pending);
@@ -205,65 +207,69 @@ impl SinkBatcher {
     }
 
     /// Returns a split index that avoids splitting any transaction that fits in a batch of its own.
-    fn cut_at_transaction_end(&self, fits: bool) -> usize {
+    fn transaction_split_index(&self, fits: bool) -> usize {
         if fits {
             return self.pending.len();
         }
-        let (mut bytes, mut whole) = (0, 0);
+        let (mut bytes, mut complete_len) = (0, 0);
         for (index, record) in self.pending.iter().enumerate() {
             bytes += record.message.size();
             let is_full = index >= self.messages_max || bytes > self.bytes_max;
-            if is_full && whole > 0 {
-                return whole;
+            if is_full && complete_len > 0 {
+                return complete_len;
             }
             if bytes > TRANSACTION_BYTES_MAX && index > 0 {
                 return split_index(&self.pending, index);
             }
             // The graph may turn one message into several records.
-            let ends = match self.pending.get(index + 1) {
+            let ends_transaction = match self.pending.get(index + 1) {
                 Some(next) => next.seq != record.seq && !self.transactions.spans(next.seq),
                 None => self.transactions.open_start().is_none(),
             };
-            if ends {
-                whole = index + 1;
+            if ends_transaction {
+                complete_len = index + 1;
             }
         }
-        if whole > 0 { whole } else { self.pending.len() }
+        if complete_len > 0 {
+            complete_len
+        } else {
+            self.pending.len()
+        }
     }
 
-    fn cut_at(&self) -> usize {
+    fn batch_split_index(&self) -> usize {
         let mut bytes = 0;
         let mut keys = HashSet::new();
-        let mut keyless = false;
+        let mut has_keyless = false;
         let key = |record: &SinkRecord| match self.unique_by {
             Some(SinkOrdering::Id) => Some(record.message.id.as_bytes().clone()),
             _ => record.message.key.clone(),
         };
         for (index, record) in self.pending.iter().enumerate() {
             bytes += record.message.size();
-            let full = index >= self.messages_max || (bytes > self.bytes_max && index > 0);
+            let is_full = index >= self.messages_max || (bytes > self.bytes_max && index > 0);
             let key = key(record);
-            let ordered = self.unique_by.is_some()
+            let conflicts = self.unique_by.is_some()
                 && index > 0
                 && match &key {
                     // I4: without a key, order is preserved across the whole stream.
                     None => true,
-                    Some(key) => keyless || keys.contains(key),
+                    Some(key) => has_keyless || keys.contains(key),
                 };
-            if full || ordered {
-                let at = split_index(&self.pending, index);
+            if is_full || conflicts {
+                let split_at = split_index(&self.pending, index);
                 // Records derived from one message are written together, unless two of them must
                 // not share a batch.
-                let is_same_message = !ordered && is_within_message(&self.pending, at);
+                let is_same_message = !conflicts && is_within_message(&self.pending, split_at);
                 return if is_same_message {
                     self.pending.len()
                 } else {
-                    at
+                    split_at
                 };
             }
             match key {
                 Some(key) if self.unique_by.is_some() => drop(keys.insert(key)),
-                _ => keyless = true,
+                _ => has_keyless = true,
             }
         }
         self.pending.len()
@@ -302,23 +308,23 @@ mod tests {
     }
 
     async fn batches(mut batcher: SinkBatcher) -> Vec<(usize, u64)> {
-        let mut steps = Vec::new();
+        let mut batches = Vec::new();
         while let Some(DeliveryAction::Write(records, boundary, _)) =
             batcher.next(None).await.unwrap()
         {
-            steps.push((records.len(), boundary.next));
+            batches.push((records.len(), boundary.next));
         }
-        steps
+        batches
     }
 
     #[tokio::test]
     async fn i3_cursor_passes_message_with_its_last_derived_record() {
         // Written together, regardless of the batch size.
-        let whole = batches(batcher(&[3, 3, 3, 4], 2, false)).await;
-        assert_eq!(whole, [(3, 4), (1, 10)]);
+        let together = batches(batcher(&[3, 3, 3, 4], 2, false)).await;
+        assert_eq!(together, [(3, 4), (1, 10)]);
         assert_eq!(batches(batcher(&[3, 3, 3], 1, false)).await, [(3, 10)]);
         // Split when two records with the same key must not share a batch.
-        let divided = batches(batcher(&[2, 3, 3], 100, true)).await;
-        assert_eq!(divided, [(1, 3), (1, 3), (1, 10)]);
+        let split = batches(batcher(&[2, 3, 3], 100, true)).await;
+        assert_eq!(split, [(1, 3), (1, 3), (1, 10)]);
     }
 }

@@ -55,8 +55,8 @@ struct BreakerHistory {
 
 #[derive(Clone, Copy, Debug)]
 struct BreakerPause {
-    since: Instant,
-    until: Instant,
+    started_at: Instant,
+    ends_at: Instant,
 }
 
 /// Permission to write the probe batch. Released on drop.
@@ -87,7 +87,7 @@ impl CircuitBreaker {
     pub(super) fn state(&self) -> BreakerState {
         match self.lock().pause {
             None => BreakerState::Closed,
-            Some(pause) if pause.until > Instant::now() => BreakerState::Open,
+            Some(pause) if pause.ends_at > Instant::now() => BreakerState::Open,
             Some(_) => BreakerState::HalfOpen,
         }
     }
@@ -98,19 +98,19 @@ impl CircuitBreaker {
         loop {
             let mut probe_finished = pin!(self.probe_finished.notified());
             probe_finished.as_mut().enable();
-            let until = {
+            let pause_end = {
                 let mut history = self.lock();
                 let pause = history.pause?;
-                let has_elapsed = pause.until <= Instant::now();
+                let has_elapsed = pause.ends_at <= Instant::now();
                 if has_elapsed && !history.is_probing {
                     history.is_probing = true;
                     return Some(BreakerProbePermit(self));
                 }
-                (!has_elapsed).then_some(pause.until)
+                (!has_elapsed).then_some(pause.ends_at)
             };
-            match until {
-                Some(until) => tokio::select! {
-                    () = sleep_until(until) => {}
+            match pause_end {
+                Some(pause_end) => tokio::select! {
+                    () = sleep_until(pause_end) => {}
                     () = probe_finished => {}
                 },
                 None => probe_finished.await,
@@ -125,7 +125,10 @@ impl CircuitBreaker {
         history.record(false);
         history.consecutive_failures = 0;
         // A response to a write from before the outage does not close the breaker.
-        if history.pause.is_some_and(|pause| started >= pause.since) {
+        if history
+            .pause
+            .is_some_and(|pause| started >= pause.started_at)
+        {
             history.pause = None;
             history.recent.clear();
             history.backoff.reset();
@@ -135,11 +138,14 @@ impl CircuitBreaker {
     }
 
     /// Records the failure of an operation started at the given time, and returns whether the
-    /// breaker is open. The pause lasts at least `wait`, or exactly `wait` if the flag is set.
+    /// breaker is open. The pause lasts at least `wait`, or exactly `wait` if `is_exact` is set.
     pub(super) fn record_failure(&self, started: Instant, wait: Duration, is_exact: bool) -> bool {
         let mut history = self.lock();
         history.record(true);
-        if history.pause.is_some_and(|pause| started < pause.since) {
+        if history
+            .pause
+            .is_some_and(|pause| started < pause.started_at)
+        {
             // The write was already in flight when the breaker opened, so it adds no information.
             return true;
         }
@@ -151,10 +157,10 @@ impl CircuitBreaker {
             return false;
         }
         let pause = history.backoff.next_delay();
-        let since = Instant::now();
+        let now = Instant::now();
         history.pause = Some(BreakerPause {
-            since,
-            until: since + if is_exact { wait } else { wait.max(pause) },
+            started_at: now,
+            ends_at: now + if is_exact { wait } else { wait.max(pause) },
         });
         true
     }
@@ -162,7 +168,7 @@ impl CircuitBreaker {
     /// Ends the pause, so that the next write probes the sink.
     pub(super) fn retry_now(&self) {
         if let Some(pause) = &mut self.lock().pause {
-            pause.until = Instant::now();
+            pause.ends_at = Instant::now();
         }
         self.probe_finished.notify_waiters();
     }
@@ -171,7 +177,7 @@ impl CircuitBreaker {
     pub(super) async fn wait_after_failure(&self, wait: Duration) {
         let pause = self.lock().pause;
         match pause {
-            Some(pause) => sleep_until(pause.until).await,
+            Some(pause) => sleep_until(pause.ends_at).await,
             None => sleep(wait).await,
         }
     }
@@ -192,7 +198,7 @@ impl BreakerHistory {
     fn is_failure_rate_exceeded(&self) -> bool {
         let recent = self.recent.iter();
         let failed = recent.filter(|(_, is_outage)| *is_outage).count();
-        let is_recent = |(at, _): &(Instant, bool)| at.elapsed() <= WINDOW_DURATION;
+        let is_recent = |(ended_at, _): &(Instant, bool)| ended_at.elapsed() <= WINDOW_DURATION;
         self.recent.len() >= WINDOW_WRITES
             && self.recent.front().is_some_and(is_recent)
             && failed * 2 >= WINDOW_WRITES

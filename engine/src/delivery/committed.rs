@@ -10,7 +10,7 @@ const CONSECUTIVE_NEW_MAX: usize = 100_000;
 /// Skips messages covered by the sink's committed offsets. After a crash, the source is re-read
 /// from a checkpoint that may predate the sink's last transaction, possibly in a different order.
 pub(super) struct CommittedFilter {
-    covers: Option<Arc<dyn SourceFactory>>,
+    comparer: Option<Arc<dyn SourceFactory>>,
     // No position covers another. Each is removed once the source has moved past it.
     positions: Vec<Position>,
     // Number of consecutive new messages.
@@ -21,25 +21,28 @@ impl CommittedFilter {
     pub(super) fn new(
         sink: &dyn Sink,
         factory: &dyn SinkFactory,
-        covers: Option<Arc<dyn SourceFactory>>,
+        comparer: Option<Arc<dyn SourceFactory>>,
     ) -> Self {
         let mut positions: Vec<Position> = Vec::new();
-        if let Some(covers) = &covers
+        if let Some(comparer) = &comparer
             && factory.repeats() == DeliveryGuarantee::Transactional
         {
             let committed = sink.committed();
-            for position in committed.iter().filter_map(|row| row.position.as_ref()) {
+            for position in committed
+                .iter()
+                .filter_map(|offset| offset.position.as_ref())
+            {
                 if !positions
                     .iter()
-                    .any(|stored| covered(&**covers, stored, position))
+                    .any(|stored| is_covered(&**comparer, stored, position))
                 {
-                    positions.retain(|stored| !covered(&**covers, position, stored));
+                    positions.retain(|stored| !is_covered(&**comparer, position, stored));
                     positions.push(position.clone());
                 }
             }
         }
         Self {
-            covers,
+            comparer,
             positions,
             consecutive_new: 0,
         }
@@ -47,32 +50,35 @@ impl CommittedFilter {
 
     /// Removes the records that the sink has already committed.
     pub(super) fn skip(&mut self, records: Vec<SinkRecord>) -> Vec<SinkRecord> {
-        let Some(covers) = self
-            .covers
+        let Some(comparer) = self
+            .comparer
             .as_deref()
             .filter(|_| !self.positions.is_empty())
         else {
             return records;
         };
-        let (count, mut fresh, mut last_position) = (records.len(), Vec::new(), None);
+        let (count, mut uncommitted, mut last_position) = (records.len(), Vec::new(), None);
         // A record without a position is skipped if everything up to the next record with a
         // position is committed.
         let mut is_prefix_committed = false;
         for record in records.into_iter().rev() {
             let mut is_committed = is_prefix_committed;
-            if let Some(at) = &record.message.position {
+            if let Some(record_position) = &record.message.position {
                 let mut stored = self.positions.iter();
-                is_prefix_committed = stored.clone().any(|stored| covered(covers, stored, at));
+                is_prefix_committed = stored
+                    .clone()
+                    .any(|stored| is_covered(comparer, stored, record_position));
                 is_committed = is_prefix_committed
-                    || stored.any(|stored| covers.holds(stored, at).unwrap_or(false));
-                last_position.get_or_insert_with(|| at.clone());
+                    || stored
+                        .any(|stored| comparer.holds(stored, record_position).unwrap_or(false));
+                last_position.get_or_insert_with(|| record_position.clone());
             }
             if !is_committed {
-                fresh.push(record);
+                uncommitted.push(record);
             }
         }
-        fresh.reverse();
-        self.consecutive_new = if fresh.len() == count {
+        uncommitted.reverse();
+        self.consecutive_new = if uncommitted.len() == count {
             self.consecutive_new + count
         } else {
             0
@@ -81,15 +87,15 @@ impl CommittedFilter {
             self.positions.clear();
         } else if let Some(last_position) = last_position {
             self.positions
-                .retain(|stored| !covered(covers, &last_position, stored));
+                .retain(|stored| !is_covered(comparer, &last_position, stored));
         }
-        fresh
+        uncommitted
     }
 }
 
 /// A position that cannot be compared covers nothing: the message is written again, never skipped.
-fn covered(covers: &dyn SourceFactory, position: &Position, other: &Position) -> bool {
-    covers.covers(position, other).unwrap_or(false)
+fn is_covered(comparer: &dyn SourceFactory, position: &Position, other: &Position) -> bool {
+    comparer.covers(position, other).unwrap_or(false)
 }
 
 #[cfg(test)]
@@ -145,15 +151,15 @@ mod tests {
         }
     }
 
-    fn at(read: [u64; 2], last: usize) -> Position {
+    fn position_at(read: [u64; 2], last: usize) -> Position {
         Position::encode(1, &TwoFileOffsets { read, last })
     }
 
     #[test]
     fn skips_committed_messages_when_files_are_read_in_different_order() {
         let mut filter = CommittedFilter {
-            covers: Some(Arc::new(TwoFileFactory)),
-            positions: vec![at([2, 2], 1)],
+            comparer: Some(Arc::new(TwoFileFactory)),
+            positions: vec![position_at([2, 2], 1)],
             consecutive_new: 0,
         };
         // The first file has grown in the meantime and is read to the end before the second.
@@ -167,12 +173,12 @@ mod tests {
         ];
         let records = order.into_iter().zip(0..).map(|((read, last), seq)| {
             let mut message = Message::new(format!("{read:?}"), Payload::from(Vec::new()));
-            message.position = Some(at(read, last));
+            message.position = Some(position_at(read, last));
             SinkRecord { seq, message }
         });
-        let fresh = filter.skip(records.collect());
-        let fresh: Vec<u64> = fresh.iter().map(|record| record.seq).collect();
-        assert_eq!(fresh, [2, 5]);
+        let uncommitted = filter.skip(records.collect());
+        let uncommitted: Vec<u64> = uncommitted.iter().map(|record| record.seq).collect();
+        assert_eq!(uncommitted, [2, 5]);
         assert!(filter.positions.is_empty());
     }
 }

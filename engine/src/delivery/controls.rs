@@ -9,7 +9,7 @@ use tokio::sync::{Notify, watch};
 pub(super) struct SinkControls {
     paused: watch::Sender<bool>,
     /// All messages below this sequence number are skipped.
-    skipped: AtomicU64,
+    skip_until: AtomicU64,
     retry_requested: Notify,
 }
 
@@ -42,10 +42,10 @@ impl SinkControls {
 
     /// Skips all messages below `until`.
     pub(super) fn skip(&self, until: u64) {
-        self.skipped.fetch_max(until, Relaxed);
+        self.skip_until.fetch_max(until, Relaxed);
     }
 
-    pub(super) fn skipped(&self) -> u64 {
-        self.skipped.load(Relaxed)
+    pub(super) fn skip_until(&self) -> u64 {
+        self.skip_until.load(Relaxed)
     }
 }

@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl SinkDelivery {
-    /// Advances the cursor past messages lost to log damage, once a durable dead letter records
+    /// Advances the cursor past messages lost to log corruption, once a durable dead letter records
     /// them.
     pub(super) async fn skip_lost(&self, range: &LostRange) -> Result<(), StopReason> {
         self.record_lost(range).await?;
@@ -23,7 +23,7 @@ impl SinkDelivery {
         Ok(())
     }
 
-    /// Writes a dead letter for messages lost to log damage.
+    /// Writes a dead letter for messages lost to log corruption.
     pub(super) async fn record_lost(&self, range: &LostRange) -> Result<(), StopReason> {
         let entry = self.lost_range_entry(range);
         self.progress.exclude(range.from..range.to);
@@ -42,20 +42,20 @@ impl SinkDelivery {
 
     pub(super) fn dead_letter_entry(
         &self,
-        attempt: PendingRecord,
+        pending: PendingRecord,
         kind: ErrorKind,
         reason: &str,
     ) -> dead_letter::DeadLetterEntry {
-        let seq = attempt.record.seq;
+        let seq = pending.record.seq;
         self.progress.exclude(seq..seq + 1);
         dead_letter::DeadLetterEntry {
             replay_of: self.buffer.replay_of(seq),
-            message: attempt.record.message,
+            message: pending.record.message,
             origin: DeadLetterOrigin::Sink(self.id.clone()),
             sinks: vec![self.id.clone()],
             kind: Text::from_static(kind.name()),
             reason: reason.to_owned(),
-            attempts: attempt.rejections.max(1),
+            attempts: pending.rejections.max(1),
             time_ms: clock::now_ms(),
         }
     }

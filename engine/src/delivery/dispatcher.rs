@@ -67,11 +67,11 @@ pub(crate) struct SinkWork {
 impl SinkWork {
     /// Creates the work for lost messages. A sink's cursor passes them only after a dead letter is
     /// written (I3).
-    fn lost(hole: LostRange) -> Self {
+    fn lost(lost_range: LostRange) -> Self {
         Self {
-            next: hole.to,
-            boundaries: TransactionBoundaries::ended(hole.to),
-            lost: Some(hole),
+            next: lost_range.to,
+            boundaries: TransactionBoundaries::ended(lost_range.to),
+            lost: Some(lost_range),
             ..Self::default()
         }
     }
@@ -97,14 +97,14 @@ impl Dispatcher {
             if end.borrow_and_update().is_some_and(|end| next >= end) {
                 return Ok(());
             }
-            let found = tokio::select! {
-                found = self.reader.next() => found?,
+            let read = tokio::select! {
+                read = self.reader.next() => read?,
                 changed = end.changed() => match changed {
                     Ok(()) => continue,
                     Err(_) => return Ok(()),
                 },
             };
-            match found {
+            match read {
                 BufferRead::Entries(mut entries) => {
                     while !entries.is_empty() {
                         let rest = entries.split_off(self.evaluator.chunk_len(&entries));
@@ -114,9 +114,9 @@ impl Dispatcher {
                         entries = rest;
                     }
                 }
-                BufferRead::Lost(hole) => {
-                    let sinks = self.membership.claim(hole.to);
-                    let work = (0..self.queues.len()).map(|_| SinkWork::lost(hole.clone()));
+                BufferRead::Lost(lost_range) => {
+                    let sinks = self.membership.claim(lost_range.to);
+                    let work = (0..self.queues.len()).map(|_| SinkWork::lost(lost_range.clone()));
                     self.dispatch(work.collect(), sinks).await;
                 }
             }

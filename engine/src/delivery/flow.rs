@@ -18,7 +18,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct FlowControl {
     breaker: CircuitBreaker,
-    size: AdaptiveBatchSize,
+    batch_size: AdaptiveBatchSize,
     /// Whether messages wait for the whole duration of an outage.
     waits_for_recovery: bool,
     controls: SinkControls,
@@ -28,7 +28,7 @@ impl FlowControl {
     pub(crate) fn new(plan: &DeliveryPlan) -> Self {
         Self {
             breaker: CircuitBreaker::new(plan.retry.interval_max()),
-            size: AdaptiveBatchSize::new(plan.batch.messages),
+            batch_size: AdaptiveBatchSize::new(plan.batch.messages),
             waits_for_recovery: plan.on_outage == OnOutage::Wait,
             controls: SinkControls::default(),
         }
@@ -38,7 +38,7 @@ impl FlowControl {
     pub(crate) fn snapshot(&self) -> SinkFlow {
         SinkFlow {
             breaker: self.breaker.state(),
-            batch_messages: self.size.current(),
+            batch_messages: self.batch_size.current(),
             is_paused: self.controls.is_paused(),
         }
     }
@@ -61,13 +61,13 @@ impl FlowControl {
     }
 
     /// Returns the sequence number below which all messages are skipped.
-    pub(super) fn skipped(&self) -> u64 {
-        self.controls.skipped()
+    pub(super) fn skip_until(&self) -> u64 {
+        self.controls.skip_until()
     }
 
     /// Returns the current maximum number of messages per batch.
     pub(super) fn batch_messages(&self) -> usize {
-        self.size.current()
+        self.batch_size.current()
     }
 
     /// Waits until the sink may be written to. For a probe, returns the permit and the number of
@@ -77,7 +77,7 @@ impl FlowControl {
         let probe = self.breaker.admit().await?;
         // A sink that gives up on messages during an outage keeps its batches whole.
         let probe_size = if self.waits_for_recovery {
-            self.size.current()
+            self.batch_size.current()
         } else {
             usize::MAX
         };
@@ -86,7 +86,7 @@ impl FlowControl {
 
     /// Records that the sink accepted messages in a write started at the given time.
     pub(super) fn record_success(&self, messages: usize, started: Instant) {
-        self.size.record_latency(messages, started.elapsed());
+        self.batch_size.record_latency(messages, started.elapsed());
         self.breaker.record_response(started);
     }
 
@@ -97,7 +97,7 @@ impl FlowControl {
 
     /// Records that the sink rejected a whole batch.
     pub(super) fn record_rejection(&self, messages: usize) {
-        self.size.record_rejection(messages);
+        self.batch_size.record_rejection(messages);
     }
 
     /// Records the failure of an operation started at the given time, then waits for `wait` or
@@ -108,7 +108,7 @@ impl FlowControl {
             .record_failure(started, wait, !self.waits_for_recovery)
             && self.waits_for_recovery
         {
-            self.size.record_outage();
+            self.batch_size.record_outage();
         }
         tokio::select! {
             () = self.breaker.wait_after_failure(wait) => {}

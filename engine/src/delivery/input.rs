@@ -35,14 +35,14 @@ impl WriterInput {
         }
     }
 
-    /// Returns the next work item if one arrives before `until`.
+    /// Returns the next work item if one arrives before `deadline`.
     pub(super) async fn next_until(
         &mut self,
-        until: Option<Instant>,
+        deadline: Option<Instant>,
     ) -> Result<Option<SinkWork>, StopReason> {
         match self {
-            Self::Whole(feed) => feed.next_until(until).await,
-            Self::Lane(lane) => Ok(lane.next_until(until).await),
+            Self::Whole(feed) => feed.next_until(deadline).await,
+            Self::Lane(lane) => Ok(lane.next_until(deadline).await),
         }
     }
 

@@ -78,8 +78,8 @@ impl LaneProgress {
         for record in records {
             let size = record.message.size();
             state.bytes += size;
-            if let Some(open) = state.in_flight.get_mut(lane) {
-                open.push_back((record.seq, size));
+            if let Some(queue) = state.in_flight.get_mut(lane) {
+                queue.push_back((record.seq, size));
             }
         }
     }
@@ -101,8 +101,8 @@ impl LaneProgress {
     pub(super) fn finish(&self, lane: usize, next: u64) {
         let mut state = self.lock();
         let mut freed = 0;
-        if let Some(open) = state.in_flight.get_mut(lane) {
-            while let Some((_, size)) = open.pop_front_if(|(seq, _)| *seq < next) {
+        if let Some(queue) = state.in_flight.get_mut(lane) {
+            while let Some((_, size)) = queue.pop_front_if(|(seq, _)| *seq < next) {
                 freed += size;
             }
         }
@@ -111,14 +111,16 @@ impl LaneProgress {
     }
 
     fn advance_cursor(&self, state: &mut LaneProgressState) {
-        let first = state.in_flight.iter().filter_map(|open| open.front());
-        let next = first.fold(state.end, |next, (seq, _)| next.min(*seq));
+        let heads = state.in_flight.iter().filter_map(|queue| queue.front());
+        let next = heads.fold(state.end, |next, (seq, _)| next.min(*seq));
         if next > state.next {
             state.next = next;
             let mut position = None;
-            while let Some((_, passed)) = state.positions.pop_front_if(|(after, _)| *after <= next)
+            while let Some((_, passed_position)) = state
+                .positions
+                .pop_front_if(|(next_seq, _)| *next_seq <= next)
             {
-                source_position::merge(&mut position, &passed);
+                source_position::merge(&mut position, &passed_position);
             }
             // I3: no lane has an unfinished message below this point.
             self.progress
@@ -182,8 +184,8 @@ mod tests {
             bytes: 1 << 20,
             wait_ms: 0,
         };
-        let prefix = LaneProgress::new(0, progress.clone(), lanes, 0, &batch);
-        (progress, prefix)
+        let tracker = LaneProgress::new(0, progress.clone(), lanes, 0, &batch);
+        (progress, tracker)
     }
 
     fn records(seqs: &[u64]) -> Vec<SinkRecord> {
@@ -196,23 +198,23 @@ mod tests {
 
     #[test]
     fn i3_cursor_follows_contiguous_prefix_of_all_lanes() {
-        let (progress, prefix) = new_tracker(3);
-        prefix.register(0, &records(&[0, 3, 5]));
-        prefix.register(1, &records(&[1, 2]));
-        for at in [1, 3, 6] {
-            prefix.record_position(at, Position::encode(1, &LaneTestOffset(at)));
+        let (progress, tracker) = new_tracker(3);
+        tracker.register(0, &records(&[0, 3, 5]));
+        tracker.register(1, &records(&[1, 2]));
+        for next in [1, 3, 6] {
+            tracker.record_position(next, Position::encode(1, &LaneTestOffset(next)));
         }
         // Sequence numbers 4, 6 and above were filtered out.
-        prefix.mark_dispatched(9);
-        prefix.finish(1, 3);
+        tracker.mark_dispatched(9);
+        tracker.finish(1, 3);
         assert_eq!(progress.low().next, 0);
-        prefix.finish(0, 1);
+        tracker.finish(0, 1);
         let low = progress.low();
         assert_eq!(low.next, 3);
         assert_eq!(low.position, Some(Position::encode(1, &LaneTestOffset(3))));
-        prefix.finish(0, 4);
+        tracker.finish(0, 4);
         assert_eq!(progress.low().next, 5);
-        prefix.finish(0, 6);
+        tracker.finish(0, 6);
         let low = progress.low();
         assert_eq!(low.next, 9);
         assert_eq!(low.position, Some(Position::encode(1, &LaneTestOffset(6))));
@@ -220,27 +222,27 @@ mod tests {
 
     #[test]
     fn i3_records_of_one_message_are_passed_together() {
-        let (progress, prefix) = new_tracker(2);
-        prefix.register(0, &records(&[0, 1]));
-        prefix.register(1, &records(&[1, 1]));
-        prefix.mark_dispatched(2);
-        prefix.finish(0, 2);
+        let (progress, tracker) = new_tracker(2);
+        tracker.register(0, &records(&[0, 1]));
+        tracker.register(1, &records(&[1, 1]));
+        tracker.mark_dispatched(2);
+        tracker.finish(0, 2);
         assert_eq!(progress.low().next, 1);
-        prefix.finish(1, 2);
+        tracker.finish(1, 2);
         assert_eq!(progress.low().next, 2);
     }
 
     #[tokio::test(start_paused = true)]
     async fn i9_lead_of_fastest_lane_is_bounded() {
-        let (_, prefix) = new_tracker(2);
-        prefix.register(0, &records(&[0]));
-        prefix.mark_dispatched(AHEAD_MAX - 1);
-        prefix.wait_for_capacity().await;
-        prefix.mark_dispatched(AHEAD_MAX);
-        let waits = timeout(Duration::from_mins(1), prefix.wait_for_capacity()).await;
-        assert!(waits.is_err());
-        prefix.finish(0, 1);
-        prefix.wait_for_capacity().await;
-        prefix.wait_until_idle().await;
+        let (_, tracker) = new_tracker(2);
+        tracker.register(0, &records(&[0]));
+        tracker.mark_dispatched(AHEAD_MAX - 1);
+        tracker.wait_for_capacity().await;
+        tracker.mark_dispatched(AHEAD_MAX);
+        let result = timeout(Duration::from_mins(1), tracker.wait_for_capacity()).await;
+        assert!(result.is_err());
+        tracker.finish(0, 1);
+        tracker.wait_for_capacity().await;
+        tracker.wait_until_idle().await;
     }
 }

@@ -54,10 +54,10 @@ impl LaneReceiver {
         self.queue.recv().await
     }
 
-    pub(super) async fn next_until(&mut self, until: Option<Instant>) -> Option<SinkWork> {
-        match until {
+    pub(super) async fn next_until(&mut self, deadline: Option<Instant>) -> Option<SinkWork> {
+        match deadline {
             None => self.queue.try_recv().ok(),
-            Some(until) => tokio::time::timeout_at(until, self.queue.recv())
+            Some(deadline) => tokio::time::timeout_at(deadline, self.queue.recv())
                 .await
                 .ok()?,
         }
@@ -152,9 +152,9 @@ impl LaneWriter {
         if lane.next().await.is_none() {
             return Ok(());
         }
-        let terms = delivery.factory.terms();
+        let capabilities = delivery.factory.terms();
         let partial = delivery.factory.spec().partial;
-        let mut batcher = SinkBatcher::new(lane, &delivery.plan, partial, terms);
+        let mut batcher = SinkBatcher::new(lane, &delivery.plan, partial, capabilities);
         let mut unconfirmed = UnconfirmedWrites::new(None, delivery.backoff());
         let Some(mut sink) = delivery.open().await? else {
             return Ok(());

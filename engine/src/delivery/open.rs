@@ -11,20 +11,24 @@ use crate::{
 };
 
 impl SinkDelivery {
-    /// Rewinds a transactional sink whose committed offset comes from a later state of the log, so
-    /// that it accepts the reused sequence numbers (I3).
+    /// Rewinds a transactional sink whose committed offset is ahead of the log, for example after a
+    /// restore from backup, so that it accepts the reused sequence numbers (I3).
     pub(super) async fn reconcile_offset(&self, sink: &mut dyn Sink) -> Result<(), StopReason> {
         let WorkflowBuffer::File(buffer) = &self.buffer else {
             return Ok(());
         };
         let stream = &self.context.stream;
-        let Some(end) = sink_watermark::end_of(buffer.log(), &self.workflow, &self.id, stream)
+        let Some(end) =
+            sink_watermark::end_at_close(buffer.log(), &self.workflow, &self.id, stream)
         else {
             return Ok(());
         };
         let mut committed = sink.committed().iter();
-        let offset = committed.find(|row| row.stream == *stream);
-        if let Some(last) = offset.map(|row| row.last).filter(|last| *last >= end) {
+        let offset = committed.find(|committed_offset| committed_offset.stream == *stream);
+        if let Some(last) = offset
+            .map(|committed_offset| committed_offset.last)
+            .filter(|last| *last >= end)
+        {
             tracing::warn!(
                 workflow = %self.workflow, sink = %self.id, last, end,
                 "the sink's committed offset is ahead of the log because the data directory was \
@@ -39,12 +43,12 @@ impl SinkDelivery {
                 started = Instant::now();
             }
         }
-        // Remove the marker before the first write, after which the sink may legitimately hold
-        // these sequence numbers.
+        // Remove the buffer end recorded at the sink's last close. This must precede the first
+        // write, after which the sink may legitimately hold these sequence numbers.
         let mut backoff = self.backoff();
         loop {
             match buffer
-                .remove_register(&keys::closed(&self.workflow, &self.id))
+                .remove_register(&keys::sink_watermark(&self.workflow, &self.id))
                 .await
             {
                 Ok(()) => return Ok(()),
@@ -81,7 +85,7 @@ impl SinkDelivery {
             let opened = tokio::select! {
                 biased;
                 opened = attempt => opened?,
-                () = self.halt.idle() => return Ok(None),
+                () = self.shutdown.wait_until_drained() => return Ok(None),
             };
             if opened.is_some() {
                 self.status.set_lane_error(self.sink_lane(), None);

@@ -10,29 +10,29 @@ impl SinkDelivery {
     /// enabled. Otherwise the replay would overwrite them with an older value.
     pub(super) async fn enforce_key_order(
         &self,
-        part: &mut PendingBatch,
+        batch: &mut PendingBatch,
     ) -> Result<(), StopReason> {
-        let letters = self.dead_letters.as_ref();
-        let Some(letters) = letters.filter(|letters| !letters.key_queues().is_idle()) else {
+        let queue = self.dead_letters.as_ref();
+        let Some(queue) = queue.filter(|queue| !queue.key_queues().is_idle()) else {
             return Ok(());
         };
         let mut waiting = Vec::new();
-        for attempt in part.drain() {
-            let seq = attempt.record.seq;
-            let message = &attempt.record.message;
+        for pending in batch.drain() {
+            let seq = pending.record.seq;
+            let message = &pending.record.message;
             let replay_of = || self.buffer.replay_of(seq);
-            let Some(blocker) = letters
+            let Some(blocker) = queue
                 .key_queues()
                 .find_blocker(&self.id, seq, message, replay_of)
             else {
-                part.push(attempt);
+                batch.push(pending);
                 continue;
             };
             let reason = format!(
                 "waiting for dead letter {}, which has the same key",
                 blocker.seq
             );
-            let mut entry = self.dead_letter_entry(attempt, ErrorKind::Rejected, &reason);
+            let mut entry = self.dead_letter_entry(pending, ErrorKind::Rejected, &reason);
             entry.kind = Text::from_static(WAITS);
             entry.time_ms = entry.time_ms.max(blocker.since_ms);
             waiting.push(entry);

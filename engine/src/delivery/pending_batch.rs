@@ -79,13 +79,13 @@ impl PendingBatch {
     /// Splits the batch into one per sequence number, in reverse order.
     pub(super) fn into_isolated(mut self) -> Vec<Self> {
         self.is_isolated = true;
-        let (mut whole, mut isolated) = (vec![self], Vec::new());
-        while let Some(part) = whole.pop() {
-            if part.is_divisible() {
-                let (first, second) = part.bisect();
-                whole.extend([first, second]);
+        let (mut stack, mut isolated) = (vec![self], Vec::new());
+        while let Some(batch) = stack.pop() {
+            if batch.is_divisible() {
+                let (first, second) = batch.bisect();
+                stack.extend([first, second]);
             } else {
-                isolated.push(part);
+                isolated.push(batch);
             }
         }
         isolated
@@ -103,7 +103,7 @@ impl PendingBatch {
     }
 
     /// Moves the records into a sink batch. [`PendingBatch::restore`] restores them.
-    pub(super) fn lend(&mut self, stream: &Text, epoch: u64) -> Batch {
+    pub(super) fn take_as_sink_batch(&mut self, stream: &Text, epoch: u64) -> Batch {
         let first = self.records.first().map_or(0, |record| record.seq);
         let token = BatchToken {
             stream: stream.clone(),
@@ -154,9 +154,9 @@ impl PendingBatch {
             .map(|(record, rejections)| PendingRecord { record, rejections })
     }
 
-    pub(super) fn push(&mut self, attempt: PendingRecord) {
-        self.records.push(attempt.record);
-        self.rejections.push(attempt.rejections);
+    pub(super) fn push(&mut self, pending: PendingRecord) {
+        self.records.push(pending.record);
+        self.rejections.push(pending.rejections);
     }
 
     /// Returns whether the batch can be bisected. Records with the same sequence number stay
@@ -168,8 +168,8 @@ impl PendingBatch {
 
     /// Splits the batch in half.
     pub(super) fn bisect(self) -> (Self, Self) {
-        let at = split_index(&self.records, self.records.len() / 2);
-        self.split_at(at)
+        let index = split_index(&self.records, self.records.len() / 2);
+        self.split_at(index)
     }
 
     /// Splits off a leading batch of about `messages` records, if there are more than that.
@@ -178,26 +178,26 @@ impl PendingBatch {
         if self.records.len() <= messages || !self.is_divisible() {
             return (self, None);
         }
-        let mut at = split_index(&self.records, messages);
+        let mut index = split_index(&self.records, messages);
         if !self.transactions.is_empty() {
-            let ends = |at: &usize| {
-                !is_within_message(&self.records, *at)
-                    && !self.transactions.spans(self.records[*at].seq)
+            let is_boundary = |index: &usize| {
+                !is_within_message(&self.records, *index)
+                    && !self.transactions.spans(self.records[*index].seq)
             };
-            match (at..self.records.len()).find(ends) {
-                Some(end) => at = end,
+            match (index..self.records.len()).find(is_boundary) {
+                Some(end) => index = end,
                 None => return (self, None),
             }
         }
-        let (first, rest) = self.split_at(at);
+        let (first, rest) = self.split_at(index);
         (first, Some(rest))
     }
 
     /// Splits the batch in two. The first half's boundary follows its own last message.
-    fn split_at(mut self, at: usize) -> (Self, Self) {
+    fn split_at(mut self, index: usize) -> (Self, Self) {
         let second = Self {
-            records: self.records.split_off(at),
-            rejections: self.rejections.split_off(at),
+            records: self.records.split_off(index),
+            rejections: self.rejections.split_off(index),
             boundary: self.boundary,
             transactions: self.transactions.clone(),
             is_isolated: self.is_isolated,
@@ -238,32 +238,32 @@ pub(super) fn boundary_between(records: &[SinkRecord], rest: &[SinkRecord]) -> B
     if last.seq != next.seq {
         return boundary_after(records);
     }
-    let whole = records.partition_point(|record| record.seq < next.seq);
+    let complete_len = records.partition_point(|record| record.seq < next.seq);
     BatchBoundary {
         next: next.seq,
-        ..boundary_after(&records[..whole])
+        ..boundary_after(&records[..complete_len])
     }
 }
 
 /// Returns whether an index falls between two records derived from the same message.
-pub(super) fn is_within_message(records: &[SinkRecord], at: usize) -> bool {
-    at > 0 && at < records.len() && records[at - 1].seq == records[at].seq
+pub(super) fn is_within_message(records: &[SinkRecord], index: usize) -> bool {
+    index > 0 && index < records.len() && records[index - 1].seq == records[index].seq
 }
 
 /// Adjusts a split index so that records with the same sequence number stay together. A sink that
 /// deduplicates by sequence number would otherwise treat the second half as duplicates.
 pub(super) fn split_index(records: &[SinkRecord], preferred: usize) -> usize {
-    let mut at = preferred.max(1);
-    while is_within_message(records, at) {
-        at += 1;
+    let mut index = preferred.max(1);
+    while is_within_message(records, index) {
+        index += 1;
     }
-    if at >= records.len() {
-        at = preferred;
-        while at > 1 && is_within_message(records, at) {
-            at -= 1;
+    if index >= records.len() {
+        index = preferred;
+        while index > 1 && is_within_message(records, index) {
+            index -= 1;
         }
     }
-    at
+    index
 }
 
 #[cfg(test)]
@@ -286,27 +286,27 @@ mod tests {
             next: 10,
             position: None,
         };
-        let lengths = |part: PendingBatch| {
-            let (first, rest) = part.split_leading(2);
+        let lengths = |batch: PendingBatch| {
+            let (first, rest) = batch.split_leading(2);
             (first.len(), rest.map(|rest| rest.len()))
         };
-        let part = || PendingBatch::new(records(&[1, 2, 3, 4, 5]), end());
+        let batch = || PendingBatch::new(records(&[1, 2, 3, 4, 5]), end());
         let transactions = |last: u64| {
             let mut transactions = TransactionBoundaries::default();
             (1..=last).for_each(|seq| transactions.record(seq, seq == last));
             transactions
         };
-        assert_eq!(lengths(part()), (2, Some(3)));
+        assert_eq!(lengths(batch()), (2, Some(3)));
         assert_eq!(
-            lengths(part().with_transactions(transactions(5))),
+            lengths(batch().with_transactions(transactions(5))),
             (5, None)
         );
         assert_eq!(
-            lengths(part().with_transactions(transactions(4))),
+            lengths(batch().with_transactions(transactions(4))),
             (4, Some(1))
         );
-        let one = PendingBatch::new(records(&[1, 1, 1]), end());
-        assert_eq!(lengths(one), (3, None));
+        let single_message = PendingBatch::new(records(&[1, 1, 1]), end());
+        assert_eq!(lengths(single_message), (3, None));
         let few = PendingBatch::new(records(&[1, 2]), end());
         assert_eq!(lengths(few), (2, None));
     }
@@ -318,7 +318,13 @@ mod tests {
             position: None,
         };
         let (first, second) = PendingBatch::new(records(&[1, 2, 2, 2, 3]), end.clone()).bisect();
-        let seqs = |part: &PendingBatch| part.records.iter().map(|r| r.seq).collect::<Vec<_>>();
+        let seqs = |batch: &PendingBatch| {
+            batch
+                .records
+                .iter()
+                .map(|record| record.seq)
+                .collect::<Vec<_>>()
+        };
         assert_eq!((seqs(&first), seqs(&second)), (vec![1, 2, 2, 2], vec![3]));
         assert_eq!((first.mark().next, second.mark().next), (3, 10));
         let (first, second) = PendingBatch::new(records(&[1, 2, 2]), end.clone()).bisect();

@@ -26,8 +26,8 @@ pub(crate) struct StartupProbes {
 /// The connectors that have responded so far.
 #[derive(Clone, Debug, Default)]
 struct StartupProbeResults {
-    source: bool,
-    sinks: usize,
+    is_source_ready: bool,
+    ready_sinks: usize,
     // Last error of each connector that has not responded yet.
     failures: BTreeMap<String, String>,
 }
@@ -55,7 +55,7 @@ impl StartupProbes {
     }
 
     /// Waits until the source and at least one sink respond. Returns `false` if stopped.
-    pub(crate) async fn source(&self, id: &str, source: &dyn SourceFactory) -> bool {
+    pub(crate) async fn wait_for_source(&self, id: &str, source: &dyn SourceFactory) -> bool {
         let probe = || async {
             match source.probe().await {
                 // Retrying cannot help. Opening the source at its position either succeeds or
@@ -66,26 +66,33 @@ impl StartupProbes {
         };
         self.probe_until_ok(StartupProbeTarget::Source(id), probe)
             .await
-            && self.until(|results| results.sinks > 0).await
+            && self.wait_until(|results| results.ready_sinks > 0).await
     }
 
     /// Waits until a sink responds. Returns `false` if stopped.
-    pub(crate) async fn sink(&self, index: usize, id: &str, sink: &dyn SinkFactory) -> bool {
+    pub(crate) async fn wait_for_sink(
+        &self,
+        index: usize,
+        id: &str,
+        sink: &dyn SinkFactory,
+    ) -> bool {
         self.probe_until_ok(StartupProbeTarget::Sink(index, id), || sink.probe())
             .await
     }
 
     /// Waits until `sinks` sinks respond, and the source too if `source` is set. Returns `false` if
     /// stopped.
-    pub(crate) async fn ready(&self, source: bool, sinks: usize) -> bool {
-        self.until(|results| results.sinks >= sinks && (results.source || !source))
-            .await
+    pub(crate) async fn wait_until_ready(&self, source: bool, sinks: usize) -> bool {
+        self.wait_until(|results| {
+            results.ready_sinks >= sinks && (results.is_source_ready || !source)
+        })
+        .await
     }
 
-    async fn until(&self, is_ready: impl Fn(&StartupProbeResults) -> bool) -> bool {
+    async fn wait_until(&self, is_ready: impl Fn(&StartupProbeResults) -> bool) -> bool {
         let mut results = self.results.subscribe();
         tokio::select! {
-            waited = results.wait_for(is_ready) => waited.is_ok(),
+            result = results.wait_for(is_ready) => result.is_ok(),
             () = drain_requested(self.drain.clone()) => false,
         }
     }
@@ -99,9 +106,9 @@ impl StartupProbes {
             // A concurrent stop waits for the result, so that a reachable sink still receives the
             // buffered messages.
             let result = with_timeout(probe()).await;
-            let done = result.is_ok();
+            let is_ok = result.is_ok();
             self.record(target, result);
-            if done {
+            if is_ok {
                 return true;
             }
             tokio::select! {
@@ -134,11 +141,11 @@ impl StartupProbes {
             match (failure, target) {
                 (Some(failure), _) => drop(results.failures.insert(name, failure)),
                 (None, StartupProbeTarget::Source(_)) => {
-                    results.source = true;
+                    results.is_source_ready = true;
                     results.failures.remove(&name);
                 }
                 (None, StartupProbeTarget::Sink(..)) => {
-                    results.sinks += 1;
+                    results.ready_sinks += 1;
                     results.failures.remove(&name);
                 }
             }

@@ -32,48 +32,48 @@ impl SinkDelivery {
 
     /// Returns the batches to write, in reverse order. A batch that keeps crashing the process is
     /// split into single records.
-    pub(super) fn isolate(&self, part: PendingBatch) -> Vec<PendingBatch> {
-        let watch = self.crash_watch_for(part.records());
+    pub(super) fn isolate(&self, batch: PendingBatch) -> Vec<PendingBatch> {
+        let watch = self.crash_watch_for(batch.records());
         let Some(watch) = watch.filter(|watch| watch.has_suspects()) else {
-            return vec![part];
+            return vec![batch];
         };
         // A source transaction is split only on conclusive evidence.
-        let is_sufficient = if part.has_transactions() {
+        let is_sufficient = if batch.has_transactions() {
             CrashEvidence::is_conclusive
         } else {
             CrashEvidence::needs_isolation
         };
-        let batch_evidence = watch.evidence(self.batch_key(watch, part.records()));
+        let batch_evidence = watch.evidence(self.batch_key(watch, batch.records()));
         let evidence = |record| watch.evidence(self.crash_key(watch, record));
-        let mut record_evidence = part.records().iter().filter_map(evidence);
+        let mut record_evidence = batch.records().iter().filter_map(evidence);
         if batch_evidence.is_some_and(is_sufficient)
             || record_evidence.any(CrashEvidence::needs_isolation)
         {
-            return part.into_isolated();
+            return batch.into_isolated();
         }
-        vec![part]
+        vec![batch]
     }
 
     /// Dead-letters a single-record batch that is known to crash the process.
-    pub(super) async fn quarantine(&self, part: &mut PendingBatch) -> Result<(), StopReason> {
+    pub(super) async fn quarantine(&self, batch: &mut PendingBatch) -> Result<(), StopReason> {
         let Some(watch) = self
-            .crash_watch_for(part.records())
-            .filter(|_| !part.is_divisible())
+            .crash_watch_for(batch.records())
+            .filter(|_| !batch.is_divisible())
         else {
             return Ok(());
         };
-        let evidence = watch.evidence(self.crash_key(watch, &part.records()[0]));
+        let evidence = watch.evidence(self.crash_key(watch, &batch.records()[0]));
         let Some(evidence) = evidence.filter(|evidence| evidence.is_conclusive()) else {
             return Ok(());
         };
         let reason = evidence.reason();
-        let letters = part.drain().map(|attempt| {
-            let mut entry = self.dead_letter_entry(attempt, ErrorKind::Internal, &reason);
+        let entries = batch.drain().map(|pending| {
+            let mut entry = self.dead_letter_entry(pending, ErrorKind::Internal, &reason);
             entry.kind = Text::from_static(QUARANTINED);
             entry.attempts = evidence.crashes().into();
             entry
         });
-        self.dead_letter(letters.collect()).await
+        self.dead_letter(entries.collect()).await
     }
 
     /// Writes a batch. After a crash, a further crash during the write counts against the batch.

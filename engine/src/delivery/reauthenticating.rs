@@ -76,15 +76,15 @@ impl ReauthenticatingSink {
 #[async_trait]
 impl Sink for ReauthenticatingSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        let written = self.current().await?.write(batch).await;
-        self.has_unconfirmed |= written.is_ok() && self.factory.terms().confirms_later.is_some();
-        self.observe(written)
+        let result = self.current().await?.write(batch).await;
+        self.has_unconfirmed |= result.is_ok() && self.factory.terms().confirms_later.is_some();
+        self.observe(result)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        let flushed = self.current().await?.flush().await;
-        self.has_unconfirmed &= flushed.is_err();
-        self.observe(flushed)
+        let result = self.current().await?.flush().await;
+        self.has_unconfirmed &= result.is_err();
+        self.observe(result)
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
@@ -102,7 +102,7 @@ impl Sink for ReauthenticatingSink {
     }
 
     async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
-        let rewound = self.current().await?.rewind(last).await;
-        self.observe(rewound)
+        let result = self.current().await?.rewind(last).await;
+        self.observe(result)
     }
 }

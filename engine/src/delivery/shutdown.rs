@@ -21,7 +21,7 @@ pub(crate) struct SinkShutdown {
 
 impl SinkShutdown {
     /// Waits until a stop has been requested and the sink has nothing left to write.
-    pub(crate) async fn idle(&self) {
+    pub(crate) async fn wait_until_drained(&self) {
         drain_requested(self.drain.clone()).await;
         let mut end = self.end.clone();
         let cursor = self.progress.cursors().get(self.sink).copied();

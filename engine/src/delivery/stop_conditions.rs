@@ -25,14 +25,14 @@ impl SinkDelivery {
             let kind = unsupported(record).filter(|kind| kind.changes_rows())?;
             (!self.ignores_table_events).then(|| self.unsupported_event(kind, &record.message))
         };
-        let mut found = records.iter().enumerate();
-        let found = found.find_map(|(at, record)| Some((at, stop_reason(record)?)));
-        let stop = found.map(|(at, stop)| {
-            records.truncate(at);
-            stop
+        let mut first_stop = records.iter().enumerate();
+        let first_stop = first_stop.find_map(|(index, record)| Some((index, stop_reason(record)?)));
+        let cause = first_stop.map(|(index, cause)| {
+            records.truncate(index);
+            cause
         });
         records.retain(|record| unsupported(record).is_none());
-        (records, stop)
+        (records, cause)
     }
 
     fn unsupported_event(&self, kind: TableEventKind, message: &Message) -> StopReason {

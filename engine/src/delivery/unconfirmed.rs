@@ -42,7 +42,7 @@ impl UnconfirmedWrites {
         let age = Duration::from_millis(limit.age_max_ms);
         self.deadline.get_or_insert_with(|| Instant::now() + age);
         match &mut self.mark {
-            Some(before) => before.advance_to(mark),
+            Some(pending) => pending.advance_to(mark),
             None => self.mark = Some(mark),
         }
         None
@@ -61,7 +61,10 @@ impl UnconfirmedWrites {
     /// Returns whether a flush is required before the next write.
     pub(super) fn is_due(&self) -> bool {
         let bytes_max = self.limit.map_or(usize::MAX, |limit| limit.bytes_max);
-        self.bytes >= bytes_max || self.deadline.is_some_and(|until| until <= Instant::now())
+        self.bytes >= bytes_max
+            || self
+                .deadline
+                .is_some_and(|deadline| deadline <= Instant::now())
     }
 
     /// Resets the state and returns the pending mark, after a flush has confirmed it or the writes

@@ -44,7 +44,7 @@ struct OutcomeTally {
     /// Longest delay that the sink requested.
     wait: Duration,
     /// Reason for the first message that remains in the batch.
-    blocked: Option<String>,
+    blocked_reason: Option<String>,
     retried: bool,
     rejected: bool,
     dead_letters: Vec<DeadLetterEntry>,
@@ -70,52 +70,52 @@ impl SinkDelivery {
     pub(super) async fn write_batch(
         &self,
         sink: &mut dyn Sink,
-        mut part: PendingBatch,
+        mut batch: PendingBatch,
         attempts: &mut BatchRetryState,
         has_unconfirmed: bool,
     ) -> Result<BatchWriteEnd, StopReason> {
         let (initial_len, confirms_later) =
-            (part.len(), self.factory.terms().confirms_later.is_some());
+            (batch.len(), self.factory.terms().confirms_later.is_some());
         self.status
-            .set_oldest_in_flight(self.sink_lane(), part.oldest_ms());
-        self.quarantine(&mut part).await?;
+            .set_oldest_in_flight(self.sink_lane(), batch.oldest_ms());
+        self.quarantine(&mut batch).await?;
         loop {
-            self.enforce_key_order(&mut part).await?;
-            self.skip(&mut part);
-            if part.is_empty() {
+            self.enforce_key_order(&mut batch).await?;
+            self.drop_skipped(&mut batch);
+            if batch.is_empty() {
                 break;
             }
             let probe = self.flow.admit().await;
             // Check again, because the sink may have been paused for a long time.
-            if self.skip(&mut part) > 0 {
+            if self.drop_skipped(&mut batch) > 0 {
                 continue;
             }
             if let Some((_, probe_size)) = &probe {
-                match part.split_leading(*probe_size) {
+                match batch.split_leading(*probe_size) {
                     (first, Some(rest)) => return Ok(BatchWriteEnd::Probe(first, rest)),
-                    (whole, None) => part = whole,
+                    (unsplit, None) => batch = unsplit,
                 }
             }
-            let messages = part.len();
-            let (result, started) = self.write_once(sink, &mut part).await;
-            let round = match result {
+            let messages = batch.len();
+            let (result, started) = self.write_once(sink, &mut batch).await;
+            let outcome = match result {
                 Ok(SinkWriteResult::All) => {
-                    self.record_confirmed(messages, part.oldest_ms());
-                    part.clear();
+                    self.record_confirmed(messages, batch.oldest_ms());
+                    batch.clear();
                     AttemptOutcome::Progress
                 }
                 Ok(SinkWriteResult::Each(outcomes)) => {
-                    self.settle(&mut part, outcomes, &mut attempts.outages)
+                    self.settle(&mut batch, outcomes, &mut attempts.outages)
                         .await?
                 }
                 Err(error) => match error.kind().policy() {
-                    ErrorPolicy::DeadLetter if part.is_divisible() => {
+                    ErrorPolicy::DeadLetter if batch.is_divisible() => {
                         self.flow.record_response(started);
-                        return Ok(BatchWriteEnd::Rejected(part));
+                        return Ok(BatchWriteEnd::Rejected(batch));
                     }
-                    ErrorPolicy::DeadLetter => self.handle_rejection(&mut part, &error).await?,
+                    ErrorPolicy::DeadLetter => self.handle_rejection(&mut batch, &error).await?,
                     ErrorPolicy::Pause if self.should_give_up(attempts.outages) => {
-                        self.give_up(&mut part, &error).await?;
+                        self.give_up(&mut batch, &error).await?;
                         AttemptOutcome::GaveUp
                     }
                     ErrorPolicy::Pause | ErrorPolicy::Stop => {
@@ -124,53 +124,55 @@ impl SinkDelivery {
                             .await?;
                         // I3: the failure may also have lost accepted but unconfirmed messages of
                         // this batch.
-                        if has_unconfirmed || (confirms_later && part.len() < initial_len) {
+                        if has_unconfirmed || (confirms_later && batch.len() < initial_len) {
                             return Ok(BatchWriteEnd::Lost);
                         }
                         continue;
                     }
                 },
             };
-            self.finish_attempt(round, messages, started, &part, attempts)
+            self.finish_attempt(outcome, messages, started, &batch, attempts)
                 .await;
         }
         self.status.set_lane_error(self.sink_lane(), None);
         self.status.set_oldest_in_flight(self.sink_lane(), None);
-        Ok(BatchWriteEnd::Done(part.mark()))
+        Ok(BatchWriteEnd::Done(batch.mark()))
     }
 
     /// Makes one write attempt within the rate limit. Returns its result and when it started.
     async fn write_once(
         &self,
         sink: &mut dyn Sink,
-        part: &mut PendingBatch,
+        pending: &mut PendingBatch,
     ) -> (Result<SinkWriteResult, ConnectorError>, Instant) {
         if let Some(limiter) = &self.rate_limiter {
-            limiter.wait(part.len()).await;
+            limiter.wait(pending.len()).await;
         }
-        let mut batch = part.lend(&self.context.stream, self.context.epoch);
+        let mut batch = pending.take_as_sink_batch(&self.context.stream, self.context.epoch);
         self.fill_partitions(&mut batch.token);
         let started = Instant::now();
-        let result = self.write_guarded(sink, &batch, part.is_isolated()).await;
-        part.restore(batch);
-        if let Ok(written) = &result {
-            self.trace(part, written, started);
+        let result = self
+            .write_guarded(sink, &batch, pending.is_isolated())
+            .await;
+        pending.restore(batch);
+        if let Ok(outcomes) = &result {
+            self.trace(pending, outcomes, started);
         }
         (result, started)
     }
 
     /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
     /// deliberate and counted).
-    fn skip(&self, part: &mut PendingBatch) -> usize {
-        let until = self.flow.skipped();
-        for record in part
+    fn drop_skipped(&self, batch: &mut PendingBatch) -> usize {
+        let skip_until = self.flow.skip_until();
+        for record in batch
             .records()
             .iter()
-            .take_while(|record| record.seq < until)
+            .take_while(|record| record.seq < skip_until)
         {
             self.progress.exclude(record.seq..record.seq + 1);
         }
-        let skipped = part.remove_below(until);
+        let skipped = batch.remove_below(skip_until);
         if skipped > 0 {
             self.skipped.inc_by(skipped as u64);
             tracing::info!(
@@ -184,13 +186,13 @@ impl SinkDelivery {
     /// Updates flow control with the outcome of a write, and backs off if it made no progress.
     async fn finish_attempt(
         &self,
-        round: AttemptOutcome,
+        outcome: AttemptOutcome,
         messages: usize,
         started: Instant,
         rest: &PendingBatch,
         attempts: &mut BatchRetryState,
     ) {
-        match round {
+        match outcome {
             AttemptOutcome::Progress => {
                 self.flow.record_success(messages, started);
                 attempts.backoff.reset();
@@ -213,16 +215,16 @@ impl SinkDelivery {
     }
 
     /// Records each message's outcome in its trace.
-    fn trace(&self, part: &PendingBatch, written: &SinkWriteResult, started: Instant) {
+    fn trace(&self, batch: &PendingBatch, result: &SinkWriteResult, started: Instant) {
         let spans = self.metrics.spans();
         if !spans.is_enabled() {
             return;
         }
         let (workflow, sink, elapsed) = (&self.workflow, &self.id, started.elapsed());
-        for (at, message) in part.messages().enumerate() {
-            let outcome = match written {
+        for (index, message) in batch.messages().enumerate() {
+            let outcome = match result {
                 SinkWriteResult::All => Some(&RecordOutcome::Written),
-                SinkWriteResult::Each(outcomes) => outcomes.get(at),
+                SinkWriteResult::Each(outcomes) => outcomes.get(index),
             };
             match outcome {
                 Some(RecordOutcome::Written) => {
@@ -245,7 +247,7 @@ impl SinkDelivery {
         self.writes.inc_by(messages as u64);
         self.status.count_delivered(self.index, messages as u64);
         if self.is_unreachable.swap(false, Ordering::Relaxed) {
-            self.recovery.record_recovered(&self.id);
+            self.replay_coordinator.record_recovered(&self.id);
         }
         if let Some(oldest) = oldest_ms {
             self.duration
@@ -256,32 +258,32 @@ impl SinkDelivery {
     /// Removes the settled records from the batch, and summarizes all outcomes.
     fn tally(
         &self,
-        part: &mut PendingBatch,
+        batch: &mut PendingBatch,
         outcomes: Vec<RecordOutcome>,
         give_up: bool,
     ) -> OutcomeTally {
         let mut tally = OutcomeTally::default();
-        for (mut attempt, outcome) in part.drain().zip(outcomes) {
+        for (mut pending, outcome) in batch.drain().zip(outcomes) {
             match outcome {
                 RecordOutcome::Written => tally.written += 1,
                 RecordOutcome::Rejected { reason } => {
                     tally.rejected = true;
                     self.count_failure();
-                    attempt.rejections += 1;
-                    if attempt.rejections > self.plan.retry.rejection_retries() {
+                    pending.rejections += 1;
+                    if pending.rejections > self.plan.retry.rejection_retries() {
                         tally.dead_letters.push(self.dead_letter_entry(
-                            attempt,
+                            pending,
                             ErrorKind::Rejected,
                             &reason,
                         ));
                     } else {
-                        tally.blocked.get_or_insert(reason);
-                        part.push(attempt);
+                        tally.blocked_reason.get_or_insert(reason);
+                        batch.push(pending);
                     }
                 }
                 RecordOutcome::Retry { reason, .. } if give_up => {
                     tally.dead_letters.push(self.dead_letter_entry(
-                        attempt,
+                        pending,
                         ErrorKind::Unavailable,
                         &reason,
                     ));
@@ -294,8 +296,8 @@ impl SinkDelivery {
                     }
                     tally.retried = true;
                     tally.wait = tally.wait.max(after.unwrap_or_default());
-                    tally.blocked.get_or_insert(reason);
-                    part.push(attempt);
+                    tally.blocked_reason.get_or_insert(reason);
+                    batch.push(pending);
                 }
             }
         }
@@ -305,51 +307,54 @@ impl SinkDelivery {
     /// Applies per-message outcomes. Records left in the batch must be retried.
     async fn settle(
         &self,
-        part: &mut PendingBatch,
+        batch: &mut PendingBatch,
         outcomes: Vec<RecordOutcome>,
         outages: &mut u32,
     ) -> Result<AttemptOutcome, StopReason> {
-        if outcomes.len() != part.len() {
-            let (got, want) = (outcomes.len(), part.len());
+        if outcomes.len() != batch.len() {
+            let (actual, expected) = (outcomes.len(), batch.len());
             let reason = format!(
-                "sink `{}` returned {got} outcomes for {want} messages",
+                "sink `{}` returned {actual} outcomes for {expected} messages",
                 self.id
             );
             return Err(StopReason::failed(reason));
         }
-        let oldest = part.oldest_ms();
+        let oldest_ms = batch.oldest_ms();
         let give_up = self.should_give_up(*outages);
         let OutcomeTally {
             written,
             wait,
-            blocked,
+            blocked_reason,
             retried,
             rejected,
             dead_letters,
-        } = self.tally(part, outcomes, give_up);
+        } = self.tally(batch, outcomes, give_up);
         let made_progress = written > 0 || !dead_letters.is_empty();
         let is_outage = retried && !rejected;
         if is_outage {
             self.is_unreachable.store(true, Ordering::Relaxed);
         }
         if give_up {
-            self.recovery.record_retries_exhausted(&self.id);
+            self.replay_coordinator.record_retries_exhausted(&self.id);
         }
         *outages = if made_progress {
             0
         } else {
             *outages + u32::from(is_outage)
         };
-        if let Some(reason) = blocked.as_ref().filter(|_| is_outage && !made_progress) {
+        if let Some(reason) = blocked_reason
+            .as_ref()
+            .filter(|_| is_outage && !made_progress)
+        {
             tracing::warn!(
                 workflow = %self.workflow, sink = %self.id, error = %reason,
                 "sink is not accepting messages; retrying"
             );
         }
         if written > 0 {
-            self.record_confirmed(written, oldest);
+            self.record_confirmed(written, oldest_ms);
         }
-        self.status.set_lane_error(self.sink_lane(), blocked);
+        self.status.set_lane_error(self.sink_lane(), blocked_reason);
         self.dead_letter(dead_letters).await?;
         Ok(if give_up && written == 0 && !rejected {
             AttemptOutcome::GaveUp
@@ -365,17 +370,17 @@ impl SinkDelivery {
     /// Handles the rejection of a single-message batch.
     async fn handle_rejection(
         &self,
-        part: &mut PendingBatch,
+        batch: &mut PendingBatch,
         error: &ConnectorError,
     ) -> Result<AttemptOutcome, StopReason> {
         self.count_failure();
         let mut dead_letters = Vec::new();
-        for mut attempt in part.drain() {
-            attempt.rejections += 1;
-            if attempt.rejections > self.plan.retry.rejection_retries() {
-                dead_letters.push(self.dead_letter_entry(attempt, error.kind(), &error.report()));
+        for mut pending in batch.drain() {
+            pending.rejections += 1;
+            if pending.rejections > self.plan.retry.rejection_retries() {
+                dead_letters.push(self.dead_letter_entry(pending, error.kind(), &error.report()));
             } else {
-                part.push(attempt);
+                batch.push(pending);
             }
         }
         self.status.set_lane_failure(
@@ -391,15 +396,15 @@ impl SinkDelivery {
 
     async fn give_up(
         &self,
-        part: &mut PendingBatch,
+        batch: &mut PendingBatch,
         error: &ConnectorError,
     ) -> Result<(), StopReason> {
         self.is_unreachable.store(true, Ordering::Relaxed);
-        self.recovery.record_retries_exhausted(&self.id);
+        self.replay_coordinator.record_retries_exhausted(&self.id);
         let report = error.report();
-        let dead_letters = part
+        let dead_letters = batch
             .drain()
-            .map(|attempt| self.dead_letter_entry(attempt, error.kind(), &report));
+            .map(|pending| self.dead_letter_entry(pending, error.kind(), &report));
         self.dead_letter(dead_letters.collect()).await
     }
 }

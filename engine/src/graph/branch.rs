@@ -9,7 +9,7 @@ pub(super) const ERROR: &str = "error";
 pub(super) const NAMED_MAX: usize = 64;
 
 /// Static keys for user-named branches, two digits each.
-const DIGITS: &str = "\
+const NAMED_KEYS: &str = "\
     0001020304050607080910111213141516171819202122232425262728293031\
     3233343536373839404142434445464748495051525354555657585960616263";
 
@@ -29,7 +29,7 @@ impl OutputBranches {
     }
 
     /// Returns the single default branch that most steps have. Its edges need no label.
-    pub(super) fn one() -> Self {
+    pub(super) fn single() -> Self {
         Self::fixed(&[TransformOutputs::DEFAULT])
     }
 
@@ -38,7 +38,7 @@ impl OutputBranches {
     pub(super) fn with_optional(optional: &'static [&'static str]) -> Self {
         Self {
             optional,
-            ..Self::one()
+            ..Self::single()
         }
     }
 
@@ -77,14 +77,14 @@ impl OutputBranches {
 
     /// Returns the key of the branch with a label.
     pub(super) fn find(&self, label: &str) -> Option<&'static str> {
-        if let Some(found) = self.optional.iter().find(|candidate| **candidate == label) {
-            return Some(found);
+        if let Some(optional) = self.optional.iter().find(|candidate| **candidate == label) {
+            return Some(optional);
         }
-        let at = self
+        let index = self
             .labels
             .iter()
             .position(|candidate| candidate == label)?;
-        self.keys.get(at).copied()
+        self.keys.get(index).copied()
     }
 
     /// Returns whether edges need a label.
@@ -94,8 +94,8 @@ impl OutputBranches {
 }
 
 /// Returns the key of the user-named branch at an index.
-pub(super) fn named_key(at: usize) -> Option<&'static str> {
-    DIGITS.get(2 * at..2 * at + 2)
+pub(super) fn named_key(index: usize) -> Option<&'static str> {
+    NAMED_KEYS.get(2 * index..2 * index + 2)
 }
 
 #[cfg(test)]

@@ -130,8 +130,8 @@ fn catch_panic<T>(
     component: &str,
     work: impl FnOnce() -> Result<T, TransformError>,
 ) -> Result<T, TransformError> {
-    let caught = panics::catch(work);
-    caught.unwrap_or_else(|panic| Err(TransformError::new(format!("the {component} {panic}"))))
+    let result = panics::catch(work);
+    result.unwrap_or_else(|panic| Err(TransformError::new(format!("the {component} {panic}"))))
 }
 
 impl EvaluationOutput {
@@ -172,10 +172,10 @@ impl CompiledGraph {
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
     ) {
-        let at = match self.entry_point(&message) {
-            Some((at, None)) => at,
-            Some((at, Some(branch))) => {
-                return self.evaluate_from(at, Some(branch), message, only, out, observer);
+        let step = match self.entry_point(&message) {
+            Some((step, None)) => step,
+            Some((step, Some(branch))) => {
+                return self.evaluate_from(step, Some(branch), message, only, out, observer);
             }
             // That step or branch no longer exists.
             None => {
@@ -195,13 +195,13 @@ impl CompiledGraph {
                 is_raw,
                 cause: FailureCause::Step,
             };
-            return self.reject(at, message, failure, only, out, observer);
+            return self.reject(step, message, failure, only, out, observer);
         }
-        let decoder = self.decoder_at(at);
+        let decoder = self.decoder_at(step);
         let decoder =
             decoder.filter(|decoder| is_raw && (has_payload(&message) || decoder.takes_changes()));
         let Some(decoder) = decoder else {
-            return self.admit(at, message, only, out, observer);
+            return self.admit(step, message, only, out, observer);
         };
         let mut output = DecoderOutput::default();
         if let Err(error) = catch_panic("decoder", || decoder.decode(&message, &mut output)) {
@@ -210,23 +210,23 @@ impl CompiledGraph {
                 is_raw: true,
                 cause: FailureCause::Step,
             };
-            return self.reject(at, message, failure, only, out, observer);
+            return self.reject(step, message, failure, only, out, observer);
         }
         let parts = output.take();
         if parts.is_empty() {
-            observer.on_input(at, &message);
+            observer.on_input(step, &message);
             out.filtered += 1;
         }
         for part in parts {
             match part.broken {
-                None => self.admit(at, part.message, only, out, observer),
+                None => self.admit(step, part.message, only, out, observer),
                 Some(reason) => {
                     let failure = EntryFailure {
                         reason,
                         is_raw: false,
                         cause: FailureCause::Step,
                     };
-                    self.reject(at, part.message, failure, only, out, observer);
+                    self.reject(step, part.message, failure, only, out, observer);
                 }
             }
         }
@@ -235,21 +235,21 @@ impl CompiledGraph {
     /// Validates a message against the workflow's schema, then evaluates it.
     fn admit(
         &self,
-        at: usize,
+        step: usize,
         mut message: Message,
         only: SinkSet,
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
     ) {
-        let admission = self.gate.as_ref().map(|gate| {
-            let caught = panics::catch(|| gate.admit(&mut message));
-            caught.unwrap_or_else(|panic| {
+        let admission = self.schema_gate.as_ref().map(|gate| {
+            let result = panics::catch(|| gate.admit(&mut message));
+            result.unwrap_or_else(|panic| {
                 SchemaVerdict::Rejected(format!("schema validation {panic}"))
             })
         });
         match admission {
             None | Some(SchemaVerdict::Accepted) => {
-                self.evaluate_from(at, None, message, only, out, observer);
+                self.evaluate_from(step, None, message, only, out, observer);
             }
             Some(SchemaVerdict::Rejected(reason)) => {
                 let failure = EntryFailure {
@@ -257,17 +257,17 @@ impl CompiledGraph {
                     is_raw: false,
                     cause: FailureCause::Schema,
                 };
-                self.reject(at, message, failure, only, out, observer);
+                self.reject(step, message, failure, only, out, observer);
             }
             // Forward it to every sink, whose writer delivers the earlier messages and stops at
             // this one.
             Some(SchemaVerdict::Stop) => {
-                observer.on_input(at, &message);
-                let downstream = self.topology[at].downstream.intersection(only);
+                observer.on_input(step, &message);
+                let downstream = self.topology[step].downstream.intersection(only);
                 out.ensure_capacity(only);
-                for (sink, to) in out.by_sink.iter_mut().enumerate() {
+                for (sink, messages) in out.by_sink.iter_mut().enumerate() {
                     if downstream.contains(sink) {
-                        to.push(message.clone());
+                        messages.push(message.clone());
                     }
                 }
             }
@@ -284,21 +284,21 @@ impl CompiledGraph {
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
     ) {
-        let at = self
+        let step = self
             .entry_point(&message)
-            .map_or(self.sources[0], |(at, _)| at);
+            .map_or(self.sources[0], |(step, _)| step);
         let failure = EntryFailure {
             reason,
             is_raw,
             cause: FailureCause::Crashes(crashes),
         };
-        self.reject(at, message, failure, only, out, observer);
+        self.reject(step, message, failure, only, out, observer);
     }
 
     /// Records that a message, or a part of it, failed at its entry step.
     fn reject(
         &self,
-        at: usize,
+        step: usize,
         message: Message,
         EntryFailure {
             reason,
@@ -309,12 +309,12 @@ impl CompiledGraph {
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
     ) {
-        observer.on_input(at, &message);
-        observer.on_error(at, &reason);
-        let sinks = self.topology[at].downstream.intersection(only);
+        observer.on_input(step, &message);
+        observer.on_error(step, &reason);
+        let sinks = self.topology[step].downstream.intersection(only);
         if !sinks.is_empty() {
             out.failures.push(StepFailure {
-                step: self.infos[at].id.clone(),
+                step: self.step_infos[step].id.clone(),
                 reason,
                 sinks,
                 message,
@@ -330,12 +330,15 @@ impl CompiledGraph {
         let Some(outlet) = message.outlet() else {
             return Some((self.sources[0], None));
         };
-        let at = self.infos.iter().position(|info| info.id == outlet.node)?;
-        let node = &self.steps[at];
-        if let StepAction::Source(_) = node.action {
-            return Some((at, None));
+        let index = self
+            .step_infos
+            .iter()
+            .position(|info| info.id == outlet.node)?;
+        let step = &self.steps[index];
+        if let StepAction::Source(_) = step.action {
+            return Some((index, None));
         }
-        Some((at, Some(node.branches.find(&outlet.branch)?)))
+        Some((index, Some(step.branches.find(&outlet.branch)?)))
     }
 
     /// Evaluates one message from its source for the sinks in `only`. Steps that lead to none of
@@ -355,7 +358,7 @@ impl CompiledGraph {
     /// in `only` are skipped.
     fn evaluate_from(
         &self,
-        at: usize,
+        step: usize,
         branch: Option<&'static str>,
         message: Message,
         only: SinkSet,
@@ -365,29 +368,29 @@ impl CompiledGraph {
         out.ensure_capacity(only);
         let mut outputs = std::mem::take(&mut out.outputs);
         // Cheap: strings and bytes are shared, and nothing has been parsed yet.
-        let original = self.fallible.intersects(only).then(|| Message {
+        let original = self.fallible_sinks.intersects(only).then(|| Message {
             payload: message.payload.unread(),
             ..message.clone()
         });
-        let failed = out.failures.len();
+        let first_failure = out.failures.len();
         let mut walk = GraphWalk {
             graph: self,
             only,
             original,
-            first_failure: failed,
+            first_failure,
             out,
             observer,
             reached: false,
             expanded_bytes: 0,
         };
         match branch {
-            None => walk.visit(at, message, &mut outputs),
-            Some(branch) => walk.follow(at, branch, message),
+            None => walk.visit(step, message, &mut outputs),
+            Some(branch) => walk.follow(step, branch, message),
         }
         while walk.observer.should_continue()
-            && let Some((at, message)) = walk.out.pending.pop_front()
+            && let Some((step, message)) = walk.out.pending.pop_front()
         {
-            walk.visit(at, message, &mut outputs);
+            walk.visit(step, message, &mut outputs);
         }
         let filtered = !walk.reached;
         out.filtered += u64::from(filtered);
@@ -416,27 +419,27 @@ struct GraphWalk<'a, W> {
 }
 
 impl<W: GraphObserver> GraphWalk<'_, W> {
-    fn visit(&mut self, at: usize, message: Message, outputs: &mut TransformOutputs) {
-        self.observer.on_input(at, &message);
-        match &self.graph.steps[at].action {
-            StepAction::Source(_) => self.follow(at, TransformOutputs::DEFAULT, message),
-            StepAction::Sink(..) => self.deliver(at, message),
-            StepAction::Stateful(_) => self.send_to_operator(at, message),
-            StepAction::Approve(question) => self.hold_for_approval(at, question, message),
+    fn visit(&mut self, step: usize, message: Message, outputs: &mut TransformOutputs) {
+        self.observer.on_input(step, &message);
+        match &self.graph.steps[step].action {
+            StepAction::Source(_) => self.follow(step, TransformOutputs::DEFAULT, message),
+            StepAction::Sink(..) => self.deliver(step, message),
+            StepAction::Stateful(_) => self.send_to_operator(step, message),
+            StepAction::Approve(question) => self.hold_for_approval(step, question, message),
             StepAction::Transform(_) | StepAction::Lookup(_)
-                if message.table_event().is_some() && self.graph.steps[at].reads_payload =>
+                if message.table_event().is_some() && self.graph.steps[step].reads_payload =>
             {
-                self.broadcast(at, message);
+                self.broadcast(step, message);
             }
             action @ (StepAction::Transform(_) | StepAction::Lookup(_)) => {
-                let continues = self.graph.topology[at].has_error_edge
-                    || self.graph.steps[at].on_error != StepErrorPolicy::Fail;
+                let continues = self.graph.topology[step].has_error_edge
+                    || self.graph.steps[step].on_error != StepErrorPolicy::Fail;
                 let original = continues.then(|| message.clone());
-                match catch_panic("step", || self.apply(at, action, message, outputs)) {
+                match catch_panic("step", || self.apply(step, action, message, outputs)) {
                     Ok(StepProgress::Pending) => self.reached = true,
                     Ok(StepProgress::Done) => {
                         for (branch, message) in outputs.drain() {
-                            self.follow(at, branch, message);
+                            self.follow(step, branch, message);
                         }
                     }
                     Err(error) => {
@@ -444,8 +447,8 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
                         // the dead letter.
                         drop(outputs.drain());
                         match original {
-                            Some(original) => self.handle_error(at, original, error.reason),
-                            None => self.fail(at, error.reason),
+                            Some(original) => self.handle_error(step, original, error.reason),
+                            None => self.fail(step, error.reason),
                         }
                     }
                 }
@@ -456,17 +459,17 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
     /// Runs a step on a message.
     fn apply(
         &mut self,
-        at: usize,
+        step: usize,
         action: &StepAction,
         message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<StepProgress, TransformError> {
         match action {
             StepAction::Lookup(lookup) => {
-                let mut edges = self.graph.topology[at].edges.iter();
+                let mut edges = self.graph.topology[step].edges.iter();
                 let has_miss_edge = edges.any(|edge| edge.is_on_branch(MISS));
                 let lookups = &mut self.out.lookups;
-                lookup.apply(at, message, has_miss_edge, outputs, lookups)
+                lookup.apply(step, message, has_miss_edge, outputs, lookups)
             }
             StepAction::Transform(transform) => self.transform(&**transform, message, outputs),
             _ => Ok(StepProgress::Done),
@@ -495,40 +498,40 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
 
     /// Handles a step failure as configured: routes the message to the `error` branch, continues
     /// with error metadata, or drops it.
-    fn handle_error(&mut self, at: usize, mut message: Message, reason: String) {
-        self.observer.on_error(at, &reason);
+    fn handle_error(&mut self, step: usize, mut message: Message, reason: String) {
+        self.observer.on_error(step, &reason);
         message.metadata.set(ERROR, reason);
         message
             .metadata
-            .set(ERROR_STEP, self.graph.infos[at].id.clone());
-        if self.graph.topology[at].has_error_edge {
-            self.follow(at, ERROR, message);
-        } else if self.graph.steps[at].on_error == StepErrorPolicy::Continue {
-            self.follow(at, TransformOutputs::DEFAULT, message);
+            .set(ERROR_STEP, self.graph.step_infos[step].id.clone());
+        if self.graph.topology[step].has_error_edge {
+            self.follow(step, ERROR, message);
+        } else if self.graph.steps[step].on_error == StepErrorPolicy::Continue {
+            self.follow(step, TransformOutputs::DEFAULT, message);
         }
     }
 
     /// Forwards a table-level event past a row-level step on all of its branches, because it
     /// affects the rows of each.
-    fn broadcast(&mut self, at: usize, message: Message) {
-        let branches = &self.graph.steps[at].branches;
+    fn broadcast(&mut self, step: usize, message: Message) {
+        let branches = &self.graph.steps[step].branches;
         let Some((last, others)) = branches.keys().split_last() else {
             return;
         };
-        let edges = &self.graph.topology[at].edges;
+        let edges = &self.graph.topology[step].edges;
         let optional = branches.optional().iter();
         let optional = optional.filter(|branch| edges.iter().any(|edge| edge.is_on_branch(branch)));
         let others = others.iter().chain(optional);
         for branch in others {
-            self.follow(at, branch, message.clone());
+            self.follow(step, branch, message.clone());
         }
-        self.follow(at, last, message);
+        self.follow(step, last, message);
     }
 
     /// Encodes a message and outputs it to the sink that a step refers to.
-    fn deliver(&mut self, at: usize, mut message: Message) {
+    fn deliver(&mut self, step: usize, mut message: Message) {
         self.reached = true;
-        let StepAction::Sink(sink, encoder) = &self.graph.steps[at].action else {
+        let StepAction::Sink(sink, encoder) = &self.graph.steps[step].action else {
             return;
         };
         let encoder = encoder.as_ref();
@@ -537,26 +540,29 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
         {
             message = match catch_panic("encoder", || encoder.encode(message)) {
                 Ok(message) => message,
-                Err(error) => return self.fail(at, error.reason),
+                Err(error) => return self.fail(step, error.reason),
             };
         }
-        if let Some(to) = sink.and_then(|sink| self.out.by_sink.get_mut(sink)) {
-            to.push(message);
+        if let Some(messages) = sink.and_then(|sink| self.out.by_sink.get_mut(sink)) {
+            messages.push(message);
         }
     }
 
     /// Stores a message as a dead letter awaiting approval. When replayed, it resumes after the
     /// step.
-    fn hold_for_approval(&mut self, at: usize, question: &str, mut message: Message) {
+    fn hold_for_approval(&mut self, step: usize, prompt: &str, mut message: Message) {
         self.reached = true;
-        self.observer.on_error(at, question);
-        let (id, sinks) = (&self.graph.infos[at].id, self.graph.topology[at].downstream);
+        self.observer.on_error(step, prompt);
+        let (id, sinks) = (
+            &self.graph.step_infos[step].id,
+            self.graph.topology[step].downstream,
+        );
         let sinks = sinks.intersection(self.only);
         if !sinks.is_empty() {
             message.set_outlet(Some(StepOutput::new(id.clone(), TransformOutputs::DEFAULT)));
             self.out.failures.push(StepFailure {
                 step: id.clone(),
-                reason: question.to_owned(),
+                reason: prompt.to_owned(),
                 sinks,
                 message,
                 is_raw: false,
@@ -567,20 +573,22 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
     }
 
     /// Outputs a message to a stateful operator.
-    fn send_to_operator(&mut self, at: usize, message: Message) {
+    fn send_to_operator(&mut self, step: usize, message: Message) {
         self.reached = true;
-        if let StepAction::Stateful(memory) = &self.graph.steps[at].action
-            && let Some(to) = memory.sink.and_then(|sink| self.out.by_sink.get_mut(sink))
+        if let StepAction::Stateful(stateful) = &self.graph.steps[step].action
+            && let Some(messages) = stateful
+                .sink
+                .and_then(|sink| self.out.by_sink.get_mut(sink))
         {
-            to.push(message);
+            messages.push(message);
         }
     }
 
     /// Sends a message along every edge of a branch, cloning it only if there are several.
-    fn follow(&mut self, at: usize, branch: &'static str, mut message: Message) {
+    fn follow(&mut self, step: usize, branch: &'static str, mut message: Message) {
         self.observer.on_output(branch, &message);
         let graph = self.graph;
-        let edges = &graph.topology[at].edges;
+        let edges = &graph.topology[step].edges;
         let branch_edges = edges.iter().filter(|edge| edge.is_on_branch(branch));
         let (mut last, mut readers) = (None, 0);
         for edge in branch_edges.clone() {
@@ -601,55 +609,55 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
         for edge in branch_edges {
             if edge.index != last.index && graph.topology[edge.to].downstream.intersects(self.only)
             {
-                self.enter(at, edge, message.clone());
+                self.enter(step, edge, message.clone());
             }
         }
-        self.enter(at, last, message);
+        self.enter(step, last, message);
     }
 
     fn enter(&mut self, from: usize, edge: &CompiledEdge, mut message: Message) {
-        let at = edge.to;
-        self.observer.on_edge(edge.index, at, &message);
-        match &self.graph.steps[at].action {
+        let step = edge.to;
+        self.observer.on_edge(edge.index, step, &message);
+        match &self.graph.steps[step].action {
             StepAction::Sink(..) => {
-                self.observer.on_input(at, &message);
-                self.deliver(at, message);
+                self.observer.on_input(step, &message);
+                self.deliver(step, message);
             }
-            StepAction::Stateful(memory) => {
-                self.observer.on_input(at, &message);
-                if memory.distinguishes_inputs {
-                    let from = self.graph.infos[from].id.clone();
+            StepAction::Stateful(stateful) => {
+                self.observer.on_input(step, &message);
+                if stateful.distinguishes_inputs {
+                    let from = self.graph.step_infos[from].id.clone();
                     message.set_outlet(Some(StepOutput::new(from, "")));
                 }
-                self.send_to_operator(at, message);
+                self.send_to_operator(step, message);
             }
-            _ => self.out.pending.push_back((at, message)),
+            _ => self.out.pending.push_back((step, message)),
         }
     }
 
-    fn fail(&mut self, at: usize, reason: String) {
+    fn fail(&mut self, step: usize, reason: String) {
         self.reached = true;
-        self.observer.on_error(at, &reason);
+        self.observer.on_error(step, &reason);
         let Some(original) = &self.original else {
             return;
         };
         let earlier = self.out.failures[self.first_failure..].iter();
         let earlier = earlier.filter(|failure| !failure.awaits_approval);
-        let covered = earlier.fold(SinkSet::default(), |all, failure| all.union(failure.sinks));
+        let covered = earlier.fold(SinkSet::default(), |acc, failure| acc.union(failure.sinks));
         // A sink listed in an earlier failure gets the message when that dead letter is replayed.
-        let sinks = self.graph.topology[at]
+        let sinks = self.graph.topology[step]
             .downstream
             .intersection(self.only)
             .without(covered);
         if !sinks.is_empty() {
             self.out.failures.push(StepFailure {
-                step: self.graph.infos[at].id.clone(),
+                step: self.graph.step_infos[step].id.clone(),
                 reason,
                 sinks,
                 message: original.clone(),
                 is_raw: false,
                 awaits_approval: false,
-                cause: match self.graph.infos[at].kind {
+                cause: match self.graph.step_infos[step].kind {
                     "validate" => FailureCause::Schema,
                     _ => FailureCause::Step,
                 },

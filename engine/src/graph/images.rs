@@ -7,54 +7,55 @@ use serde_json::Value;
 /// Applies a change to the payload and to the before image, separately. An absent image is skipped.
 pub(super) fn change(
     message: &mut Message,
-    change: impl Fn(&mut Value, &str) -> Result<(), TransformError>,
+    modify: impl Fn(&mut Value, &str) -> Result<(), TransformError>,
 ) -> Result<(), TransformError> {
     if let Some(before) = &mut message.before
         && before.trim_ascii() != b"null"
     {
         let mut image = Payload::from(before.clone());
-        let what = "before image";
-        change(parse_mut(&mut image, what)?, what)?;
+        let image_name = "before image";
+        modify(parse_mut(&mut image, image_name)?, image_name)?;
         *before = image.bytes();
     }
     if message.operation != Operation::Delete || !message.payload.is_empty() {
-        let what = "payload";
-        change(parse_mut(&mut message.payload, what)?, what)?;
+        let image_name = "payload";
+        modify(parse_mut(&mut message.payload, image_name)?, image_name)?;
     }
     Ok(())
 }
 
 pub(super) fn parse_mut<'a>(
     image: &'a mut Payload,
-    what: &str,
+    image_name: &str,
 ) -> Result<&'a mut Value, TransformError> {
-    let to_error = |error: PayloadModifyError| TransformError::new(error_message(what, &error));
+    let to_error =
+        |error: PayloadModifyError| TransformError::new(error_message(image_name, &error));
     image.value_mut().map_err(to_error)
 }
 
-fn error_message(what: &str, error: &PayloadModifyError) -> String {
+fn error_message(image_name: &str, error: &PayloadModifyError) -> String {
     match error {
         PayloadModifyError::NotJson(error) if error.is_too_large() => error.to_string(),
         PayloadModifyError::NotJson(error) => {
             let (line, column) = (error.0.line(), error.0.column());
-            format!("{what} is not JSON (line {line}, column {column})")
+            format!("{image_name} is not JSON (line {line}, column {column})")
         }
         PayloadModifyError::KeyTwice { pointer } => format!(
-            "key `{pointer}` in the {what} is duplicated or cannot be preserved, so its fields \
+            "key `{pointer}` in the {image_name} is duplicated or cannot be preserved, so its fields \
              cannot be modified"
         ),
     }
 }
 
 /// Fails unless the image is a JSON object.
-pub(super) fn ensure_object(image: &Value, what: &str) -> Result<(), TransformError> {
-    let found = match image {
+pub(super) fn ensure_object(image: &Value, image_name: &str) -> Result<(), TransformError> {
+    let actual = match image {
         Value::Object(_) => return Ok(()),
         Value::Array(_) => "an array",
         _ => "a scalar",
     };
     Err(TransformError::new(format!(
-        "{what} is {found}, not a JSON object, so it has no fields"
+        "{image_name} is {actual}, not a JSON object, so it has no fields"
     )))
 }
 

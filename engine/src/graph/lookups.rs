@@ -31,8 +31,8 @@ pub(crate) enum KeyLookupOutcome {
 }
 
 impl KeyLookupOutcome {
-    pub(crate) fn from_fact(fact: LookupResult) -> Self {
-        match fact {
+    pub(crate) fn from_result(result: LookupResult) -> Self {
+        match result {
             LookupResult::Found(value) => Self::Found(value.into()),
             LookupResult::Refused(reason) => Self::Rejected(reason.into()),
             // Treat result kinds added later as not found.
@@ -85,14 +85,14 @@ impl LookupResults {
     /// Returns the result for a key, or `None` if it must be fetched first.
     pub(super) fn get(
         &mut self,
-        node: usize,
+        step: usize,
         values: &[&Value],
         cache: &LookupResultCache,
     ) -> Result<Option<KeyLookupOutcome>, TransformError> {
         encode_key(values, &mut self.key);
         let key = &*self.key;
         if !self.results.is_empty()
-            && let Some(result) = self.results.get(&node).and_then(|results| results.get(key))
+            && let Some(result) = self.results.get(&step).and_then(|results| results.get(key))
         {
             return Ok(Some(result.clone()));
         }
@@ -108,7 +108,7 @@ impl LookupResults {
         if let Some(result) = cache.get(key) {
             return Ok(Some(result));
         }
-        let missing = self.missing.entry(node).or_default();
+        let missing = self.missing.entry(step).or_default();
         // Duplicate keys within a message are usually adjacent. The rest are removed before
         // fetching.
         if missing.last().is_none_or(|last| *last.key != *key) {
@@ -132,37 +132,37 @@ impl LookupResults {
 
     /// Takes the missing keys, grouped by step and deduplicated.
     pub(crate) fn take_missing(&mut self) -> Vec<(usize, Vec<MissingLookupKey>)> {
-        let mut all: Vec<_> = self.missing.drain().collect();
-        for (_, missing) in &mut all {
+        let mut by_step: Vec<_> = self.missing.drain().collect();
+        for (_, missing) in &mut by_step {
             let mut seen = std::collections::HashSet::new();
             missing.retain(|entry| seen.insert(entry.key.clone()));
         }
-        all.sort_by_key(|(node, _)| *node);
-        all
+        by_step.sort_by_key(|(step, _)| *step);
+        by_step
     }
 
     /// Stores and caches a fetched result.
     pub(super) fn insert_fetched(
         &mut self,
-        node: usize,
+        step: usize,
         missing: MissingLookupKey,
         result: KeyLookupOutcome,
         cache: &LookupResultCache,
     ) {
         let size = result.size();
         cache.put(&missing.key, result.clone(), size);
-        self.store(node, missing.key, result, size);
+        self.store(step, missing.key, result, size);
     }
 
     /// Stores a result provided by a test.
-    pub(crate) fn insert_stub(&mut self, node: usize, values: &[&Value], result: KeyLookupOutcome) {
+    pub(crate) fn insert_stub(&mut self, step: usize, values: &[&Value], result: KeyLookupOutcome) {
         let mut key = Vec::new();
         encode_key(values, &mut key);
         let size = result.size();
-        self.store(node, key.into(), result, size);
+        self.store(step, key.into(), result, size);
     }
 
-    fn store(&mut self, node: usize, key: Box<[u8]>, result: KeyLookupOutcome, size: usize) {
+    fn store(&mut self, step: usize, key: Box<[u8]>, result: KeyLookupOutcome, size: usize) {
         self.bytes += size + key.len();
         let result = if self.bytes > BYTES_PER_MESSAGE_MAX {
             let max = BYTES_PER_MESSAGE_MAX >> 20;
@@ -172,7 +172,7 @@ impl LookupResults {
         } else {
             result
         };
-        self.results.entry(node).or_default().insert(key, result);
+        self.results.entry(step).or_default().insert(key, result);
     }
 
     /// Clears the results if they exceed the size limit. The cache keeps its entries.
@@ -227,12 +227,12 @@ mod tests {
     }
 
     fn found(value: Value) -> KeyLookupOutcome {
-        KeyLookupOutcome::from_fact(LookupResult::Found(value))
+        KeyLookupOutcome::from_result(LookupResult::Found(value))
     }
 
     #[test]
     fn keys_differ_by_type_and_value_boundaries() {
-        let (cache, mut facts) = (cache(), LookupResults::default());
+        let (cache, mut results) = (cache(), LookupResults::default());
         let keys = [
             vec![json!(1)],
             vec![json!("1")],
@@ -243,11 +243,11 @@ mod tests {
         ];
         for key in keys.iter().chain(&keys) {
             let key: Vec<&Value> = key.iter().collect();
-            assert_eq!(facts.get(7, &key, &cache), Ok(None));
+            assert_eq!(results.get(7, &key, &cache), Ok(None));
         }
-        assert!(facts.has_missing());
-        let missing = facts.take_missing();
-        assert!(!facts.has_missing());
+        assert!(results.has_missing());
+        let missing = results.take_missing();
+        assert!(!results.has_missing());
         let [(7, missing)] = &missing[..] else {
             panic!("{missing:?}");
         };
@@ -257,24 +257,24 @@ mod tests {
 
     #[test]
     fn fetched_results_survive_cache_eviction() {
-        let (cache, mut facts) = (cache(), LookupResults::default());
+        let (cache, mut results) = (cache(), LookupResults::default());
         let keys: Vec<Value> = (0..100).map(Value::from).collect();
         for key in &keys {
-            assert_eq!(facts.get(0, &[key], &cache), Ok(None));
+            assert_eq!(results.get(0, &[key], &cache), Ok(None));
         }
-        for (_, missing) in facts.take_missing() {
+        for (_, missing) in results.take_missing() {
             for entry in missing {
                 let result = found(entry.values[0].clone());
-                facts.insert_fetched(0, entry, result, &cache);
+                results.insert_fetched(0, entry, result, &cache);
             }
         }
         for key in &keys {
-            assert_eq!(facts.get(0, &[key], &cache), Ok(Some(found(key.clone()))));
+            assert_eq!(results.get(0, &[key], &cache), Ok(Some(found(key.clone()))));
         }
-        facts.clear();
-        let left = keys
+        results.clear();
+        let cached = keys
             .iter()
-            .filter(|key| facts.get(0, &[key], &cache) != Ok(None));
-        assert!(left.count() <= 4);
+            .filter(|key| results.get(0, &[key], &cache) != Ok(None));
+        assert!(cached.count() <= 4);
     }
 }

@@ -27,7 +27,7 @@ impl MessageMatcher {
         for key in ["conditions", "field", "operator", "value"] {
             if section.value(key).is_some() {
                 report.error(
-                    section.at(key),
+                    section.pointer_to(key),
                     "cannot be combined with `vrl`; remove one of them",
                 );
                 return None;

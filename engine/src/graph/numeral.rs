@@ -59,15 +59,17 @@ impl<'a> NumericText<'a> {
             is_valid.then(|| format!("{sign}{integer}.{decimals}{exponent}"))
         };
         let unambiguous = |text: String| Self::Unambiguous(Cow::Owned(text));
-        let Some(at) = number.rfind(['.', ',']) else {
+        let Some(separator_index) = number.rfind(['.', ',']) else {
             return to_json(number, "").map(unambiguous);
         };
-        let (before, after) = (&number[..at], &number[at + 1..]);
-        let is_comma = number[at..].starts_with(',');
+        let (before, after) = (&number[..separator_index], &number[separator_index + 1..]);
+        let is_comma = number[separator_index..].starts_with(',');
         if before.contains(if is_comma { ',' } else { '.' }) {
             // A repeated separator is a group separator, unless this is an IP address.
-            let is_address = number.parse::<Ipv4Addr>().is_ok();
-            return to_json(number, "").filter(|_| !is_address).map(unambiguous);
+            let is_ip_address = number.parse::<Ipv4Addr>().is_ok();
+            return to_json(number, "")
+                .filter(|_| !is_ip_address)
+                .map(unambiguous);
         }
         let may_group = after.len() == 3
             && (1..=3).contains(&before.len())
@@ -125,8 +127,8 @@ fn split_sign(text: &str) -> (&'static str, &str) {
     }
 }
 
-fn is_currency(sign: char) -> bool {
-    matches!(sign, '$' | '¢'..='¥' | '\u{20a0}'..='\u{20cf}')
+fn is_currency(c: char) -> bool {
+    matches!(c, '$' | '¢'..='¥' | '\u{20a0}'..='\u{20cf}')
 }
 
 /// Returns the digits of an integer without group separators, or `None` if the grouping is invalid.
@@ -144,11 +146,11 @@ fn strip_grouping(integer: &str) -> Option<Cow<'_, str>> {
     let first = groups.next()?;
     let last = groups.next_back()?;
     // In the Indian system, all groups but the last have two digits.
-    let between = |size: usize| groups.clone().all(|group| group.len() == size);
+    let inner_groups_have = |size: usize| groups.clone().all(|group| group.len() == size);
     let is_valid = (1..=3).contains(&first.len())
         && !first.starts_with('0')
         && last.len() == 3
-        && (between(3) || between(2));
+        && (inner_groups_have(3) || inner_groups_have(2));
     let digits: String = integer.split(separator).collect();
     (is_valid && digits.bytes().all(is_digit)).then_some(Cow::Owned(digits))
 }
@@ -158,9 +160,9 @@ mod tests {
     use super::*;
 
     fn read(text: &str, mark: Option<DecimalMark>) -> Vec<String> {
-        let numeral = NumericText::parse(text, mark);
-        let readings = numeral.iter().flat_map(NumericText::candidates);
-        readings.map(str::to_owned).collect()
+        let parsed = NumericText::parse(text, mark);
+        let candidates = parsed.iter().flat_map(NumericText::candidates);
+        candidates.map(str::to_owned).collect()
     }
 
     #[test]

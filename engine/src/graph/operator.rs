@@ -87,7 +87,7 @@ pub(crate) trait StatefulOperator: Send + Sync {
 /// A stateful step of a compiled graph.
 #[derive(Clone)]
 pub(crate) struct StatefulStep {
-    pub(crate) node: Text,
+    pub(crate) step_id: Text,
     pub(crate) kind: &'static str,
     pub(crate) logic: Arc<dyn StatefulOperator>,
     /// Labels of the outgoing edges.

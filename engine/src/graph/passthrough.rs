@@ -16,7 +16,7 @@ pub(super) struct PassthroughRoute {
 
 impl PassthroughRoute {
     pub(super) fn find(
-        nodes: &[CompiledStep],
+        steps: &[CompiledStep],
         topology: &[StepTopology],
         sources: &[usize],
     ) -> Option<Self> {
@@ -24,7 +24,7 @@ impl PassthroughRoute {
         let [edge] = &topology[source].edges[..] else {
             return None;
         };
-        match (&nodes[source].action, &nodes[edge.to].action) {
+        match (&steps[source].action, &steps[edge.to].action) {
             (StepAction::Source(None), StepAction::Sink(Some(sink), None))
                 if edge.is_on_branch(TransformOutputs::DEFAULT) =>
             {
@@ -48,7 +48,10 @@ impl CompiledGraph {
         only: SinkSet,
         observer: &mut impl GraphObserver,
     ) -> Option<usize> {
-        let passthrough = self.pipe.as_ref().filter(|_| self.gate.is_none())?;
+        let passthrough = self
+            .passthrough
+            .as_ref()
+            .filter(|_| self.schema_gate.is_none())?;
         if !only.contains(passthrough.sink)
             || message.outlet().is_some()
             || message.unreadable().is_some()
@@ -77,12 +80,12 @@ mod tests {
     struct RecordedEvents(Vec<String>);
 
     impl GraphObserver for RecordedEvents {
-        fn on_input(&mut self, node: usize, message: &Message) {
-            self.0.push(format!("{} comes to {node}", message.id));
+        fn on_input(&mut self, step: usize, message: &Message) {
+            self.0.push(format!("{} comes to {step}", message.id));
         }
 
-        fn on_error(&mut self, node: usize, _: &str) {
-            self.0.push(format!("{node} fails"));
+        fn on_error(&mut self, step: usize, _: &str) {
+            self.0.push(format!("{step} fails"));
         }
 
         fn on_output(&mut self, branch: &'static str, message: &Message) {
@@ -138,10 +141,10 @@ mod tests {
         let (mut events, mut out) = (RecordedEvents::default(), EvaluationOutput::default());
         assert_eq!(graph.passthrough_sink(&message, all, &mut events), None);
         graph.enter(GraphInput::raw(message), all, &mut out, &mut events);
-        let letter = out.failures.pop().unwrap();
-        assert_eq!(letter.reason, "not UTF-8");
+        let failure = out.failures.pop().unwrap();
+        assert_eq!(failure.reason, "not UTF-8");
         assert!(out.by_sink.iter().all(Vec::is_empty));
-        graph.enter(GraphInput::raw(letter.message), all, &mut out, &mut events);
+        graph.enter(GraphInput::raw(failure.message), all, &mut out, &mut events);
         assert_eq!(out.by_sink[0].len(), 1);
     }
 
@@ -163,9 +166,9 @@ mod tests {
         ));
         assert!(!passes(&graph(&[encoding], &[edge("a")]), SinkSet::all(2)));
         // A request for a different sink does not take the fast path.
-        let straight = graph(&[sink("a")], &[edge("a")]);
-        assert!(!passes(&straight, SinkSet::default()));
-        assert!(passes(&straight, SinkSet::all(1)));
+        let linear = graph(&[sink("a")], &[edge("a")]);
+        assert!(!passes(&linear, SinkSet::default()));
+        assert!(passes(&linear, SinkSet::all(1)));
         assert_eq!(events.0.len(), 4);
     }
 }

@@ -24,7 +24,7 @@ struct FieldCondition {
     field: ConditionField,
     comparison: FieldComparison,
     /// The decimal separator for numbers in strings, if the condition specifies one.
-    mark: Option<DecimalMark>,
+    decimal_mark: Option<DecimalMark>,
 }
 
 impl MessagePredicate {
@@ -35,23 +35,26 @@ impl MessagePredicate {
         report: &mut ValidationReport,
     ) -> Option<(Self, Map<String, Value>)> {
         let listed = list(section, report)?;
-        let read: Vec<_> = match &listed {
+        let parsed: Vec<_> = match &listed {
             None => vec![FieldCondition::read(section, report)],
             Some(items) => {
-                let at = section.at("conditions");
-                let each = items.iter().enumerate();
-                each.map(|(index, item)| {
-                    let mut section = DocumentSection::new(item, &format!("{at}/{index}"), report)?;
-                    let condition = FieldCondition::read(&mut section, report);
-                    section.check_unread_keys(&UnparsedKeys::NONE, report);
-                    condition
-                })
-                .collect()
+                let pointer = section.pointer_to("conditions");
+                let entries = items.iter().enumerate();
+                entries
+                    .map(|(index, item)| {
+                        let mut section =
+                            DocumentSection::new(item, &format!("{pointer}/{index}"), report)?;
+                        let condition = FieldCondition::read(&mut section, report);
+                        section.check_unread_keys(&UnparsedKeys::NONE, report);
+                        condition
+                    })
+                    .collect()
             }
         };
-        let read: Option<Vec<_>> = read.into_iter().collect();
-        let (conditions, normalized): (Vec<FieldCondition>, Vec<Value>) = read?.into_iter().unzip();
-        let reads_payload = conditions.iter().any(|one| one.field.reads_payload());
+        let parsed: Option<Vec<_>> = parsed.into_iter().collect();
+        let (conditions, normalized): (Vec<FieldCondition>, Vec<Value>) =
+            parsed?.into_iter().unzip();
+        let reads_payload = conditions.iter().any(|entry| entry.field.reads_payload());
         let predicate = Self {
             conditions,
             reads_payload,
@@ -72,8 +75,8 @@ impl MessagePredicate {
         let source_mark = DecimalMark::from_message(message);
         for condition in &self.conditions {
             let subject = condition.field.find(message, before.as_ref())?;
-            let mark = condition.mark.or(source_mark);
-            match condition.comparison.matches(subject, mark) {
+            let decimal_mark = condition.decimal_mark.or(source_mark);
+            match condition.comparison.matches(subject, decimal_mark) {
                 Ok(true) => {}
                 Ok(false) => return Ok(false),
                 Err(AmbiguousNumber) => return Err(condition.ambiguous_number_error()),
@@ -109,7 +112,7 @@ fn list<'a>(
     section: &mut DocumentSection<'a>,
     report: &mut ValidationReport,
 ) -> Option<Option<Cow<'a, [Value]>>> {
-    let at = section.at("conditions");
+    let pointer = section.pointer_to("conditions");
     let items: Option<Cow<'a, [Value]>> = match section.value("conditions") {
         None => return Some(None),
         Some(Value::Array(items)) => Some(Cow::Borrowed(items)),
@@ -118,17 +121,17 @@ fn list<'a>(
         Some(_) => None,
     };
     let Some(items) = items else {
-        report.error(at, "must be an array of conditions");
+        report.error(pointer, "must be an array of conditions");
         return None;
     };
     if items.is_empty() {
-        report.error(at, "at least one condition is required");
+        report.error(pointer, "at least one condition is required");
         return None;
     }
     for key in ["field", "operator", "value", "decimal"] {
         if section.value(key).is_some() {
             let message = "cannot be combined with `conditions`; move it into the list";
-            report.error(section.at(key), message);
+            report.error(section.pointer_to(key), message);
             return None;
         }
     }
@@ -146,30 +149,30 @@ impl FieldCondition {
             if field.is_none() {
                 let valid = field::MESSAGE_FIELDS;
                 let message = format!("unknown message field `{name}`; valid fields are {valid}");
-                report.error(section.at("field"), message);
+                report.error(section.pointer_to("field"), message);
             } else if FieldPath::new(name).has_wildcard() {
                 let message =
                     "`*` is a wildcard only in mappings; a condition tests a single field, such \
                      as `items.0.sku`";
-                report.warn(section.at("field"), message);
+                report.warn(section.pointer_to("field"), message);
             }
             field
         });
-        let mark = section.one_of("decimal", &DecimalMark::ALL, report);
-        let comparison = FieldComparison::read(section, field.as_ref(), mark, report);
+        let decimal_mark = section.one_of("decimal", &DecimalMark::ALL, report);
+        let comparison = FieldComparison::read(section, field.as_ref(), decimal_mark, report);
         let (field, (comparison, operator, value)) = (field?, comparison?);
         let mut normalized = json!({"field": name, "operator": operator});
         if let Some(value) = value {
             normalized["value"] = value;
         }
-        if let Some(mark) = mark {
-            normalized["decimal"] = mark.name().into();
+        if let Some(decimal_mark) = decimal_mark {
+            normalized["decimal"] = decimal_mark.name().into();
         }
         let condition = Self {
             name: name.unwrap_or_default().to_owned(),
             field,
             comparison,
-            mark,
+            decimal_mark,
         };
         Some((condition, normalized))
     }

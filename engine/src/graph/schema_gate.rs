@@ -77,7 +77,8 @@ impl SchemaGate {
         };
         let stored =
             StoredSchemaSettings::deserialize(stored).map_err(|error| error.to_string())?;
-        let schema = Schema::compile(&stored.definition).map_err(|flaw| flaw.message)?;
+        let schema =
+            Schema::compile(&stored.definition).map_err(|schema_error| schema_error.message)?;
         let name = match (stored.name, stored.version) {
             (Some(name), Some(version)) => format!("schema `{name}`, version {version}"),
             (Some(name), None) => format!("schema `{name}`"),

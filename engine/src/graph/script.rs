@@ -24,7 +24,7 @@ pub(super) fn read(
         )),
         Err(errors) => {
             for error in errors.0 {
-                report.error(section.at(KEY), error.to_string());
+                report.error(section.pointer_to(KEY), error.to_string());
             }
             None
         }

@@ -104,8 +104,8 @@ const fn stateful<N: TypedOperator>(
 
 /// Returns the type name if `kind` is a stateful operator.
 pub(crate) fn stateful_kind(kind: &str) -> Option<&'static str> {
-    let found = TYPES.iter().find(|known| known.kind == kind)?;
-    found.is_stateful.then_some(found.kind)
+    let step_type = TYPES.iter().find(|entry| entry.kind == kind)?;
+    step_type.is_stateful.then_some(step_type.kind)
 }
 
 /// Go Hermod step types that are not implemented yet.
@@ -161,7 +161,7 @@ pub struct StepTypeInfo {
 pub fn node_types() -> Vec<StepTypeInfo> {
     let described = TYPES
         .iter()
-        .filter_map(|known| Some((known.kind, known.describe?())));
+        .filter_map(|step_type| Some((step_type.kind, step_type.describe?())));
     let infos = described.map(|(kind, description)| StepTypeInfo {
         kind,
         title: description.title,
@@ -257,7 +257,7 @@ const COMMON_KEYS: UnparsedKeys = UnparsedKeys {
 /// Parses the step at `pointer`.
 pub(super) fn read(
     document: &StepDocument,
-    goal: GraphTarget<'_>,
+    target: GraphTarget<'_>,
     pointer: &str,
     report: &mut ValidationReport,
 ) -> Option<CompiledStep> {
@@ -270,7 +270,7 @@ pub(super) fn read(
         reads_payload: false,
         normalized,
     };
-    let node = match document.kind.as_str() {
+    let step = match document.kind.as_str() {
         "source" => {
             let (decoder, mut normalized) =
                 format(DECODE, hermod_formats::decoder, &mut section, report);
@@ -279,13 +279,13 @@ pub(super) fn read(
             }
             Some(endpoint(
                 "source",
-                OutputBranches::one(),
+                OutputBranches::single(),
                 StepAction::Source(decoder),
                 normalized,
             ))
         }
         "sink" => {
-            let sink = goal.sink(&document.ref_id);
+            let sink = target.sink(&document.ref_id);
             let (encoder, mut normalized) =
                 format(ENCODE, hermod_formats::encoder, &mut section, report);
             for key in [ON_TABLE_EVENT, RATE_LIMIT, LANES, SHARD_KEY] {
@@ -300,24 +300,24 @@ pub(super) fn read(
         }
         _ => {
             // If the type is unknown, the rest of the configuration cannot be validated.
-            let found = find(document, &mut section, pointer, report)?;
+            let step_type = find(document, &mut section, pointer, report)?;
             let on_error = on_error(&mut section, report);
-            (found.read)(&mut section, report).map(|mut configured| {
+            (step_type.read)(&mut section, report).map(|mut configured| {
                 if on_error == StepErrorPolicy::Continue && configured.branches.are_labeled() {
                     let message = "a step with several branches cannot continue after an error; connect its \
                      `error` branch instead";
-                    report.error(section.at(ON_ERROR), message);
+                    report.error(section.pointer_to(ON_ERROR), message);
                 }
-                if on_error != StepErrorPolicy::Fail && found.is_stateful {
+                if on_error != StepErrorPolicy::Fail && step_type.is_stateful {
                     let message = "a stateful operator always dead-letters the messages it cannot process; \
                      remove this setting";
-                    report.error(section.at(ON_ERROR), message);
+                    report.error(section.pointer_to(ON_ERROR), message);
                 }
                 if on_error != StepErrorPolicy::Fail {
                     configured.normalized.insert(ON_ERROR.to_owned(), on_error.name().into());
                 }
                 CompiledStep {
-                    kind: found.kind,
+                    kind: step_type.kind,
                     branches: configured.branches,
                     action: configured.action,
                     on_error,
@@ -328,7 +328,7 @@ pub(super) fn read(
         }
     };
     section.check_unread_keys(&COMMON_KEYS, report);
-    node
+    step
 }
 
 impl StepDocument {
@@ -374,7 +374,9 @@ fn format<T: ?Sized>(
             (Some(codec), normalized)
         }
         Err(problems) => {
-            report.problems.add_below(&section.at(key), problems);
+            report
+                .problems
+                .add_below(&section.pointer_to(key), problems);
             (None, normalized)
         }
     }
@@ -409,27 +411,31 @@ fn find(
         report.error(format!("{pointer}/type"), message);
         return None;
     }
-    let found = TYPES.iter().find(|known| known.kind == kind);
-    if found.is_none() {
-        let known: Vec<&str> = TYPES.iter().map(|known| known.kind).collect();
-        let all = ["source", "sink"].into_iter().chain(known.iter().copied());
+    let step_type = TYPES.iter().find(|available| available.kind == kind);
+    if step_type.is_none() {
+        let available: Vec<&str> = TYPES.iter().map(|available| available.kind).collect();
+        let candidates = ["source", "sink"]
+            .into_iter()
+            .chain(available.iter().copied());
         let message = if UNSUPPORTED_TYPES.contains(&kind) {
             format!("step type `{kind}` is not supported yet")
         } else {
-            let suggestion = nearest(kind, all)
-                .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
+            let suggestion = nearest(kind, candidates).map_or_else(String::new, |closest| {
+                format!(" (did you mean `{closest}`?)")
+            });
             format!("unknown step type `{kind}`{suggestion}")
         };
-        let known = known.join("`, `");
-        let import = if UNSUPPORTED_TYPES.contains(&kind) {
+        let available = available.join("`, `");
+        let import_hint = if UNSUPPORTED_TYPES.contains(&kind) {
             IMPORT_HINT
         } else {
             ""
         };
-        let message = format!("{message}; available types are `source`, `sink`, `{known}`{import}");
+        let message =
+            format!("{message}; available types are `source`, `sink`, `{available}`{import_hint}");
         report.error(format!("{pointer}/type"), message);
     }
-    found
+    step_type
 }
 
 fn transformation(
@@ -437,22 +443,22 @@ fn transformation(
     report: &mut ValidationReport,
 ) -> Option<&'static StepType> {
     let kind = section.required("transType", report)?;
-    let found = TYPES
+    let step_type = TYPES
         .iter()
-        .find(|known| known.transformations.contains(&kind));
-    if found.is_none() {
-        let known: Vec<&str> = TYPES
+        .find(|available| available.transformations.contains(&kind));
+    if step_type.is_none() {
+        let available: Vec<&str> = TYPES
             .iter()
-            .flat_map(|known| known.transformations)
+            .flat_map(|available| available.transformations)
             .copied()
             .collect();
-        let known = known.join("`, `");
+        let available = available.join("`, `");
         let message = format!(
-            "transformation `{kind}` is not supported yet; available transformations are `{known}`{IMPORT_HINT}"
+            "transformation `{kind}` is not supported yet; available transformations are `{available}`{IMPORT_HINT}"
         );
-        report.error(section.at("transType"), message);
+        report.error(section.pointer_to("transType"), message);
     }
-    found
+    step_type
 }
 
 /// Key for how to handle a step failure if the `error` branch is not connected.
@@ -485,8 +491,8 @@ impl StepErrorPolicy {
 }
 
 fn on_error(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> StepErrorPolicy {
-    let own = section.one_of(ON_ERROR, &StepErrorPolicy::ALL, report);
+    let policy = section.one_of(ON_ERROR, &StepErrorPolicy::ALL, report);
     // Go Hermod's spelling.
-    let other = section.one_of("onError", &StepErrorPolicy::ALL, report);
-    own.or(other).unwrap_or(StepErrorPolicy::Fail)
+    let go_policy = section.one_of("onError", &StepErrorPolicy::ALL, report);
+    policy.or(go_policy).unwrap_or(StepErrorPolicy::Fail)
 }

@@ -30,7 +30,7 @@ fn sink(id: &str) -> Value {
 
 #[expect(
     clippy::needless_pass_by_value,
-    reason = "cases read better with the literal in place"
+    reason = "call sites read better with a literal passed by value"
 )]
 fn node(id: &str, kind: &str, config: Value) -> Value {
     json!({"id": id, "type": kind, "config": config})
@@ -60,12 +60,12 @@ struct TraversalCounts {
 }
 
 impl GraphObserver for TraversalCounts {
-    fn on_input(&mut self, node: usize, _: &Message) {
-        self.processed[node] += 1;
+    fn on_input(&mut self, step: usize, _: &Message) {
+        self.processed[step] += 1;
     }
 
-    fn on_error(&mut self, node: usize, _: &str) {
-        self.errors[node] += 1;
+    fn on_error(&mut self, step: usize, _: &str) {
+        self.errors[step] += 1;
     }
 
     fn on_edge(&mut self, edge: usize, _: usize, _: &Message) {
@@ -74,12 +74,12 @@ impl GraphObserver for TraversalCounts {
 }
 
 impl TracedEvaluation {
-    fn walk(&mut self, graph: &CompiledGraph, message: Message, only: SinkSet) {
-        let (nodes, edges) = (graph.steps().len(), graph.edges().len());
-        self.counts.processed.resize(nodes, 0);
-        self.counts.errors.resize(nodes, 0);
+    fn walk(&mut self, graph: &CompiledGraph, message: Message, sinks: SinkSet) {
+        let (steps, edges) = (graph.steps().len(), graph.edges().len());
+        self.counts.processed.resize(steps, 0);
+        self.counts.errors.resize(steps, 0);
         self.counts.passed.resize(edges, 0);
-        graph.evaluate(message, only, &mut self.out, &mut self.counts);
+        graph.evaluate(message, sinks, &mut self.out, &mut self.counts);
     }
 }
 
@@ -255,7 +255,7 @@ fn two_failing_paths_to_one_sink_yield_one_dead_letter() {
     let failures: Vec<_> = out
         .failures
         .iter()
-        .map(|f| (&*f.message.id, &*f.step, f.sinks))
+        .map(|failure| (&*failure.message.id, &*failure.step, failure.sinks))
         .collect();
     let expected = [
         ("1", "x", only(0)),
@@ -350,7 +350,11 @@ fn changes_on_one_branch_are_invisible_to_others() {
     ];
     let graph = compile(&nodes, &edges, &["a", "b", "c"]).unwrap();
     let out = evaluate(&graph, Message::new("m", r#"{ "v": 0 }"#), 3);
-    let payloads: Vec<_> = out.by_sink.iter().map(|to| to[0].payload.bytes()).collect();
+    let payloads: Vec<_> = out
+        .by_sink
+        .iter()
+        .map(|messages| messages[0].payload.bytes())
+        .collect();
     assert_eq!(payloads, [r#"{"v":1}"#, r#"{"v":2}"#, r#"{ "v": 0 }"#]);
 }
 
@@ -406,9 +410,9 @@ fn preserves_numbers_binary_payloads_and_whitespace() {
     assert_eq!(out.by_sink[0][0].payload.bytes(), expected);
 
     let binary: Vec<u8> = (0..=255).collect();
-    let by_table = json!({"field": "@id", "operator": "exists"});
+    let by_id = json!({"field": "@id", "operator": "exists"});
     let out = evaluate(
-        &single_step_graph("filter", by_table),
+        &single_step_graph("filter", by_id),
         Message::new("m", binary.clone()),
         1,
     );
@@ -486,10 +490,10 @@ fn masking_covers_every_occurrence_of_field() {
             return out.failures[0].reason.clone();
         };
         let before = message.before.clone().unwrap_or_default();
-        let both = [message.payload.bytes(), before].concat();
-        String::from_utf8(both).unwrap()
+        let images = [message.payload.bytes(), before].concat();
+        String::from_utf8(images).unwrap()
     };
-    let changed = |payload: &'static str, before: &'static str| {
+    let update = |payload: &'static str, before: &'static str| {
         let mut message = Message::new("m", payload).with_operation(Operation::Update);
         message.before = Some(before.into());
         message
@@ -507,17 +511,17 @@ fn masking_covers_every_occurrence_of_field() {
         ),
         (
             "mail",
-            changed(r#"{"mail":"bob"}"#, r#"{"mail":"ann"}"#),
+            update(r#"{"mail":"bob"}"#, r#"{"mail":"ann"}"#),
             r#"{"mail":"*"}{"mail":"*"}"#,
         ),
         (
             "mail",
-            changed("", r#"{"id":1,"mail":"ann"}"#).with_operation(Operation::Delete),
+            update("", r#"{"id":1,"mail":"ann"}"#).with_operation(Operation::Delete),
             r#"{"id":1,"mail":"*"}"#,
         ),
         (
             "mail",
-            changed(r#"{"mail":"bob"}"#, "null"),
+            update(r#"{"mail":"bob"}"#, "null"),
             r#"{"mail":"*"}null"#,
         ),
         // A message that cannot be masked fails instead of passing through.
@@ -528,12 +532,12 @@ fn masking_covers_every_occurrence_of_field() {
         ),
         (
             "mail",
-            changed(r#"{"mail":"bob"}"#, "mail=ann"),
+            update(r#"{"mail":"bob"}"#, "mail=ann"),
             "before image is not JSON (line 1, column 1)",
         ),
         (
             "mail",
-            changed(r#"{"mail":"bob"}"#, r#"{"mail":"ann","mail":1}"#),
+            update(r#"{"mail":"bob"}"#, r#"{"mail":"ann","mail":1}"#),
             "key `/mail` in the before image is duplicated or cannot be preserved, so its fields cannot be modified",
         ),
     ] {

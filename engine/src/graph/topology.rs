@@ -51,14 +51,14 @@ pub(super) struct StepTopology {
 
 /// Rejects a graph that is too large to analyze.
 pub(super) fn check_size(document: &GraphDocument, report: &mut ValidationReport) {
-    for (pointer, what, count, max) in [
+    for (pointer, noun, count, max) in [
         ("/nodes", "steps", document.nodes.len(), STEPS_MAX),
         ("/edges", "edges", document.edges.len(), EDGES_MAX),
     ] {
         if count > max {
             report.error(
                 pointer,
-                format!("the workflow has {count} {what}, but the maximum is {max}"),
+                format!("the workflow has {count} {noun}, but the maximum is {max}"),
             );
         }
     }
@@ -67,40 +67,40 @@ pub(super) fn check_size(document: &GraphDocument, report: &mut ValidationReport
 /// Connects the steps by their edges. A `None` step failed to parse.
 pub(super) fn connect(
     document: &GraphDocument,
-    nodes: &[Option<CompiledStep>],
+    steps: &[Option<CompiledStep>],
     report: &mut ValidationReport,
 ) -> Vec<StepTopology> {
-    let mut topology: Vec<StepTopology> = nodes.iter().map(|_| StepTopology::default()).collect();
-    let mut index: HashMap<&str, usize> = HashMap::new();
-    for (at, node) in document.nodes.iter().enumerate() {
-        if index.insert(&node.id, at).is_some() {
+    let mut topology: Vec<StepTopology> = steps.iter().map(|_| StepTopology::default()).collect();
+    let mut index_by_id: HashMap<&str, usize> = HashMap::new();
+    for (position, step) in document.nodes.iter().enumerate() {
+        if index_by_id.insert(&step.id, position).is_some() {
             report.error(
-                format!("/nodes/{at}/id"),
-                format!("step `{}` is defined more than once", node.id),
+                format!("/nodes/{position}/id"),
+                format!("step `{}` is defined more than once", step.id),
             );
         }
     }
-    let mut seen: HashMap<&str, usize> = HashMap::new();
-    for (at, edge) in document.edges.iter().enumerate() {
-        if !edge.id.is_empty() && seen.insert(&edge.id, at).is_some() {
+    let mut edge_ids: HashMap<&str, usize> = HashMap::new();
+    for (position, edge) in document.edges.iter().enumerate() {
+        if !edge.id.is_empty() && edge_ids.insert(&edge.id, position).is_some() {
             report.error(
-                format!("/edges/{at}/id"),
+                format!("/edges/{position}/id"),
                 format!("edge `{}` is defined more than once", edge.id),
             );
         }
-        let mut end = |id: &str, key: &str| {
-            let found = index.get(id).copied();
-            if found.is_none() {
+        let mut resolve = |id: &str, key: &str| {
+            let step_index = index_by_id.get(id).copied();
+            if step_index.is_none() {
                 report.error(
-                    format!("/edges/{at}/{key}"),
+                    format!("/edges/{position}/{key}"),
                     format!("step `{id}` does not exist"),
                 );
             }
-            found
+            step_index
         };
         let (from, to) = (
-            end(&edge.source_id, "source_id"),
-            end(&edge.target_id, "target_id"),
+            resolve(&edge.source_id, "source_id"),
+            resolve(&edge.target_id, "target_id"),
         );
         let (Some(from), Some(to)) = (from, to) else {
             continue;
@@ -108,16 +108,16 @@ pub(super) fn connect(
         if let Some(CompiledStep {
             action: StepAction::Source(_),
             ..
-        }) = nodes[to]
+        }) = steps[to]
         {
             report.error(
-                format!("/edges/{at}/target_id"),
+                format!("/edges/{position}/target_id"),
                 "a source cannot have incoming edges",
             );
             continue;
         }
-        let Some(node) = &nodes[from] else { continue };
-        let Some(branch) = branch(node, edge, at, report) else {
+        let Some(step) = &steps[from] else { continue };
+        let Some(branch) = branch(step, edge, position, report) else {
             continue;
         };
         let existing = &mut topology[from].edges;
@@ -129,13 +129,13 @@ pub(super) fn connect(
                 "duplicate edge from `{}` to `{}`; each message would be written twice",
                 edge.source_id, edge.target_id
             );
-            report.error(format!("/edges/{at}"), message);
+            report.error(format!("/edges/{position}"), message);
             continue;
         }
         existing.push(CompiledEdge {
             branch,
             to,
-            index: at,
+            index: position,
         });
     }
     topology
@@ -143,62 +143,62 @@ pub(super) fn connect(
 
 /// Returns the branch that an edge belongs to, from its label or else its handle.
 fn branch(
-    node: &CompiledStep,
+    step: &CompiledStep,
     edge: &EdgeDocument,
-    at: usize,
+    edge_index: usize,
     report: &mut ValidationReport,
 ) -> Option<&'static str> {
-    let given = edge.branch();
+    let label = edge.branch();
     let from = &edge.source_id;
-    if let Some(found) = node.branches.find(given).filter(|_| !given.is_empty()) {
-        return Some(found);
+    if let Some(branch_key) = step.branches.find(label).filter(|_| !label.is_empty()) {
+        return Some(branch_key);
     }
-    if given == ERROR && node.action.can_fail() {
+    if label == ERROR && step.action.can_fail() {
         return Some(ERROR);
     }
-    let (key, message) = match node.branches.keys() {
+    let (key, message) = match step.branches.keys() {
         [] => (
             "source_id",
             format!("step `{from}` is a sink and cannot have outgoing edges"),
         ),
-        [one] if !node.branches.are_labeled() => {
+        [only_branch] if !step.branches.are_labeled() => {
             // A handle may just be the editor's anchor point for the line, unless it names a
             // branch.
-            let is_explicit = !edge.label.is_empty() || matches!(given, "true" | "false");
+            let is_explicit = !edge.label.is_empty() || matches!(label, "true" | "false");
             if !is_explicit {
-                return Some(one);
+                return Some(only_branch);
             }
-            let kind = node.kind;
+            let kind = step.kind;
             (
                 "config/label",
                 format!(
-                    "a `{kind}` step has no branches, so `{given}` is invalid; remove the \
+                    "a `{kind}` step has no branches, so `{label}` is invalid; remove the \
                      label, or branch with a `condition` step"
                 ),
             )
         }
         _ => {
-            let existing = node.branches.labels().join("`, `");
-            let available = format!("step `{from}` has the branches `{existing}`");
+            let labels = step.branches.labels().join("`, `");
+            let available = format!("step `{from}` has the branches `{labels}`");
             (
                 "config/label",
-                if given.is_empty() {
+                if label.is_empty() {
                     format!("the label is missing; {available}")
                 } else {
-                    format!("{available}, not `{given}`")
+                    format!("{available}, not `{label}`")
                 },
             )
         }
     };
-    report.error(format!("/edges/{at}/{key}"), message);
+    report.error(format!("/edges/{edge_index}/{key}"), message);
     None
 }
 
 /// Computes what lies downstream of each step, and rejects cycles and excessive fan-out.
 pub(super) fn analyze(
     document: &GraphDocument,
-    nodes: &[CompiledStep],
-    goal: GraphTarget<'_>,
+    steps: &[CompiledStep],
+    target: GraphTarget<'_>,
     topology: &mut [StepTopology],
     sources: &[usize],
     report: &mut ValidationReport,
@@ -208,7 +208,7 @@ pub(super) fn analyze(
         Err(cycle) => {
             let names: Vec<&str> = cycle
                 .iter()
-                .map(|at| document.nodes[*at].id.as_str())
+                .map(|index| document.nodes[*index].id.as_str())
                 .collect();
             let path = names.join("` → `");
             let message = format!("steps form a cycle: `{path}` → `{}`", names[0]);
@@ -216,19 +216,19 @@ pub(super) fn analyze(
             return;
         }
     };
-    for at in order.into_iter().rev() {
-        let node = &nodes[at];
-        let (mut downstream, mut reads_payload) = (SinkSet::default(), node.reads_payload);
-        let end = match node.action {
+    for index in order.into_iter().rev() {
+        let step = &steps[index];
+        let (mut downstream, mut reads_payload) = (SinkSet::default(), step.reads_payload);
+        let terminal_sink = match step.action {
             StepAction::Sink(sink, _) => sink,
-            StepAction::Stateful(ref memory) => memory.sink,
-            _ => goal.implicit_sink(&topology[at].edges),
+            StepAction::Stateful(ref stateful) => stateful.sink,
+            _ => target.implicit_sink(&topology[index].edges),
         };
         // A message takes one branch of a step, and every edge of that branch.
-        let mut copies = u64::from(end.is_some());
-        let optional = node.branches.optional().iter().chain(&[ERROR]);
-        for label in node.branches.keys().iter().chain(optional) {
-            let branch_edges = topology[at]
+        let mut copies = u64::from(terminal_sink.is_some());
+        let optional = step.branches.optional().iter().chain(&[ERROR]);
+        for label in step.branches.keys().iter().chain(optional) {
+            let branch_edges = topology[index]
                 .edges
                 .iter()
                 .filter(|edge| edge.branch == *label);
@@ -237,23 +237,23 @@ pub(super) fn analyze(
             });
             copies = copies.max(sum);
         }
-        if let Some(sink) = end {
+        if let Some(sink) = terminal_sink {
             downstream.insert(sink);
         }
-        if let StepAction::Stateful(_) = node.action {
+        if let StepAction::Stateful(_) = step.action {
             // An operator's output starts a new path, so its fan-out is counted separately.
             check_copies(copies, report);
-            let links = &mut topology[at];
-            (links.downstream, links.reads_payload, links.copies) = (downstream, true, 1);
+            let entry = &mut topology[index];
+            (entry.downstream, entry.reads_payload, entry.copies) = (downstream, true, 1);
             continue;
         }
-        for edge in &topology[at].edges {
+        for edge in &topology[index].edges {
             downstream = downstream.union(topology[edge.to].downstream);
             reads_payload |= topology[edge.to].reads_payload;
         }
-        let links = &mut topology[at];
-        links.has_error_edge = links.edges.iter().any(|edge| edge.branch == ERROR);
-        (links.downstream, links.reads_payload, links.copies) = (downstream, reads_payload, copies);
+        let entry = &mut topology[index];
+        entry.has_error_edge = entry.edges.iter().any(|edge| edge.branch == ERROR);
+        (entry.downstream, entry.reads_payload, entry.copies) = (downstream, reads_payload, copies);
     }
     for source in sources {
         check_copies(topology[*source].copies, report);
@@ -275,16 +275,16 @@ fn check_copies(copies: u64, report: &mut ValidationReport) {
 /// Source: Kahn, Topological sorting of large networks, 1962.
 pub(super) fn topological_order(topology: &[StepTopology]) -> Result<Vec<usize>, Vec<usize>> {
     let mut in_degree = vec![0_usize; topology.len()];
-    for edge in topology.iter().flat_map(|links| &links.edges) {
+    for edge in topology.iter().flat_map(|step| &step.edges) {
         in_degree[edge.to] += 1;
     }
     let mut order: Vec<usize> = (0..topology.len())
-        .filter(|at| in_degree[*at] == 0)
+        .filter(|index| in_degree[*index] == 0)
         .collect();
     let mut next = 0;
-    while let Some(at) = order.get(next).copied() {
+    while let Some(index) = order.get(next).copied() {
         next += 1;
-        for edge in &topology[at].edges {
+        for edge in &topology[index].edges {
             in_degree[edge.to] -= 1;
             if in_degree[edge.to] == 0 {
                 order.push(edge.to);
@@ -300,18 +300,22 @@ pub(super) fn topological_order(topology: &[StepTopology]) -> Result<Vec<usize>,
 /// Finds a cycle among the steps with a nonzero in-degree. Each has a predecessor in that set, so
 /// walking backward must revisit a step.
 fn find_cycle(topology: &[StepTopology], in_degree: &[usize]) -> Vec<usize> {
-    let is_remaining = |at: &usize| in_degree[*at] > 0;
+    let is_remaining = |index: &usize| in_degree[*index] > 0;
     let mut path: Vec<usize> = (0..topology.len()).find(is_remaining).into_iter().collect();
-    while let Some(at) = path.last().copied() {
-        let leads_here = |from: &usize| topology[*from].edges.iter().any(|edge| edge.to == at);
-        let Some(before) = (0..topology.len()).filter(is_remaining).find(leads_here) else {
+    while let Some(index) = path.last().copied() {
+        let is_predecessor =
+            |from: &usize| topology[*from].edges.iter().any(|edge| edge.to == index);
+        let Some(predecessor) = (0..topology.len())
+            .filter(is_remaining)
+            .find(is_predecessor)
+        else {
             break;
         };
-        if let Some(start) = path.iter().position(|visited| *visited == before) {
+        if let Some(start) = path.iter().position(|visited| *visited == predecessor) {
             path.drain(..start);
             break;
         }
-        path.push(before);
+        path.push(predecessor);
     }
     path.reverse();
     path
@@ -321,11 +325,11 @@ fn find_cycle(topology: &[StepTopology], in_degree: &[usize]) -> Vec<usize> {
 pub(super) fn reachable(topology: &[StepTopology], sources: &[usize]) -> Vec<bool> {
     let mut is_reachable = vec![false; topology.len()];
     let mut stack = sources.to_vec();
-    while let Some(at) = stack.pop() {
-        if std::mem::replace(&mut is_reachable[at], true) {
+    while let Some(index) = stack.pop() {
+        if std::mem::replace(&mut is_reachable[index], true) {
             continue;
         }
-        stack.extend(topology[at].edges.iter().map(|edge| edge.to));
+        stack.extend(topology[index].edges.iter().map(|edge| edge.to));
     }
     is_reachable
 }

@@ -39,13 +39,13 @@ impl VrlSnippet {
                 Self::new(VrlValueKind::Integer, number.to_string())
             }
             Value::Number(number) => {
-                let plain = number.to_string();
-                if plain.contains('.') && !plain.contains(['e', 'E']) {
-                    Self::new(VrlValueKind::Float, plain)
+                let digits = number.to_string();
+                if digits.contains('.') && !digits.contains(['e', 'E']) {
+                    Self::new(VrlValueKind::Float, digits)
                 } else {
                     Self::new(
                         VrlValueKind::Any,
-                        format!("parse_json!({})", quoted(&plain)),
+                        format!("parse_json!({})", quoted(&digits)),
                     )
                 }
             }
@@ -204,23 +204,25 @@ pub(super) fn read_path(path: &str) -> Option<VrlSnippet> {
     let path = path.trim();
     let path = path.strip_prefix("$.").unwrap_or(path);
     let payload_field = field(path)?;
-    let either = |other: String| {
-        format!("{{ if {payload_field} != null {{ {payload_field} }} else {{ {other} }} }}")
+    let with_fallback = |fallback: String| {
+        format!("{{ if {payload_field} != null {{ {payload_field} }} else {{ {fallback} }} }}")
     };
     let lower = path.to_ascii_lowercase();
     let text = match lower.as_str() {
-        "operation" | "op" => either("%operation".to_owned()),
-        "table" => either("%table".to_owned()),
-        "schema" => either("%schema".to_owned()),
-        "before" => either("%before".to_owned()),
-        "after" => either(".".to_owned()),
+        "operation" | "op" => with_fallback("%operation".to_owned()),
+        "table" => with_fallback("%table".to_owned()),
+        "schema" => with_fallback("%schema".to_owned()),
+        "before" => with_fallback("%before".to_owned()),
+        "after" => with_fallback(".".to_owned()),
         _ => match lower.split_once('.') {
             Some(("meta" | "metadata", _)) => {
                 let key = path.split_once('.')?.1;
-                either(format!("%metadata.{}", name(key)))
+                with_fallback(format!("%metadata.{}", name(key)))
             }
-            Some(("before", _)) => either(format!("%before{}", field(path.split_once('.')?.1)?)),
-            Some(("after", _)) => either(field(path.split_once('.')?.1)?),
+            Some(("before", _)) => {
+                with_fallback(format!("%before{}", field(path.split_once('.')?.1)?))
+            }
+            Some(("after", _)) => with_fallback(field(path.split_once('.')?.1)?),
             _ => payload_field,
         },
     };

@@ -60,12 +60,12 @@ impl LegacyConditions {
                 .is_some_and(|field| *field != "")
                 .then(|| Value::Object(config.clone()))
         };
-        let all = if listed.is_empty() {
+        let entries = if listed.is_empty() {
             single().into_iter().collect()
         } else {
             listed
         };
-        let read = all.iter().map(|item| {
+        let parsed = entries.iter().map(|item| {
             let text = |key: &str| item[key].as_str().unwrap_or_default().trim();
             let operator = OPERATORS
                 .iter()
@@ -78,7 +78,7 @@ impl LegacyConditions {
                 value: item["value"].clone(),
             })
         });
-        read.collect::<Result<_, _>>().map(Self)
+        parsed.collect::<Result<_, _>>().map(Self)
     }
 
     /// Returns whether there are no conditions, in which case every message matches.
@@ -92,19 +92,23 @@ impl LegacyConditions {
     /// Fails if a condition cannot be expressed in VRL.
     pub(super) fn config(
         &self,
-        at: &str,
+        pointer: &str,
         remarks: &mut ImportRemarks,
     ) -> Result<Map<String, Value>, String> {
-        if self.0.iter().any(|item| item.operator.starts_with('<')) {
-            remarks.differs(at, MISSING_FIELD_REMARK);
+        if self
+            .0
+            .iter()
+            .any(|condition| condition.operator.starts_with('<'))
+        {
+            remarks.differs(pointer, MISSING_FIELD_REMARK);
         }
         if self.0.iter().any(LegacyCondition::compares_dates) {
-            remarks.differs(at, DATE_COMPARISON_REMARK);
+            remarks.differs(pointer, DATE_COMPARISON_REMARK);
         }
         let mut config = Map::new();
         if !self.is_empty() && self.0.iter().all(LegacyCondition::has_native_equivalent) {
-            let listed = self.0.iter().map(LegacyCondition::to_native);
-            config.insert("conditions".to_owned(), listed.collect());
+            let conditions = self.0.iter().map(LegacyCondition::to_native);
+            config.insert("conditions".to_owned(), conditions.collect());
         } else {
             config.insert("vrl".to_owned(), self.to_vrl()?.into());
         }
@@ -211,7 +215,7 @@ fn number(value: &LegacyExpression) -> Option<f64> {
 }
 
 fn equal(actual: &VrlSnippet, expected: &LegacyExpression) -> Result<String, String> {
-    let same = format!(
+    let text_equal = format!(
         "{} == {}",
         actual.as_text_lossy(),
         expected.to_vrl()?.as_text()
@@ -219,9 +223,9 @@ fn equal(actual: &VrlSnippet, expected: &LegacyExpression) -> Result<String, Str
     Ok(match number(expected) {
         // The field may have a different number of trailing zeros.
         Some(number) if actual.kind == VrlValueKind::Any => {
-            format!("{same} || {} == {number:?}", actual.text)
+            format!("{text_equal} || {} == {number:?}", actual.text)
         }
-        _ => same,
+        _ => text_equal,
     })
 }
 

@@ -88,38 +88,38 @@ pub(super) fn lookup_config(source: &Value, table: &str) -> Result<Value, String
 /// Returns the connector's configuration without null or empty values.
 fn non_empty_config(document: &Value) -> Map<String, Value> {
     let config = document["config"].as_object().into_iter().flatten();
-    let filled = config.filter(|(_, value)| !value.is_null() && **value != "");
-    let named = filled.map(|(key, value)| {
+    let non_empty = config.filter(|(_, value)| !value.is_null() && **value != "");
+    let converted = non_empty.map(|(key, value)| {
         let value = value
             .as_str()
             .map_or_else(|| value.clone(), |text| reference(text).into());
         (key.clone(), value)
     });
-    named.collect()
+    converted.collect()
 }
 
 /// Returns the keys common to sources and sinks, plus any unrecognized top-level keys.
 fn base_document(document: &Value, kind: &str) -> Map<String, Value> {
-    let named = document["id"]
+    let id_or_name = document["id"]
         .as_str()
         .or_else(|| document["name"].as_str());
     let mut converted = Map::new();
-    converted.insert("id".to_owned(), id(named.unwrap_or_default()).into());
+    converted.insert("id".to_owned(), id(id_or_name.unwrap_or_default()).into());
     if let Some(name) = document["name"].as_str().filter(|name| !name.is_empty()) {
         converted.insert("name".to_owned(), name.into());
     }
     converted.insert("type".to_owned(), kind.into());
-    let others = document
+    let unhandled = document
         .as_object()
         .into_iter()
         .flatten()
         .filter(|(key, _)| !HANDLED_KEYS.contains(&key.as_str()));
-    converted.extend(others.map(|(key, value)| (key.clone(), value.clone())));
+    converted.extend(unhandled.map(|(key, value)| (key.clone(), value.clone())));
     converted
 }
 
 /// Converts a source.
-pub(super) fn source(document: &Value, at: &str, remarks: &mut ImportRemarks) -> Value {
+pub(super) fn source(document: &Value, pointer: &str, remarks: &mut ImportRemarks) -> Value {
     let mut config = non_empty_config(document);
     let kind = document["type"].as_str().unwrap_or_default();
     let kind = source_kind(kind, &mut config);
@@ -129,7 +129,7 @@ pub(super) fn source(document: &Value, at: &str, remarks: &mut ImportRemarks) ->
         .is_some_and(|state| !state.is_empty())
     {
         remarks.differs(
-            &format!("{at}/state"),
+            &format!("{pointer}/state"),
             "the source position is not imported, so the source starts where its `config` \
              specifies; let Go Hermod deliver its pending messages first",
         );
@@ -184,10 +184,10 @@ fn source_kind(kind: &str, config: &mut Map<String, Value>) -> String {
 }
 
 /// Converts a sink. Delivery settings move from `config` to the top level.
-pub(super) fn sink(document: &Value, at: &str, remarks: &mut ImportRemarks) -> Value {
+pub(super) fn sink(document: &Value, pointer: &str, remarks: &mut ImportRemarks) -> Value {
     let mut config = non_empty_config(document);
     let legacy = document["type"].as_str().unwrap_or_default();
-    let at = format!("{at}/config");
+    let pointer = format!("{pointer}/config");
     let kind = match legacy {
         "mariadb" => "mysql",
         "s3-parquet" => {
@@ -197,7 +197,7 @@ pub(super) fn sink(document: &Value, at: &str, remarks: &mut ImportRemarks) -> V
         other => other,
     };
     let mut converted = base_document(document, kind);
-    move_delivery_settings(&mut config, &mut converted, &at, remarks);
+    move_delivery_settings(&mut config, &mut converted, &pointer, remarks);
     match kind {
         "postgres" | "yugabyte" => address::database(&mut config, "postgres"),
         "mysql" => address::database(&mut config, "mysql"),
@@ -206,13 +206,13 @@ pub(super) fn sink(document: &Value, at: &str, remarks: &mut ImportRemarks) -> V
         _ => {}
     }
     if matches!(kind, "postgres" | "yugabyte" | "mysql" | "sqlite") {
-        names::convert_table_settings(kind, &mut config, &at, remarks);
+        names::convert_table_settings(kind, &mut config, &pointer, remarks);
     }
     rename_keys(SINKS, kind, &mut config);
     if config.get("format") == Some(&"cdc".into()) {
         config.insert("format".to_owned(), "json".into());
         remarks.differs(
-            &format!("{at}/format"),
+            &format!("{pointer}/format"),
             "format `cdc` is converted to `json`, which writes the whole message, including the \
              row before and after the change",
         );
@@ -225,10 +225,10 @@ pub(super) fn sink(document: &Value, at: &str, remarks: &mut ImportRemarks) -> V
 fn move_delivery_settings(
     config: &mut Map<String, Value>,
     converted: &mut Map<String, Value>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) {
-    let mut take = |legacy: &str, part: &str, current: &str| {
+    let mut move_key = |legacy: &str, section: &str, current: &str| {
         let Some(value) = config.shift_remove(legacy) else {
             return;
         };
@@ -236,14 +236,14 @@ fn move_delivery_settings(
             .as_str()
             .and_then(time::duration)
             .map_or(value, Value::from);
-        let part = converted.entry(part).or_insert_with(|| json!({}));
-        part[current] = value;
+        let section = converted.entry(section).or_insert_with(|| json!({}));
+        section[current] = value;
     };
-    take("batch_size", "batch", "messages");
-    take("batch_bytes", "batch", "bytes");
-    take("batch_timeout", "batch", "wait");
-    take("max_retries", "retry", "max_retries");
-    take("retry_interval", "retry", "interval");
+    move_key("batch_size", "batch", "messages");
+    move_key("batch_bytes", "batch", "bytes");
+    move_key("batch_timeout", "batch", "wait");
+    move_key("max_retries", "retry", "max_retries");
+    move_key("retry_interval", "retry", "interval");
     if let Some(Value::String(intervals)) = config.shift_remove("retry_intervals") {
         let intervals: Vec<_> = intervals.split(',').filter_map(time::duration).collect();
         if let (Some(first), Some(last)) = (intervals.first(), intervals.last()) {
@@ -251,7 +251,7 @@ fn move_delivery_settings(
             retry["interval"] = first.as_str().into();
             retry["interval_max"] = last.as_str().into();
             remarks.differs(
-                at,
+                pointer,
                 "the retry interval now doubles from the first value of `retry_intervals` up to the last",
             );
         }
@@ -270,7 +270,7 @@ fn move_delivery_settings(
     let strategy = config.shift_remove("backpressure_strategy");
     if strategy.is_some_and(|strategy| strategy != "block") {
         remarks.differs(
-            at,
+            pointer,
             "a slow sink no longer causes messages to be dropped or spilled; they wait in the buffer",
         );
     }
@@ -287,7 +287,7 @@ fn move_delivery_settings(
             || "shard_key: \"@id\"".to_owned(),
             |key| format!("shard_key_meta: {key}"),
         );
-        remarks.differs(at, format!("a single writer preserves the order of all messages; to write in parallel, set `{key}` \
+        remarks.differs(pointer, format!("a single writer preserves the order of all messages; to write in parallel, set `{key}` \
          on the workflow and `lanes` next to the sink's `config`"));
     }
 }
@@ -295,11 +295,11 @@ fn move_delivery_settings(
 /// Renames keys to their current names. If the new key is already set, it wins, and the old key is
 /// left for validation to report.
 fn rename_keys(table: &[ConnectorKeyMap], kind: &str, config: &mut Map<String, Value>) {
-    for names in table.iter().filter(|names| names.kinds.contains(&kind)) {
-        for key in names.obsolete {
+    for key_map in table.iter().filter(|key_map| key_map.kinds.contains(&kind)) {
+        for key in key_map.obsolete {
             config.shift_remove(*key);
         }
-        for (legacy, current) in names.keys {
+        for (legacy, current) in key_map.keys {
             if !config.contains_key(*current)
                 && let Some(value) = config.shift_remove(*legacy)
             {

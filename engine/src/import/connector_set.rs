@@ -14,42 +14,42 @@ pub(super) struct ImportedConnectors {
 }
 
 impl ImportedConnectors {
-    pub(super) fn new(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) -> Self {
+    pub(super) fn new(legacy: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) -> Self {
         let id = |converted: &Value| converted["id"].as_str().unwrap_or_default().to_owned();
         // Skip sources that no step references: a backup contains the sources of all workflows.
-        let text = Value::Object(found.workflow.clone()).to_string();
-        let is_named = |item: &Value| {
+        let workflow_json = Value::Object(legacy.workflow.clone()).to_string();
+        let is_referenced = |item: &Value| {
             ["id", "name"].iter().any(|key| {
                 item[key]
                     .as_str()
-                    .is_some_and(|id| !id.is_empty() && text.contains(id))
+                    .is_some_and(|id| !id.is_empty() && workflow_json.contains(id))
             })
         };
-        let mut requested = LookupSources::default();
-        for (source, _) in &found.sources {
-            let named = source["id"].as_str().or_else(|| source["name"].as_str());
-            requested
-                .originals
-                .insert(connector::id(named.unwrap_or_default()), (*source).clone());
+        let mut lookups = LookupSources::default();
+        for (source, _) in &legacy.sources {
+            let id_or_name = source["id"].as_str().or_else(|| source["name"].as_str());
+            lookups.originals.insert(
+                connector::id(id_or_name.unwrap_or_default()),
+                (*source).clone(),
+            );
         }
-        let sources =
-            found
-                .sources
-                .iter()
-                .filter(|(item, _)| is_named(item))
-                .map(|(source, at)| {
-                    let converted = connector::source(source, at, remarks);
-                    (id(&converted), (converted, at.clone()))
-                });
+        let sources = legacy
+            .sources
+            .iter()
+            .filter(|(item, _)| is_referenced(item))
+            .map(|(source, pointer)| {
+                let converted = connector::source(source, pointer, remarks);
+                (id(&converted), (converted, pointer.clone()))
+            });
         let sources = sources.collect();
-        let sinks = found.sinks.iter().map(|(sink, at)| {
-            let converted = connector::sink(sink, at, remarks);
-            (id(&converted), (converted, at.clone()))
+        let sinks = legacy.sinks.iter().map(|(sink, pointer)| {
+            let converted = connector::sink(sink, pointer, remarks);
+            (id(&converted), (converted, pointer.clone()))
         });
         Self {
             sources,
             sinks: sinks.collect(),
-            lookups: requested,
+            lookups,
         }
     }
 
@@ -59,7 +59,7 @@ impl ImportedConnectors {
         kind: &str,
         ref_id: &str,
         config: &Map<String, Value>,
-        at: &str,
+        pointer: &str,
         remarks: &mut ImportRemarks,
     ) {
         let connectors = if kind == "source" {
@@ -76,7 +76,7 @@ impl ImportedConnectors {
                 "the file does not contain {kind} `{id}`; export the workflow with its \
                  connectors (`GET /api/workflows/ID/export`), or add it under `{kind}s`"
             );
-            return remarks.left_out(at, message);
+            return remarks.left_out(pointer, message);
         };
         let rest = config.iter().filter(|(key, _)| {
             !matches!(key.as_str(), "type" | "ref_id" | "label" | "description")
@@ -85,12 +85,12 @@ impl ImportedConnectors {
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
         let document = json!({"id": id, "type": connector_type, "config": rest});
-        let read = if kind == "source" {
+        let convert = if kind == "source" {
             connector::source
         } else {
             connector::sink
         };
-        let converted = read(&document, at, remarks);
-        connectors.insert(id, (converted, at.to_owned()));
+        let converted = convert(&document, pointer, remarks);
+        connectors.insert(id, (converted, pointer.to_owned()));
     }
 }

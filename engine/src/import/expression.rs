@@ -89,8 +89,8 @@ fn parse_at_depth(text: &str, depth: usize) -> LegacyExpression {
             return LegacyExpression::Value(inner.into());
         }
     }
-    let called = parse_call(text, depth).or_else(|| template(text, depth));
-    called.unwrap_or_else(|| LegacyExpression::Value(text.into()))
+    let parsed = parse_call(text, depth).or_else(|| template(text, depth));
+    parsed.unwrap_or_else(|| LegacyExpression::Value(text.into()))
 }
 
 /// Parses a number as Go Hermod does, dropping leading zeros. Unlike in Go Hermod, a number that
@@ -130,26 +130,26 @@ fn split_arguments(text: &str) -> Option<Vec<&str>> {
     if text.trim().is_empty() {
         return Some(Vec::new());
     }
-    let (mut open, mut quote, mut start) = (0_usize, None, 0);
-    let mut found = Vec::new();
-    for (at, ch) in text.char_indices() {
-        if let Some(mark) = quote {
-            quote = (ch != mark).then_some(mark);
+    let (mut depth, mut quote, mut start) = (0_usize, None, 0);
+    let mut arguments = Vec::new();
+    for (offset, ch) in text.char_indices() {
+        if let Some(open_quote) = quote {
+            quote = (ch != open_quote).then_some(open_quote);
             continue;
         }
         match ch {
             '\'' | '"' => quote = Some(ch),
-            '(' => open += 1,
-            ')' => open = open.checked_sub(1)?,
-            ',' if open == 0 => {
-                found.push(&text[start..at]);
-                start = at + 1;
+            '(' => depth += 1,
+            ')' => depth = depth.checked_sub(1)?,
+            ',' if depth == 0 => {
+                arguments.push(&text[start..offset]);
+                start = offset + 1;
             }
             _ => {}
         }
     }
-    found.push(&text[start..]);
-    (open == 0).then_some(found)
+    arguments.push(&text[start..]);
+    (depth == 0).then_some(arguments)
 }
 
 /// Parses a string with placeholders such as `{{.name}}` or `{{upper(source.name)}}`. Returns

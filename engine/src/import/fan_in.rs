@@ -10,96 +10,94 @@ use super::{fragment::ERROR, graph_builder::LegacyWorkflowEdge};
 /// Maximum number of pairs of copies to examine.
 const PAIRS_MAX: usize = 1_000_000;
 
-/// Returns the steps that two copies of one message can both reach. The graph has `count` steps
-/// connected by `links`; `forks` marks the steps that send each message along the edges of only one
+/// Returns the steps that two copies of one message can both reach. The graph has `step_count` steps
+/// connected by `edges`; `forks` marks the steps that send each message along the edges of only one
 /// label.
 pub(super) fn convergence_points(
-    count: usize,
-    links: &[LegacyWorkflowEdge],
+    step_count: usize,
+    edges: &[LegacyWorkflowEdge],
     forks: &[bool],
 ) -> BTreeSet<usize> {
-    let mut next: Vec<Vec<&LegacyWorkflowEdge>> = vec![Vec::new(); count];
-    for link in links {
-        next[link.from].push(link);
+    let mut successors: Vec<Vec<&LegacyWorkflowEdge>> = vec![Vec::new(); step_count];
+    for edge in edges {
+        successors[edge.from].push(edge);
     }
-    let Some(order) = topological_order(count, links) else {
+    let Some(order) = topological_order(step_count, edges) else {
         // The graph has a cycle, which validation rejects.
         return BTreeSet::new();
     };
-    let (mut found, mut seen, mut pending) = (BTreeSet::new(), HashSet::new(), Vec::new());
-    let mut visit = |one: usize, other: usize, pending: &mut Vec<(usize, usize)>| {
-        if one == other {
-            found.insert(one);
-        } else if seen.len() < PAIRS_MAX && seen.insert((one.min(other), one.max(other))) {
-            pending.push((one, other));
+    let (mut points, mut seen, mut pending) = (BTreeSet::new(), HashSet::new(), Vec::new());
+    let mut visit = |a: usize, b: usize, pending: &mut Vec<(usize, usize)>| {
+        if a == b {
+            points.insert(a);
+        } else if seen.len() < PAIRS_MAX && seen.insert((a.min(b), a.max(b))) {
+            pending.push((a, b));
         }
     };
-    for (at, outgoing) in next.iter().enumerate() {
-        for (nth, one) in outgoing.iter().enumerate() {
-            for other in &outgoing[nth + 1..] {
-                if one.to != other.to && can_take_both(one, other, forks[at]) {
-                    visit(one.to, other.to, &mut pending);
+    for (step, outgoing) in successors.iter().enumerate() {
+        for (index, a) in outgoing.iter().enumerate() {
+            for b in &outgoing[index + 1..] {
+                if a.to != b.to && can_take_both(a, b, forks[step]) {
+                    visit(a.to, b.to, &mut pending);
                 }
             }
         }
     }
-    while let Some((one, other)) = pending.pop() {
+    while let Some((a, b)) = pending.pop() {
         // Advance the upstream copy, so that it can catch up with the other.
-        let (first, last) = if order[one] < order[other] {
-            (one, other)
-        } else {
-            (other, one)
-        };
-        for link in &next[first] {
-            visit(link.to, last, &mut pending);
+        let (upstream, downstream) = if order[a] < order[b] { (a, b) } else { (b, a) };
+        for edge in &successors[upstream] {
+            visit(edge.to, downstream, &mut pending);
         }
     }
-    found
+    points
 }
 
 /// Returns whether one message can take both outgoing edges of a step.
-fn can_take_both(one: &LegacyWorkflowEdge, other: &LegacyWorkflowEdge, is_fork: bool) -> bool {
-    let (one, other) = (one.label.as_str(), other.label.as_str());
-    let are_branches = is_fork && !one.is_empty() && !other.is_empty();
-    one == other || !(are_branches || one == ERROR || other == ERROR)
+fn can_take_both(a: &LegacyWorkflowEdge, b: &LegacyWorkflowEdge, is_fork: bool) -> bool {
+    let (a, b) = (a.label.as_str(), b.label.as_str());
+    let are_branches = is_fork && !a.is_empty() && !b.is_empty();
+    a == b || !(are_branches || a == ERROR || b == ERROR)
 }
 
 /// Returns each step's index in a topological order, or `None` if the graph has a cycle.
-fn topological_order(count: usize, links: &[LegacyWorkflowEdge]) -> Option<Vec<usize>> {
-    let mut in_degree = vec![0_usize; count];
-    let mut next: Vec<Vec<usize>> = vec![Vec::new(); count];
-    for link in links {
-        in_degree[link.to] += 1;
-        next[link.from].push(link.to);
+fn topological_order(step_count: usize, edges: &[LegacyWorkflowEdge]) -> Option<Vec<usize>> {
+    let mut in_degree = vec![0_usize; step_count];
+    let mut successors: Vec<Vec<usize>> = vec![Vec::new(); step_count];
+    for edge in edges {
+        in_degree[edge.to] += 1;
+        successors[edge.from].push(edge.to);
     }
-    let mut pending: Vec<usize> = (0..count).filter(|at| in_degree[*at] == 0).collect();
-    let (mut order, mut placed) = (vec![0; count], 0);
-    while let Some(at) = pending.pop() {
-        order[at] = placed;
-        placed += 1;
-        for to in &next[at] {
+    let mut pending: Vec<usize> = (0..step_count)
+        .filter(|step| in_degree[*step] == 0)
+        .collect();
+    let (mut order, mut next_rank) = (vec![0; step_count], 0);
+    while let Some(step) = pending.pop() {
+        order[step] = next_rank;
+        next_rank += 1;
+        for to in &successors[step] {
             in_degree[*to] -= 1;
             if in_degree[*to] == 0 {
                 pending.push(*to);
             }
         }
     }
-    (placed == count).then_some(order)
+    (next_rank == step_count).then_some(order)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn converging(links: &[(usize, usize, &str)], forks: &[usize]) -> Vec<usize> {
-        let links = links.iter().map(|(from, to, label)| LegacyWorkflowEdge {
+    fn converging(edges: &[(usize, usize, &str)], forks: &[usize]) -> Vec<usize> {
+        let edges = edges.iter().map(|(from, to, label)| LegacyWorkflowEdge {
             from: *from,
             to: *to,
             label: (*label).to_owned(),
             pointer: String::new(),
         });
-        let forks: Vec<bool> = (0..8).map(|at| forks.contains(&at)).collect();
-        convergence_points(8, &links.collect::<Vec<_>>(), &forks)
+        let forks: Vec<bool> = (0..8).map(|step| forks.contains(&step)).collect();
+        convergence_points(8, &edges.collect::<Vec<_>>(), &forks)
             .into_iter()
             .collect()
     }

@@ -21,7 +21,7 @@ const TEMPLATE_REMARK: &str =
 pub(super) fn set(
     settings: LegacyConfig<'_>,
     keeps_others: bool,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Result<GraphFragment, String> {
     let columns = settings
@@ -37,7 +37,7 @@ pub(super) fn set(
         })
         .collect();
     if columns.iter().any(|(_, value)| value.is_template()) {
-        remarks.differs(at, TEMPLATE_REMARK);
+        remarks.differs(pointer, TEMPLATE_REMARK);
     }
     if columns.is_empty() {
         return if keeps_others {
@@ -54,17 +54,19 @@ pub(super) fn set(
     }
     // Read all values before writing any.
     let (mut reads, mut writes) = (Vec::new(), Vec::new());
-    for (nth, (path, value)) in columns.iter().enumerate() {
-        let nth = nth + 1;
-        reads.push(format!("value{nth} = {}", value.to_vrl()?.as_value()));
+    for (ordinal, (path, value)) in columns.iter().enumerate() {
+        let ordinal = ordinal + 1;
+        reads.push(format!("value{ordinal} = {}", value.to_vrl()?.as_value()));
         let destination =
             target(path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
         writes.push(if keeps_others {
-            format!("{destination} = value{nth}")
+            format!("{destination} = value{ordinal}")
         } else {
-            let steps: Vec<_> = path.split('.').map(quoted).collect();
-            let steps = steps.join(", ");
-            format!("if value{nth} != null {{ made = set!(made, [{steps}], value{nth}) }}")
+            let segments: Vec<_> = path.split('.').map(quoted).collect();
+            let segments = segments.join(", ");
+            format!(
+                "if value{ordinal} != null {{ made = set!(made, [{segments}], value{ordinal}) }}"
+            )
         });
     }
     if !keeps_others {
@@ -86,8 +88,9 @@ fn simple_mapping(columns: &[(&str, LegacyExpression)]) -> Option<Map<String, Va
             }
             LegacyExpression::Value(value) => Some(value.clone()),
             LegacyExpression::Field(from) => {
-                let is_own = read_path(from).is_some_and(|code| code.text.starts_with('.'));
-                is_own.then(|| format!("source.{from}").into())
+                let is_payload_field =
+                    read_path(from).is_some_and(|code| code.text.starts_with('.'));
+                is_payload_field.then(|| format!("source.{from}").into())
             }
             _ => None,
         };
@@ -106,13 +109,13 @@ pub(super) fn write(path: &str, value: &str) -> Result<GraphFragment, String> {
 
 /// Copies a field, if present.
 pub(super) fn copy(from: &str, to: &str) -> Result<GraphFragment, String> {
-    let found =
+    let source =
         read_path(from).ok_or_else(|| format!("path `{from}` may match more than one field"))?;
     let destination =
         target(to).ok_or_else(|| format!("path `{to}` may match more than one field"))?;
     Ok(GraphFragment::program(format!(
         "value = {}\nif value != null {{ {destination} = value }}",
-        found.text
+        source.text
     )))
 }
 
@@ -123,11 +126,11 @@ pub(super) fn mark_succeeded(status: &str) -> GraphFragment {
 
 /// Records in the `status` field that a step failed, along with the error.
 pub(super) fn mark_failed(status: &str) -> GraphFragment {
-    let reason = format!("{status}_error");
+    let error_field = format!("{status}_error");
     GraphFragment::program(format!(
         ".{} = \"error\"\n.{} = %metadata.error",
         name(status),
-        name(&reason)
+        name(&error_field)
     ))
 }
 

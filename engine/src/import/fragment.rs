@@ -54,8 +54,8 @@ impl FragmentStep {
 
     /// Returns whether the step can route failed messages to an error output.
     fn can_fail(&self) -> bool {
-        let is_end = matches!(self.kind.as_str(), NOOP | "source" | "sink" | UNFINISHED);
-        !is_end && graph::stateful_kind(&self.kind).is_none()
+        let is_infallible = matches!(self.kind.as_str(), NOOP | "source" | "sink" | UNFINISHED);
+        !is_infallible && graph::stateful_kind(&self.kind).is_none()
     }
 }
 
@@ -120,43 +120,43 @@ impl GraphFragment {
 
     /// Returns a placeholder step that makes the workflow invalid until a user replaces it.
     pub(super) fn unfinished(reason: &str, original: &Map<String, Value>) -> Self {
-        let kept = original.iter().filter(|(key, value)| {
+        let retained = original.iter().filter(|(key, value)| {
             !key.starts_with('_')
                 && !SECRETS.contains(&key.as_str())
                 && **value != Value::Null
                 && **value != ""
         });
-        let kept: Map<_, _> = kept
+        let retained: Map<_, _> = retained
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
-        Self::single(UNFINISHED, json!({"todo": reason, "was": kept}))
+        Self::single(UNFINISHED, json!({"todo": reason, "was": retained}))
     }
 
     /// Returns a step with one output per pair of Go Hermod label and current label.
-    pub(super) fn branching(step: FragmentStep, ways: &[(&str, &str)]) -> Self {
-        let ways = ways.iter().map(|(legacy, current)| FragmentOutput {
+    pub(super) fn branching(step: FragmentStep, branches: &[(&str, &str)]) -> Self {
+        let branches = branches.iter().map(|(legacy, current)| FragmentOutput {
             legacy_label: Some((*legacy).to_owned()),
             label: (*current).to_owned(),
             ..FragmentOutput::unlabeled(0)
         });
         Self {
-            outputs: ways.collect(),
+            outputs: branches.collect(),
             ..Self::from_step(step)
         }
     }
 
     /// Connects the outputs of this fragment to `next`.
     pub(super) fn then(mut self, next: Self) -> Self {
-        let first = self.nodes.len();
+        let offset = self.nodes.len();
         for output in &self.outputs {
-            self.edges.push((output.node, output.label.clone(), first));
+            self.edges.push((output.node, output.label.clone(), offset));
         }
         let edges = next.edges.into_iter();
         self.edges
-            .extend(edges.map(|(from, label, to)| (from + first, label, to + first)));
+            .extend(edges.map(|(from, label, to)| (from + offset, label, to + offset)));
         self.outputs = next.outputs;
         for output in &mut self.outputs {
-            output.node += first;
+            output.node += offset;
         }
         self.nodes.extend(next.nodes);
         self
@@ -188,7 +188,7 @@ impl GraphFragment {
         let nodes = self.nodes.iter().enumerate();
         nodes
             .filter(|(_, node)| node.can_fail())
-            .map(|(at, _)| at)
+            .map(|(index, _)| index)
             .collect()
     }
 

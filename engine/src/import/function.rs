@@ -27,21 +27,21 @@ struct CallArguments<'a> {
 }
 
 impl CallArguments<'_> {
-    fn at(&self, index: usize) -> Result<&VrlSnippet, String> {
+    fn get(&self, index: usize) -> Result<&VrlSnippet, String> {
         let too_few = || format!("too few arguments for `{}`", self.name);
         self.snippets.get(index).ok_or_else(too_few)
     }
 
     fn text(&self, index: usize) -> Result<String, String> {
-        self.at(index).map(VrlSnippet::as_text)
+        self.get(index).map(VrlSnippet::as_text)
     }
 
     fn float(&self, index: usize) -> Result<String, String> {
-        self.at(index).map(VrlSnippet::as_float)
+        self.get(index).map(VrlSnippet::as_float)
     }
 
     fn flag(&self, index: usize) -> Result<String, String> {
-        self.at(index).map(VrlSnippet::as_bool)
+        self.get(index).map(VrlSnippet::as_bool)
     }
 
     /// Joins all arguments with an operator.
@@ -56,23 +56,23 @@ impl CallArguments<'_> {
 /// # Errors
 /// Fails with the reason if there is no equivalent.
 pub(super) fn call(name: &str, arguments: &[LegacyExpression]) -> Result<VrlSnippet, String> {
-    let codes = arguments
+    let snippets = arguments
         .iter()
         .map(LegacyExpression::to_vrl)
         .collect::<Result<_, _>>()?;
     let args = CallArguments {
         name,
         arguments,
-        snippets: codes,
+        snippets,
     };
-    for group in [
+    for convert in [
         string_function,
         time_function,
         numeric_function,
         logical_function,
     ] {
-        if let Some(code) = group(&args)? {
-            return Ok(code);
+        if let Some(snippet) = convert(&args)? {
+            return Ok(snippet);
         }
     }
     Err(format!(
@@ -151,14 +151,14 @@ fn logical_function(args: &CallArguments<'_>) -> Result<Option<VrlSnippet>, Stri
         "or" => args.join(VrlSnippet::as_bool, " || "),
         "eq" => format!("({} == {})", args.text(0)?, args.text(1)?),
         "contains" => format!("contains({}, {})", args.text(0)?, args.text(1)?),
-        "gt" | "lt" => compare(args.name, args.at(0)?, args.at(1)?)?,
+        "gt" | "lt" => compare(args.name, args.get(0)?, args.get(1)?)?,
         "if" => {
-            let (condition, one, other) = (
+            let (condition, then_value, else_value) = (
                 args.flag(0)?,
-                args.at(1)?.as_value(),
-                args.at(2)?.as_value(),
+                args.get(1)?.as_value(),
+                args.get(2)?.as_value(),
             );
-            let text = format!("{{ if {condition} {{ {one} }} else {{ {other} }} }}");
+            let text = format!("{{ if {condition} {{ {then_value} }} else {{ {else_value} }} }}");
             return Ok(Some(VrlSnippet::new(VrlValueKind::Any, text)));
         }
         "coalesce" => {
@@ -173,17 +173,22 @@ fn logical_function(args: &CallArguments<'_>) -> Result<Option<VrlSnippet>, Stri
 }
 
 /// Returns an expression for the first value that is neither missing nor an empty string.
-fn coalesce(codes: &[VrlSnippet]) -> String {
-    codes.iter().rev().fold("null".to_owned(), |rest, code| {
-        let value = code.as_value();
-        match code.kind {
-            VrlValueKind::Null => rest,
-            VrlValueKind::Float | VrlValueKind::Integer | VrlValueKind::Boolean => value,
-            VrlValueKind::Any | VrlValueKind::String => {
-                format!("{{ v = {value}; if v != null && v != \"\" {{ v }} else {{ {rest} }} }}")
+fn coalesce(snippets: &[VrlSnippet]) -> String {
+    snippets
+        .iter()
+        .rev()
+        .fold("null".to_owned(), |rest, snippet| {
+            let value = snippet.as_value();
+            match snippet.kind {
+                VrlValueKind::Null => rest,
+                VrlValueKind::Float | VrlValueKind::Integer | VrlValueKind::Boolean => value,
+                VrlValueKind::Any | VrlValueKind::String => {
+                    format!(
+                        "{{ v = {value}; if v != null && v != \"\" {{ v }} else {{ {rest} }} }}"
+                    )
+                }
             }
-        }
-    })
+        })
 }
 
 /// Returns the value of an integer literal, such as a string index.
@@ -222,17 +227,20 @@ fn substring(text: &str, arguments: &[LegacyExpression]) -> Result<String, Strin
 }
 
 /// Generates a division. Division by zero yields `null`.
-fn divide(number: &str, arguments: &[LegacyExpression], by: &str) -> VrlSnippet {
+fn divide(dividend: &str, arguments: &[LegacyExpression], divisor: &str) -> VrlSnippet {
     match arguments.get(1) {
-        Some(LegacyExpression::Value(Value::Number(by)))
-            if by.as_f64().is_some_and(|by| by != 0.0) =>
+        Some(LegacyExpression::Value(Value::Number(divisor)))
+            if divisor.as_f64().is_some_and(|divisor| divisor != 0.0) =>
         {
             VrlSnippet::new(
                 VrlValueKind::Float,
-                format!("({number} / {:?})", by.as_f64().unwrap_or(1.0)),
+                format!("({dividend} / {:?})", divisor.as_f64().unwrap_or(1.0)),
             )
         }
-        _ => VrlSnippet::new(VrlValueKind::Any, format!("(({number} / {by}) ?? null)")),
+        _ => VrlSnippet::new(
+            VrlValueKind::Any,
+            format!("(({dividend} / {divisor}) ?? null)"),
+        ),
     }
 }
 
@@ -240,7 +248,8 @@ fn divide(number: &str, arguments: &[LegacyExpression], by: &str) -> VrlSnippet 
 /// be a string.
 fn compare(name: &str, left: &VrlSnippet, right: &VrlSnippet) -> Result<String, String> {
     let operator = if name == "gt" { '>' } else { '<' };
-    let either = |fits: fn(VrlValueKind) -> bool| fits(left.kind) || fits(right.kind);
+    let either =
+        |predicate: fn(VrlValueKind) -> bool| predicate(left.kind) || predicate(right.kind);
     if either(|kind| matches!(kind, VrlValueKind::Float | VrlValueKind::Integer)) {
         Ok(format!(
             "({} {operator} {})",
@@ -264,7 +273,7 @@ fn compare(name: &str, left: &VrlSnippet, right: &VrlSnippet) -> Result<String, 
 /// Parses a date with the given layout, or with those that Go Hermod tries by default, and
 /// reformats it.
 fn date(name: &str, text: &str, arguments: &[LegacyExpression]) -> Result<VrlSnippet, String> {
-    let layout = |at: usize| match arguments.get(at) {
+    let layout = |index: usize| match arguments.get(index) {
         None => Ok(None),
         Some(LegacyExpression::Value(Value::String(layout))) => Ok(Some(time::layout(layout))),
         // A layout of only digits is parsed as a number.
@@ -290,23 +299,26 @@ fn date(name: &str, text: &str, arguments: &[LegacyExpression]) -> Result<VrlSni
         },
         |input_format| vec![input_format],
     );
-    let attempts = formats.iter().map(|form| {
+    let attempts = formats.iter().map(|pattern| {
         // A date without a time means midnight.
-        let (more, rest) =
-            if form.contains("%H") || form.contains("%-I") || form.contains("%I") || form == "%+" {
-                ("", "")
-            } else {
-                (" + \" 00:00:00\"", " %H:%M:%S")
-            };
+        let (time_suffix, pattern_suffix) = if pattern.contains("%H")
+            || pattern.contains("%-I")
+            || pattern.contains("%I")
+            || pattern == "%+"
+        {
+            ("", "")
+        } else {
+            (" + \" 00:00:00\"", " %H:%M:%S")
+        };
         format!(
-            "parse_timestamp(d{more}, {})",
-            quoted(&format!("{form}{rest}"))
+            "parse_timestamp(d{time_suffix}, {})",
+            quoted(&format!("{pattern}{pattern_suffix}"))
         )
     });
     let attempts: Vec<_> = attempts.collect();
-    let otherwise = if name == "todate" { "null" } else { "d" };
+    let fallback = if name == "todate" { "null" } else { "d" };
     let text = format!(
-        "{{ d = {text}; m = {} ?? null; if m != null {{ format_timestamp!(m, {}) }} else {{ {otherwise} }} }}",
+        "{{ d = {text}; m = {} ?? null; if m != null {{ format_timestamp!(m, {}) }} else {{ {fallback} }} }}",
         attempts.join(" ?? "),
         quoted(&output_format),
     );

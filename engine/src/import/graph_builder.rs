@@ -49,67 +49,69 @@ pub(super) struct ImportedGraph {
 impl ImportedGraph {
     pub(super) fn new(
         steps: Vec<ConvertedStep>,
-        links: &[LegacyWorkflowEdge],
+        legacy_edges: &[LegacyWorkflowEdge],
         remarks: &mut ImportRemarks,
     ) -> Self {
-        let mut taken: HashSet<String> = steps.iter().map(|step| step.id.clone()).collect();
+        let mut used_ids: HashSet<String> = steps.iter().map(|step| step.id.clone()).collect();
         let (mut nodes, mut edges) = (Vec::new(), BTreeSet::new());
         let mut offsets = Vec::new();
         let mut fragments = Vec::new();
         for step in steps {
-            let first = nodes.len();
-            for (nth, created) in step.fragment.nodes.iter().enumerate() {
-                let id = if nth == 0 {
+            let offset = nodes.len();
+            for (index, fragment_step) in step.fragment.nodes.iter().enumerate() {
+                let id = if index == 0 {
                     step.id.clone()
                 } else {
-                    unique_id(&step.id, nth + 1, &mut taken)
+                    unique_id(&step.id, index + 1, &mut used_ids)
                 };
                 nodes.push(ImportedStep {
                     id,
                     pointer: step.pointer.clone(),
-                    step: created.clone(),
+                    step: fragment_step.clone(),
                     coordinates: step
                         .coordinates
-                        .map(|(x, y)| (x, y + VERTICAL_SPACING * nth as f64)),
+                        .map(|(x, y)| (x, y + VERTICAL_SPACING * index as f64)),
                 });
             }
-            let own = step.fragment.edges.iter();
-            edges.extend(own.map(|(from, label, to)| (first + from, label.clone(), first + to)));
-            offsets.push(first);
+            let inner_edges = step.fragment.edges.iter();
+            edges.extend(
+                inner_edges.map(|(from, label, to)| (offset + from, label.clone(), offset + to)),
+            );
+            offsets.push(offset);
             fragments.push(step.fragment);
         }
-        for link in links {
-            let (piece, first) = (&fragments[link.from], offsets[link.from]);
-            let found = resolve_outputs(piece, link, remarks);
+        for edge in legacy_edges {
+            let (fragment, offset) = (&fragments[edge.from], offsets[edge.from]);
+            let outputs = resolve_outputs(fragment, edge, remarks);
             edges.extend(
-                found
+                outputs
                     .into_iter()
-                    .map(|(node, label)| (first + node, label, offsets[link.to])),
+                    .map(|(node, label)| (offset + node, label, offsets[edge.to])),
             );
         }
-        let mut drawing = Self { nodes, edges };
-        drawing.bypass(NOOP);
-        drawing
+        let mut graph = Self { nodes, edges };
+        graph.bypass(NOOP);
+        graph
     }
 
     /// Removes all steps of type `kind`, connecting their predecessors to their successors.
     pub(super) fn bypass(&mut self, kind: &str) {
-        for (at, node) in self.nodes.iter().enumerate() {
+        for (index, node) in self.nodes.iter().enumerate() {
             if node.step.kind != kind {
                 continue;
             }
-            let (own, others): (BTreeSet<_>, BTreeSet<_>) = std::mem::take(&mut self.edges)
+            let (incident, others): (BTreeSet<_>, BTreeSet<_>) = std::mem::take(&mut self.edges)
                 .into_iter()
-                .partition(|(from, _, to)| *from == at || *to == at);
+                .partition(|(from, _, to)| *from == index || *to == index);
             self.edges = others;
-            let ends: Vec<usize> = own
+            let successors: Vec<usize> = incident
                 .iter()
-                .filter(|(from, ..)| *from == at)
+                .filter(|(from, ..)| *from == index)
                 .map(|(.., to)| *to)
                 .collect();
-            for (from, label, _) in own.iter().filter(|(from, ..)| *from != at) {
+            for (from, label, _) in incident.iter().filter(|(from, ..)| *from != index) {
                 self.edges
-                    .extend(ends.iter().map(|to| (*from, label.clone(), *to)));
+                    .extend(successors.iter().map(|to| (*from, label.clone(), *to)));
             }
         }
     }
@@ -117,24 +119,24 @@ impl ImportedGraph {
     /// Returns the steps reachable from `start`, including itself. `without` excludes a step and
     /// everything reachable only through it.
     pub(super) fn reachable(&self, start: usize, without: Option<usize>) -> BTreeSet<usize> {
-        let (mut found, mut pending) = (BTreeSet::from([start]), vec![start]);
-        while let Some(at) = pending.pop() {
-            if without == Some(at) {
-                found.remove(&at);
+        let (mut visited, mut pending) = (BTreeSet::from([start]), vec![start]);
+        while let Some(index) = pending.pop() {
+            if without == Some(index) {
+                visited.remove(&index);
                 continue;
             }
             let next = self
                 .edges
-                .range((at, String::new(), 0)..(at + 1, String::new(), 0));
-            pending.extend(next.map(|(.., to)| *to).filter(|to| found.insert(*to)));
+                .range((index, String::new(), 0)..(index + 1, String::new(), 0));
+            pending.extend(next.map(|(.., to)| *to).filter(|to| visited.insert(*to)));
         }
-        found
+        visited
     }
 
     /// Returns the document's `nodes` and `edges` for a subset of the steps.
     pub(super) fn document(&self, included: &BTreeSet<usize>) -> (Vec<Value>, Vec<Value>) {
-        let nodes = included.iter().map(|at| {
-            let node = &self.nodes[*at];
+        let nodes = included.iter().map(|index| {
+            let node = &self.nodes[*index];
             let mut object = Map::new();
             object.insert("id".to_owned(), node.id.as_str().into());
             object.insert("type".to_owned(), node.step.kind.as_str().into());
@@ -167,44 +169,44 @@ impl ImportedGraph {
 }
 
 /// Returns an ID that no other step uses.
-fn unique_id(id: &str, from: usize, taken: &mut HashSet<String>) -> String {
-    let mut number = from;
+fn unique_id(id: &str, first_suffix: usize, used_ids: &mut HashSet<String>) -> String {
+    let mut suffix = first_suffix;
     loop {
-        let candidate = format!("{id}-{number}");
-        if taken.insert(candidate.clone()) {
+        let candidate = format!("{id}-{suffix}");
+        if used_ids.insert(candidate.clone()) {
             return candidate;
         }
-        number += 1;
+        suffix += 1;
     }
 }
 
 /// Resolves an edge to the fragment's steps that it leaves from, with the label to use for each.
 fn resolve_outputs(
-    piece: &GraphFragment,
-    link: &LegacyWorkflowEdge,
+    fragment: &GraphFragment,
+    edge: &LegacyWorkflowEdge,
     remarks: &mut ImportRemarks,
 ) -> Vec<(usize, String)> {
-    let label = link.label.as_str();
-    let is_named = |name: &str| {
-        piece
+    let label = edge.label.as_str();
+    let has_output = |name: &str| {
+        fragment
             .outputs
             .iter()
             .any(|output| output.legacy_label.as_deref() == Some(name))
     };
-    if label == ERROR && !is_named(ERROR) && !piece.is_unfinished() {
+    if label == ERROR && !has_output(ERROR) && !fragment.is_unfinished() {
         remarks.differs(
-            &link.pointer,
+            &edge.pointer,
             "messages that fail in a step now take its `error` edge; Go Hermod never sent \
              failed messages along that edge, and sent other messages instead",
         );
-        return piece
+        return fragment
             .fallible_steps()
             .into_iter()
             .map(|node| (node, ERROR.to_owned()))
             .collect();
     }
-    let is_exact = is_named(label);
-    let ways = piece
+    let is_exact = has_output(label);
+    let matching = fragment
         .outputs
         .iter()
         .filter(|output| match output.legacy_label.as_deref() {
@@ -212,9 +214,9 @@ fn resolve_outputs(
             Some(legacy) => legacy == label,
             None => !is_exact,
         });
-    let found = ways.map(|output| {
+    let resolved = matching.map(|output| {
         // Keep the label, so that the user who completes the step can see its branches.
-        let is_unfinished = piece.nodes[output.node].kind == UNFINISHED;
+        let is_unfinished = fragment.nodes[output.node].kind == UNFINISHED;
         (
             output.node,
             if is_unfinished {
@@ -224,15 +226,15 @@ fn resolve_outputs(
             },
         )
     });
-    let found: Vec<_> = found.collect();
-    if found.is_empty() && !piece.outputs.is_empty() {
-        let branches: Vec<_> = piece
+    let resolved: Vec<_> = resolved.collect();
+    if resolved.is_empty() && !fragment.outputs.is_empty() {
+        let branches: Vec<_> = fragment
             .outputs
             .iter()
             .filter_map(|output| output.legacy_label.as_deref())
             .collect();
         remarks.left_out(
-            &link.pointer,
+            &edge.pointer,
             format!(
                 "the edge is omitted because no message takes the label `{label}`, in Go Hermod \
                  either; the branches are `{}`",
@@ -240,5 +242,5 @@ fn resolve_outputs(
             ),
         );
     }
-    found
+    resolved
 }

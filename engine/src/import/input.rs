@@ -24,9 +24,9 @@ pub(super) struct LegacyWorkflow<'a> {
 
 /// Returns every workflow in the input, each with its accompanying sources and sinks.
 pub(super) fn workflows(input: &Value) -> Vec<LegacyWorkflow<'_>> {
-    let mut found = Vec::new();
-    collect_workflows(input, "", (&[], &[], None), DEPTH_MAX, &mut found);
-    found
+    let mut workflows = Vec::new();
+    collect_workflows(input, "", (&[], &[], None), DEPTH_MAX, &mut workflows);
+    workflows
 }
 
 /// The sources, sinks and name inherited from enclosing objects.
@@ -38,55 +38,61 @@ type EnclosingScope<'a, 'b> = (
 
 fn collect_workflows<'a>(
     value: &'a Value,
-    at: &str,
+    pointer: &str,
     scope: EnclosingScope<'a, '_>,
     depth: usize,
-    found: &mut Vec<LegacyWorkflow<'a>>,
+    workflows: &mut Vec<LegacyWorkflow<'a>>,
 ) {
     if depth == 0 {
         return;
     }
     let object = match value {
         Value::Array(items) => {
-            for (nth, item) in items.iter().enumerate() {
-                collect_workflows(item, &format!("{at}/{nth}"), scope, depth - 1, found);
+            for (index, item) in items.iter().enumerate() {
+                collect_workflows(
+                    item,
+                    &format!("{pointer}/{index}"),
+                    scope,
+                    depth - 1,
+                    workflows,
+                );
             }
             return;
         }
         Value::Object(object) => object,
         _ => return,
     };
-    let listed = |key: &str, outer: &[LocatedValue<'a>]| -> Vec<LocatedValue<'a>> {
-        let own = object
+    let locate = |key: &str, outer: &[LocatedValue<'a>]| -> Vec<LocatedValue<'a>> {
+        let local = object
             .get(key)
             .and_then(Value::as_array)
             .into_iter()
             .flatten()
             .enumerate();
-        let own = own.map(|(nth, item)| (item, format!("{at}/{key}/{nth}")));
-        own.chain(outer.iter().cloned()).collect()
+        let local = local.map(|(index, item)| (item, format!("{pointer}/{key}/{index}")));
+        local.chain(outer.iter().cloned()).collect()
     };
-    let (sources, sinks) = (listed("sources", scope.0), listed("sinks", scope.1));
+    let (sources, sinks) = (locate("sources", scope.0), locate("sinks", scope.1));
     let name = object.get("name").and_then(Value::as_str).or(scope.2);
     if object.contains_key("nodes") {
-        found.push(LegacyWorkflow {
+        workflows.push(LegacyWorkflow {
             workflow: object,
-            pointer: at.to_owned(),
+            pointer: pointer.to_owned(),
             name,
             sources,
             sinks,
         });
         return;
     }
-    let wrapped = ["workflow"].into_iter().chain(WRAPPERS);
-    for key in wrapped {
+    let wrapper_keys = ["workflow"].into_iter().chain(WRAPPERS);
+    for key in wrapper_keys {
         if let Some(inner) = object.get(key) {
             collect_workflows(
                 inner,
-                &format!("{at}/{key}"),
+                &format!("{pointer}/{key}"),
                 (&sources, &sinks, name),
                 depth - 1,
-                found,
+                workflows,
             );
         }
     }

@@ -28,38 +28,42 @@ impl ParameterizedTemplate {
     /// Extracts the placeholders from a template. `placeholder` formats the placeholder with a
     /// given number.
     fn parse(template: &str, placeholder: fn(usize) -> String) -> Result<Self, String> {
-        let (mut rest, mut found) = (template, Self::default());
+        let (mut rest, mut parsed) = (template, Self::default());
         while let Some((before, after)) = rest.split_once("{{") {
             let (token, after) = after.split_once("}}").ok_or("unclosed `{{` placeholder")?;
-            found.text.push_str(before);
+            parsed.text.push_str(before);
             let token = token.trim();
             let literal = ['\'', '"']
                 .iter()
                 .find_map(|quote| token.strip_prefix(*quote)?.strip_suffix(*quote));
             if let Some(literal) = literal {
-                found
+                parsed
                     .text
                     .push_str(&format!("'{}'", literal.replace('\'', "''")));
             } else {
                 let path = token.strip_prefix("source.").unwrap_or(token);
                 let path = path.strip_prefix('.').unwrap_or(path);
                 target(path).ok_or_else(|| format!("`{token}` is an expression, not a field; compute it into a field in a preceding `mapping` step"))?;
-                let existing = found.keys.iter().position(|key| key == path);
-                let at = existing.unwrap_or_else(|| {
-                    found.keys.push(path.to_owned());
-                    found.keys.len() - 1
+                let existing = parsed.keys.iter().position(|key| key == path);
+                let index = existing.unwrap_or_else(|| {
+                    parsed.keys.push(path.to_owned());
+                    parsed.keys.len() - 1
                 });
-                found.text.push_str(&placeholder(at + 1));
+                parsed.text.push_str(&placeholder(index + 1));
             }
             rest = after;
         }
-        found.text.push_str(rest);
-        Ok(found)
+        parsed.text.push_str(rest);
+        Ok(parsed)
     }
 }
 
 /// Returns the settings shared by all lookups: miss handling and cache TTL.
-fn base_config(settings: LegacyConfig<'_>, at: &str, context: &mut ImportContext<'_>) -> Value {
+fn base_config(
+    settings: LegacyConfig<'_>,
+    pointer: &str,
+    context: &mut ImportContext<'_>,
+) -> Value {
     let default = settings.text("defaultValue");
     let on_miss = match settings.text("onMiss").to_ascii_lowercase().as_str() {
         "fail" => "error",
@@ -72,7 +76,7 @@ fn base_config(settings: LegacyConfig<'_>, at: &str, context: &mut ImportContext
     if on_miss == "default" {
         config["default"] = default.into();
     }
-    let (longest, max_ttl) = TTL_MAX;
+    let (max_ttl_text, max_ttl) = TTL_MAX;
     let ttl = settings.duration("ttl");
     if ttl
         .as_deref()
@@ -81,12 +85,12 @@ fn base_config(settings: LegacyConfig<'_>, at: &str, context: &mut ImportContext
     {
         config["ttl"] = ttl.into();
     } else {
-        config["ttl"] = ttl.map(|_| longest).into();
+        config["ttl"] = ttl.map(|_| max_ttl_text).into();
         let message = format!(
             "lookup results are cached for 5 minutes unless `ttl` is set, and for at most \
-             `{longest}`; Go Hermod may cache them indefinitely"
+             `{max_ttl_text}`; Go Hermod may cache them indefinitely"
         );
-        context.remarks.differs(at, message);
+        context.remarks.differs(pointer, message);
     }
     if config["ttl"].is_null() {
         config

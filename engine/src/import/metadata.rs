@@ -29,9 +29,9 @@ const UNCHANGED_KEYS: [&str; 15] = [
 ];
 
 /// Returns the document's `workflow` object, without its graph.
-pub(super) fn read(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) -> Map<String, Value> {
-    let settings = LegacyConfig(found.workflow);
-    let name = settings.text_or("name", found.name.unwrap_or("Imported workflow"));
+pub(super) fn read(legacy: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) -> Map<String, Value> {
+    let settings = LegacyConfig(legacy.workflow);
+    let name = settings.text_or("name", legacy.name.unwrap_or("Imported workflow"));
     let id = connector::id(&settings.text_or("id", &name.to_lowercase()));
     let mut workflow = Map::new();
     workflow.insert(
@@ -43,11 +43,11 @@ pub(super) fn read(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) -> M
         },
     );
     workflow.insert("name".to_owned(), name.into());
-    if found.workflow.contains_key("active") {
+    if legacy.workflow.contains_key("active") {
         workflow.insert("active".to_owned(), settings.flag("active").into());
     }
     for key in UNCHANGED_KEYS {
-        if let Some(value) = found.workflow.get(key).filter(|value| {
+        if let Some(value) = legacy.workflow.get(key).filter(|value| {
             !value.is_null() && **value != "" && **value != 0 && **value != Value::Array(Vec::new())
         }) {
             workflow.insert(key.to_owned(), value.clone());
@@ -72,16 +72,16 @@ pub(super) fn read(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) -> M
     if settings.flag("dry_run") {
         workflow.insert("active".to_owned(), false.into());
     }
-    report_differences(found, remarks);
+    report_differences(legacy, remarks);
     workflow
 }
 
 /// Reports settings that now behave differently or have no effect.
-fn report_differences(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) {
-    let settings = LegacyConfig(found.workflow);
-    let at = |key: &str| format!("{}/{key}", found.pointer);
+fn report_differences(legacy: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) {
+    let settings = LegacyConfig(legacy.workflow);
+    let pointer_to = |key: &str| format!("{}/{key}", legacy.pointer);
     if settings.flag("dry_run") {
-        remarks.left_out(&at("dry_run"), "dry runs are not supported; the workflow is imported as inactive and will write to its \
+        remarks.left_out(&pointer_to("dry_run"), "dry runs are not supported; the workflow is imported as inactive and will write to its \
          sinks once started");
     }
     if settings
@@ -89,7 +89,7 @@ fn report_differences(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) {
         .is_some_and(|threshold| threshold > 0.0)
     {
         remarks.left_out(
-            &at("dlq_threshold"),
+            &pointer_to("dlq_threshold"),
             "`dlq_threshold` is not imported, so dead letters trigger no notification; set up \
              an alert on `hermod_engine_dead_letters_open`",
         );
@@ -97,24 +97,27 @@ fn report_differences(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) {
     if !settings.text("idle_timeout").is_empty()
         && !settings.text("tier").eq_ignore_ascii_case("hot")
     {
-        remarks.differs(&at("idle_timeout"), "idle workflows are not stopped");
+        remarks.differs(
+            &pointer_to("idle_timeout"),
+            "idle workflows are not stopped",
+        );
     }
     if !settings.text("cron").is_empty() {
         remarks.differs(
-            &at("cron"),
+            &pointer_to("cron"),
             "workflows have no schedule (the setting had no effect in Go Hermod either); use a \
          `cron` source or set `schedule` on a source",
         );
     }
     if !settings.text("worker_id").is_empty() {
         remarks.differs(
-            &at("worker_id"),
+            &pointer_to("worker_id"),
             "worker IDs have changed; set `worker_id` again if the workflow must run on a specific worker",
         );
     }
     let grouping = GROUPING_KEYS
         .iter()
-        .filter(|key| match found.workflow.get(**key) {
+        .filter(|key| match legacy.workflow.get(**key) {
             Some(Value::String(text)) => !matches!(text.as_str(), "" | "default"),
             Some(Value::Array(items)) => !items.is_empty(),
             _ => false,
@@ -122,7 +125,7 @@ fn report_differences(found: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) {
     let grouping: Vec<_> = grouping.copied().collect();
     if !grouping.is_empty() {
         remarks.differs(
-            &found.pointer,
+            &legacy.pointer,
             format!(
                 "`{}` is omitted; use names and tags to organize workflows",
                 grouping.join("`, `")

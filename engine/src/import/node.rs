@@ -70,9 +70,9 @@ pub(super) fn node(legacy: &LegacyStep<'_>, context: &mut ImportContext<'_>) -> 
 /// Passes through a native step type that Go Hermod does not have.
 fn native_step(kind: &str, config: &Map<String, Value>) -> Result<GraphFragment, String> {
     let known = crate::graph::node_types();
-    let is_own =
+    let is_native =
         kind == "filter" || kind == "mapping" || known.iter().any(|known| known.kind == kind);
-    if is_own {
+    if is_native {
         Ok(GraphFragment::single(kind, Value::Object(config.clone())))
     } else {
         Err(unsupported::node(kind))
@@ -93,10 +93,10 @@ fn sink(legacy: &LegacyStep<'_>) -> Result<GraphFragment, String> {
         return Err("a step cannot run after a sink has written a message; have the next step read what the \
          sink wrote, or send messages to both in parallel".to_owned());
     }
-    let mut both = GraphFragment::noop();
-    both.nodes.push(sink);
-    both.edges.push((0, String::new(), 1));
-    Ok(both)
+    let mut fragment = GraphFragment::noop();
+    fragment.nodes.push(sink);
+    fragment.edges.push((0, String::new(), 1));
+    Ok(fragment)
 }
 
 fn transformation(config: &Map<String, Value>, context: &mut ImportContext<'_>) -> GraphFragment {
@@ -107,12 +107,12 @@ fn transformation(config: &Map<String, Value>, context: &mut ImportContext<'_>) 
     }
     let steps = settings.list("steps").unwrap_or_default();
     if kind == "parallel_pipeline" {
-        let drops = |step: &Value| match step["transType"].as_str() {
+        let can_drop = |step: &Value| match step["transType"].as_str() {
             Some("filter_data") => step["asField"] != true,
             Some("sampling") => true,
             _ => false,
         };
-        if steps.iter().any(drops) {
+        if steps.iter().any(can_drop) {
             let reason = "in Go Hermod a filtering step drops only its own copy of the message and the other \
              copies continue; run the steps in sequence, or remove this one";
             return finish(Err(reason.to_owned()), config, context);
@@ -122,21 +122,21 @@ fn transformation(config: &Map<String, Value>, context: &mut ImportContext<'_>) 
         context.remarks.differs(&context.pointer, message);
     }
     let mut chain = GraphFragment::noop();
-    let at = context.pointer.clone();
-    for (nth, item) in steps.iter().enumerate() {
+    let base_pointer = context.pointer.clone();
+    for (index, item) in steps.iter().enumerate() {
         let Some(item) = item.as_object() else {
             continue;
         };
         // A JSON pointer cannot address the elements of an array that is encoded as a string.
-        let is_listed = config.get("steps").is_some_and(Value::is_array);
-        context.pointer = if is_listed {
-            format!("{at}/config/steps/{nth}")
+        let is_array = config.get("steps").is_some_and(Value::is_array);
+        context.pointer = if is_array {
+            format!("{base_pointer}/config/steps/{index}")
         } else {
-            format!("{at}/config/steps")
+            format!("{base_pointer}/config/steps")
         };
         chain = chain.then(step(&LegacyConfig(item).text("transType"), item, context));
     }
-    context.pointer = at;
+    context.pointer = base_pointer;
     chain.without_leading_noop()
 }
 
@@ -175,8 +175,8 @@ fn route(
             "cannot parse `{key}`; each entry needs a `label` and `conditions`"
         ));
     }
-    let mut taken = vec![DEFAULT.to_owned(), ERROR.to_owned()];
-    let (mut rules, mut ways) = (Vec::new(), Vec::new());
+    let mut used_labels = vec![DEFAULT.to_owned(), ERROR.to_owned()];
+    let (mut rules, mut outputs) = (Vec::new(), Vec::new());
     for case in cases.iter().filter_map(Value::as_object) {
         let predicate = if kind == "switch" {
             comparison(case, settings)
@@ -197,14 +197,14 @@ fn route(
         } else {
             legacy_label.clone()
         };
-        while taken.contains(&new_label) {
+        while used_labels.contains(&new_label) {
             new_label.push_str("-2");
         }
         let mut rule = conditions.config(&context.pointer, context.remarks)?;
         rule.shift_insert(0, "label".to_owned(), new_label.as_str().into());
         rules.push(Value::Object(rule));
-        taken.push(new_label.clone());
-        ways.push(FragmentOutput {
+        used_labels.push(new_label.clone());
+        outputs.push(FragmentOutput {
             legacy_label: Some(legacy_label).filter(|legacy_label| !legacy_label.is_empty()),
             label: new_label,
             ..FragmentOutput::unlabeled(0)
@@ -218,13 +218,13 @@ fn route(
             DEFAULT,
         )
     };
-    ways.push(FragmentOutput {
+    outputs.push(FragmentOutput {
         legacy_label: Some(DEFAULT.to_owned()),
         label: label.to_owned(),
         ..FragmentOutput::unlabeled(0)
     });
     Ok(GraphFragment {
-        outputs: ways,
+        outputs,
         ..GraphFragment::from_step(converted)
     })
 }
@@ -235,7 +235,7 @@ fn comparison(case: &Map<String, Value>, settings: LegacyConfig<'_>) -> Map<Stri
     let mut predicate = case.clone();
     if LegacyConfig(case)
         .list("conditions")
-        .is_none_or(|own| own.is_empty())
+        .is_none_or(|conditions| conditions.is_empty())
     {
         let operator = LegacyConfig(case).text_or("operator", "=");
         predicate.shift_remove("conditions");
@@ -295,7 +295,7 @@ fn collect_elements(
      emit it; the array keeps the original element order";
     context.remarks.differs(&context.pointer, message);
     let is_element = FragmentStep::new("condition", json!({"vrl": "exists(._item)"}));
-    let mut piece = GraphFragment::branching(is_element, &[("true", "true")])
+    let mut fragment = GraphFragment::branching(is_element, &[("true", "true")])
         .then(GraphFragment::single(
             "collect",
             json!({"field": "_item", "to": to}),
@@ -303,11 +303,11 @@ fn collect_elements(
         .then(GraphFragment::program(format!(
             "del(._index)\n._count = length(array!({list}))"
         )));
-    piece.outputs.push(FragmentOutput {
+    fragment.outputs.push(FragmentOutput {
         label: "false".to_owned(),
         ..FragmentOutput::unlabeled(0)
     });
-    Ok(piece)
+    Ok(fragment)
 }
 
 /// Converts `join`, which merges a fixed number of messages with the same key, regardless of their
@@ -368,19 +368,19 @@ fn deduplicate(
      keys, until it restarts";
     context.remarks.differs(&context.pointer, message);
     let has_key = FragmentStep::new("condition", json!({"vrl": format!("{key} != null")}));
-    let mut piece = GraphFragment::branching(has_key, &[("true", "true")]);
-    piece = piece.then(GraphFragment::single("deduplicate", json!({"by": [path]})));
-    piece.outputs.push(FragmentOutput {
+    let mut fragment = GraphFragment::branching(has_key, &[("true", "true")]);
+    fragment = fragment.then(GraphFragment::single("deduplicate", json!({"by": [path]})));
+    fragment.outputs.push(FragmentOutput {
         label: "false".to_owned(),
         ..FragmentOutput::unlabeled(0)
     });
-    piece.outputs.push(FragmentOutput {
+    fragment.outputs.push(FragmentOutput {
         legacy_label: Some("duplicate".to_owned()),
         label: "duplicate".to_owned(),
         is_side_output: true,
         ..FragmentOutput::unlabeled(1)
     });
-    Ok(piece)
+    Ok(fragment)
 }
 
 fn log(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
@@ -392,14 +392,17 @@ fn log(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
     };
     let text = settings.text_or("message", "Log node triggered");
     let path = settings.path("path");
-    let shown = if path.is_empty() {
+    let logged_value = if path.is_empty() {
         ".".to_owned()
     } else {
         read_path(&path)
             .ok_or_else(|| format!("path `{path}` may match more than one field"))?
             .text
     };
-    let program = format!("{} + encode_json({shown})", quoted(&format!("{text} ")));
+    let program = format!(
+        "{} + encode_json({logged_value})",
+        quoted(&format!("{text} "))
+    );
     Ok(GraphFragment::single(
         "log",
         json!({"level": level, "vrl": program}),

@@ -29,31 +29,31 @@ pub struct ImportRemark {
 /// Remarks in the order in which they were reported.
 #[derive(Default)]
 pub(super) struct ImportRemarks {
-    pub(super) all: Vec<ImportRemark>,
+    pub(super) entries: Vec<ImportRemark>,
     reported: HashSet<String>,
 }
 
 impl ImportRemarks {
     /// Reports a difference in behavior. Each message is reported once, at its first occurrence.
-    pub(super) fn differs(&mut self, at: &str, message: impl Into<String>) {
+    pub(super) fn differs(&mut self, pointer: &str, message: impl Into<String>) {
         let message = message.into();
         if self.reported.insert(message.clone()) {
-            self.add(at, ImportRemarkKind::Differs, message);
+            self.add(pointer, ImportRemarkKind::Differs, message);
         }
     }
 
     /// Reports an item that was not imported.
-    pub(super) fn left_out(&mut self, at: &str, message: impl Into<String>) {
+    pub(super) fn left_out(&mut self, pointer: &str, message: impl Into<String>) {
         let message = message.into();
         // Part of a workflow can appear in several documents.
-        if self.reported.insert(format!("{at} {message}")) {
-            self.add(at, ImportRemarkKind::LeftOut, message);
+        if self.reported.insert(format!("{pointer} {message}")) {
+            self.add(pointer, ImportRemarkKind::LeftOut, message);
         }
     }
 
-    fn add(&mut self, at: &str, kind: ImportRemarkKind, message: String) {
-        self.all.push(ImportRemark {
-            pointer: at.to_owned(),
+    fn add(&mut self, pointer: &str, kind: ImportRemarkKind, message: String) {
+        self.entries.push(ImportRemark {
+            pointer: pointer.to_owned(),
             kind,
             message,
         });

@@ -27,7 +27,7 @@ pub(super) fn char_map(settings: LegacyConfig<'_>) -> Result<GraphFragment, Stri
     if path.is_empty() {
         return Ok(GraphFragment::noop());
     }
-    let found =
+    let source =
         read_path(&path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
     let mut operations = settings.texts("operations");
     if operations.is_empty() {
@@ -47,21 +47,21 @@ pub(super) fn char_map(settings: LegacyConfig<'_>) -> Result<GraphFragment, Stri
     let to = target_path(&settings.text_or("targetField", &path))?;
     Ok(GraphFragment::program(format!(
         "value = {}\nif value != null {{ {to} = {text} }}",
-        found.text
+        source.text
     )))
 }
 
 /// `foreach` and `fanout`: copy the elements of an array, or a field of each, into another array.
 pub(super) fn fanout(
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Result<GraphFragment, String> {
     let path = settings.path("arrayPath");
     if path.is_empty() {
         return Err("`arrayPath` is missing; set it to the path of the array".to_owned());
     }
-    remarks.differs(at, ARRAY_OUTPUT_REMARK);
+    remarks.differs(pointer, ARRAY_OUTPUT_REMARK);
     let mut lines = vec![
         format!("list = {}", source_path(&path)?),
         "if list == null { list = [] }".to_owned(),
@@ -71,18 +71,18 @@ pub(super) fn fanout(
         lines.push("if length(array!(list)) == 0 { abort }".to_owned());
     }
     let mut body = vec!["element = item".to_owned()];
-    let part = settings.path("itemPath");
-    if !part.is_empty() {
+    let item_path = settings.path("itemPath");
+    if !item_path.is_empty() {
         body.push(format!(
             "if is_object(element) {{ element = element{} }}",
-            source_path(&part)?
+            source_path(&item_path)?
         ));
     }
-    let index = settings.text("indexField");
-    if !index.is_empty() {
+    let index_field = settings.text("indexField");
+    if !index_field.is_empty() {
         body.push(format!(
             "if is_object(element) {{ element = set!(element, [{}], nth) }}",
-            quoted(&index)
+            quoted(&index_field)
         ));
     }
     body.push("made = push(made, element)".to_owned());
@@ -137,14 +137,14 @@ pub(super) fn pivot(settings: LegacyConfig<'_>) -> Result<GraphFragment, String>
 /// plus all remaining fields.
 pub(super) fn unpivot(
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Result<GraphFragment, String> {
     let columns = settings.texts("pivotColumns");
     if columns.is_empty() {
         return Ok(GraphFragment::noop());
     }
-    remarks.differs(at, ARRAY_OUTPUT_REMARK);
+    remarks.differs(pointer, ARRAY_OUTPUT_REMARK);
     let name = quoted(&settings.text_or("attributeField", "attribute"));
     let value = quoted(&settings.text_or("valueField", "value"));
     let mut lines = vec!["others = .".to_owned(), "made = []".to_owned()];
@@ -167,10 +167,10 @@ pub(super) fn unpivot(
 /// `multicast`: stores copies of the message, or of selected fields, in an array in the message.
 pub(super) fn multicast(
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Result<GraphFragment, String> {
-    remarks.differs(at, ARRAY_OUTPUT_REMARK);
+    remarks.differs(pointer, ARRAY_OUTPUT_REMARK);
     let branches = settings
         .list("branches")
         .filter(|branches| !branches.is_empty());
@@ -212,11 +212,11 @@ pub(super) fn quality_score(settings: LegacyConfig<'_>) -> Result<GraphFragment,
     let required = settings.texts("required_fields");
     let mut lines = vec!["missing = 0.0".to_owned()];
     for path in &required {
-        let found = read_path(path)
+        let source = read_path(path)
             .ok_or_else(|| format!("path `{path}` may match more than one field"))?;
         lines.push(format!(
             "if {} == null {{ missing = missing + 1.0 }}",
-            found.text
+            source.text
         ));
     }
     lines.push(format!(
@@ -245,11 +245,11 @@ pub(super) fn audit(
     settings: LegacyConfig<'_>,
     workflow: &str,
     node: &str,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> GraphFragment {
     let prefix = settings.text_or("prefix", "audit_");
-    remarks.left_out(at, format!("`{prefix}machine_name` is not written, because programs have no access to the host name"));
+    remarks.left_out(pointer, format!("`{prefix}machine_name` is not written, because programs have no access to the host name"));
     let now = "format_timestamp!(now(), \"%Y-%m-%dT%H:%M:%SZ\")";
     let fields = [
         ("workflow_id", quoted(workflow)),

@@ -53,11 +53,11 @@ pub(super) fn finish(
 
 /// Returns the first validation error in the fragment's steps.
 fn first_validation_error(fragment: &GraphFragment) -> Option<String> {
-    let own = fragment
+    let steps = fragment
         .nodes
         .iter()
         .filter(|node| !matches!(node.kind.as_str(), "" | RATE_LIMIT | "sink" | "source"));
-    let documents = own.map(|node| {
+    let documents = steps.map(|node| {
         Some(StepDocument {
             id: "node".to_owned(),
             kind: node.kind.clone(),
@@ -78,34 +78,34 @@ fn convert_transformation(
     settings: LegacyConfig<'_>,
     context: &mut ImportContext<'_>,
 ) -> Result<GraphFragment, String> {
-    let (at, remarks) = (context.pointer.clone(), &mut *context.remarks);
+    let (pointer, remarks) = (context.pointer.clone(), &mut *context.remarks);
     match kind {
-        "set" => fields::set(settings, true, &at, remarks),
-        "advanced" => fields::set(settings, false, &at, remarks),
+        "set" => fields::set(settings, true, &pointer, remarks),
+        "advanced" => fields::set(settings, false, &pointer, remarks),
         "mapping" => fields::translate(settings),
-        "filter_data" | "validate" => filter(kind, settings, &at, remarks),
+        "filter_data" | "validate" => filter(kind, settings, &pointer, remarks),
         "data_conversion" => convert(settings),
         "char_map" => reshape::char_map(settings),
-        "mask" => Ok(mask(settings, &at, remarks)),
-        "foreach" | "fanout" => reshape::fanout(settings, &at, remarks),
+        "mask" => Ok(mask(settings, &pointer, remarks)),
+        "foreach" | "fanout" => reshape::fanout(settings, &pointer, remarks),
         "pivot" => reshape::pivot(settings),
-        "unpivot" => reshape::unpivot(settings, &at, remarks),
-        "multicast" => reshape::multicast(settings, &at, remarks),
+        "unpivot" => reshape::unpivot(settings, &pointer, remarks),
+        "multicast" => reshape::multicast(settings, &pointer, remarks),
         "dq_scorer" => reshape::quality_score(settings),
         "audit" => Ok(reshape::audit(
             settings,
             context.workflow,
             context.node,
-            &at,
+            &pointer,
             remarks,
         )),
         "sampling" => Ok(sample(settings)),
-        "row_count" => Ok(count_rows(settings, &at, remarks)),
-        "aggregate" => aggregate(settings, &at, remarks),
-        "rate_limit" => rate_limit(settings, &at, remarks),
+        "row_count" => Ok(count_rows(settings, &pointer, remarks)),
+        "aggregate" => aggregate(settings, &pointer, remarks),
+        "rate_limit" => rate_limit(settings, &pointer, remarks),
         "validator" => validator(settings),
-        "db_lookup" => lookup::database(settings, &at, context),
-        "api_lookup" => lookup::service(settings, &at, context),
+        "db_lookup" => lookup::database(settings, &pointer, context),
+        "api_lookup" => lookup::service(settings, &pointer, context),
         "lua" => {
             let script = settings.text("script");
             Ok(if script.is_empty() {
@@ -126,10 +126,10 @@ fn apply_error_policy(
     context: &mut ImportContext<'_>,
 ) -> GraphFragment {
     let (policy, status) = (settings.text("onError"), settings.text("statusField"));
-    let failing = fragment.fallible_steps();
+    let fallible = fragment.fallible_steps();
     if policy == "drop" {
-        for at in &failing {
-            fragment.nodes[*at]
+        for index in &fallible {
+            fragment.nodes[*index]
                 .config
                 .insert("on_error".to_owned(), "drop".into());
         }
@@ -137,7 +137,7 @@ fn apply_error_policy(
     if fragment
         .outputs
         .iter()
-        .any(|mode| mode.legacy_label.is_some())
+        .any(|output| output.legacy_label.is_some())
         || fragment.is_unfinished()
     {
         return fragment;
@@ -145,16 +145,20 @@ fn apply_error_policy(
     if !status.is_empty() {
         fragment = fragment.then(fields::mark_succeeded(&status));
         if policy == "continue" {
-            let last = fragment.nodes.len();
+            let failure_step = fragment.nodes.len();
             fragment.nodes.extend(fields::mark_failed(&status).nodes);
+            fragment.edges.extend(
+                fallible
+                    .iter()
+                    .map(|index| (*index, ERROR.to_owned(), failure_step)),
+            );
             fragment
-                .edges
-                .extend(failing.iter().map(|at| (*at, ERROR.to_owned(), last)));
-            fragment.outputs.push(FragmentOutput::unlabeled(last));
+                .outputs
+                .push(FragmentOutput::unlabeled(failure_step));
         }
     } else if policy == "continue" {
-        for at in &failing {
-            fragment.nodes[*at]
+        for index in &fallible {
+            fragment.nodes[*index]
                 .config
                 .insert("on_error".to_owned(), "continue".into());
         }
@@ -172,7 +176,7 @@ fn apply_error_policy(
 fn filter(
     kind: &str,
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Result<GraphFragment, String> {
     let conditions = LegacyConditions::parse(settings.0)?;
@@ -185,7 +189,7 @@ fn filter(
     }
     Ok(GraphFragment::single(
         "filter",
-        Value::Object(conditions.config(at, remarks)?),
+        Value::Object(conditions.config(pointer, remarks)?),
     ))
 }
 
@@ -224,12 +228,12 @@ fn convert(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
     Ok(fields::copy(&field, &target)?.then(convert))
 }
 
-fn mask(settings: LegacyConfig<'_>, at: &str, remarks: &mut ImportRemarks) -> GraphFragment {
+fn mask(settings: LegacyConfig<'_>, pointer: &str, remarks: &mut ImportRemarks) -> GraphFragment {
     // Go Hermod's templates list several fields, although Go Hermod itself ignores that key.
-    let mut named = settings.texts("fields");
+    let mut paths = settings.texts("fields");
     let field = settings.path("field");
     if !matches!(field.as_str(), "" | "*") {
-        named = vec![field];
+        paths = vec![field];
     }
     let mode = match settings.text("maskType").as_str() {
         "email" => "email",
@@ -237,15 +241,15 @@ fn mask(settings: LegacyConfig<'_>, at: &str, remarks: &mut ImportRemarks) -> Gr
         "pii" => "personal",
         _ => "all",
     };
-    if !named.is_empty() {
+    if !paths.is_empty() {
         remarks.differs(
-            at,
+            pointer,
             "masked values have three asterisks instead of Go Hermod's four, and `partial` masks \
          short strings completely",
         );
-        return GraphFragment::single("mask", json!({"fields": named, "way": mode}));
+        return GraphFragment::single("mask", json!({"fields": paths, "way": mode}));
     }
-    remarks.differs(at, "every string in the message is masked; Go Hermod does not mask strings that are not inside \
+    remarks.differs(pointer, "every string in the message is masked; Go Hermod does not mask strings that are not inside \
      an object or array");
     let masked = match mode {
         "personal" => return GraphFragment::single("mask", json!({"names": ["*"], "way": mode})),
@@ -267,31 +271,35 @@ fn sample(settings: LegacyConfig<'_>) -> GraphFragment {
         let percent = settings.number("percentage").unwrap_or(0.0);
         return GraphFragment::single("sample", json!({"percent": percent.clamp(0.0, 100.0)}));
     }
-    let every = settings.number("n").unwrap_or(0.0) as u64;
-    if every <= 1 {
+    let interval = settings.number("n").unwrap_or(0.0) as u64;
+    if interval <= 1 {
         return GraphFragment::noop();
     }
-    let number = "_row_of_sample";
+    let counter_field = "_row_of_sample";
     let count = GraphFragment::single(
         "count",
-        json!({"to": number, "forget_after": STATE_TTL_MAX}),
+        json!({"to": counter_field, "forget_after": STATE_TTL_MAX}),
     );
     let filter = GraphFragment::single(
         "filter",
-        json!({"vrl": format!("mod(to_int!(.{number}), {every}) == 0")}),
+        json!({"vrl": format!("mod(to_int!(.{counter_field}), {interval}) == 0")}),
     );
     count.then(filter).then(GraphFragment::single(
         "drop_fields",
-        json!({"fields": [number]}),
+        json!({"fields": [counter_field]}),
     ))
 }
 
-fn count_rows(settings: LegacyConfig<'_>, at: &str, remarks: &mut ImportRemarks) -> GraphFragment {
+fn count_rows(
+    settings: LegacyConfig<'_>,
+    pointer: &str,
+    remarks: &mut ImportRemarks,
+) -> GraphFragment {
     if !settings.flag("asField") {
-        remarks.differs(at, "no step is needed just to count messages: the editor and the metrics show a count for every step");
+        remarks.differs(pointer, "no step is needed just to count messages: the editor and the metrics show a count for every step");
         return GraphFragment::noop();
     }
-    remarks.differs(at, unsupported::COUNTERS_RESET_REMARK);
+    remarks.differs(pointer, unsupported::COUNTERS_RESET_REMARK);
     let to = settings.text_or("variableName", "row_count");
     GraphFragment::single("count", json!({"to": to, "forget_after": STATE_TTL_MAX}))
 }
@@ -300,7 +308,7 @@ fn count_rows(settings: LegacyConfig<'_>, at: &str, remarks: &mut ImportRemarks)
 /// because Hermod emits them as separate messages.
 fn aggregate(
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Result<GraphFragment, String> {
     let (field, function) = (settings.path("field"), settings.text("type"));
@@ -317,7 +325,7 @@ fn aggregate(
             settings, &function, &to, &by,
         ));
     }
-    remarks.differs(at, unsupported::COUNTERS_RESET_REMARK);
+    remarks.differs(pointer, unsupported::COUNTERS_RESET_REMARK);
     let mut config =
         json!({"to": to, "forget_after": window.unwrap_or_else(|| STATE_TTL_MAX.to_owned())});
     if function == "sum" {
@@ -331,7 +339,7 @@ fn aggregate(
 
 fn rate_limit(
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Result<GraphFragment, String> {
     if settings.text("strategy") == "drop" || !settings.text("keyField").is_empty() {
@@ -350,15 +358,15 @@ fn rate_limit(
          set next to a sink's `config`".to_owned());
     }
     remarks.differs(
-        at,
+        pointer,
         "the limit was moved to `rate_limit` next to the `config` of each downstream sink; excess \
      messages wait in the buffer",
     );
-    let mut result = FragmentStep::new(RATE_LIMIT, Value::Null);
-    result
+    let mut limit_step = FragmentStep::new(RATE_LIMIT, Value::Null);
+    limit_step
         .config
         .insert("rate".to_owned(), (rate as u64).into());
-    Ok(GraphFragment::from_step(result))
+    Ok(GraphFragment::from_step(limit_step))
 }
 
 /// `validator`: converts a map of field names and types to a JSON Schema.

@@ -14,15 +14,15 @@ use crate::{check, run_tests, validation::tests::CATALOG};
 
 /// Builds an export that chains the given steps between the source `in` and the sink `out`.
 fn export(nodes: &[Value]) -> Value {
-    let mut all = vec![json!({"id": "in", "type": "source", "ref_id": "src"})];
-    all.extend(nodes.iter().cloned());
-    all.push(json!({"id": "out", "type": "sink", "ref_id": "out"}));
-    let ids: Vec<_> = all.iter().map(|node| node["id"].clone()).collect();
-    let edges = ids.windows(2).enumerate().map(|(index, ends)| {
-        json!({"id": format!("e{index}"), "source_id": ends[0], "target_id": ends[1], "source_handle": "", "config": {}})
+    let mut all_nodes = vec![json!({"id": "in", "type": "source", "ref_id": "src"})];
+    all_nodes.extend(nodes.iter().cloned());
+    all_nodes.push(json!({"id": "out", "type": "sink", "ref_id": "out"}));
+    let ids: Vec<_> = all_nodes.iter().map(|node| node["id"].clone()).collect();
+    let edges = ids.windows(2).enumerate().map(|(index, pair)| {
+        json!({"id": format!("e{index}"), "source_id": pair[0], "target_id": pair[1], "source_handle": "", "config": {}})
     });
     json!({
-        "workflow": {"id": "w", "name": "W", "active": true, "nodes": all, "edges": edges.collect::<Value>()},
+        "workflow": {"id": "w", "name": "W", "active": true, "nodes": all_nodes, "edges": edges.collect::<Value>()},
         "sources": [{"id": "src", "name": "Source", "type": "file", "config": {"path": "a"}}],
         "sinks": [{"id": "out", "name": "Out", "type": "file", "config": {"path": "b"}}]})
 }

@@ -21,16 +21,16 @@ pub(super) fn duration(text: &str) -> Option<String> {
     if parse_duration(text).is_some() {
         return Some(text.to_owned());
     }
-    let (mut rest, mut total) = (text, 0.0);
+    let (mut rest, mut total_ns) = (text, 0.0);
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
         let number: f64 = rest[..digits].parse().ok()?;
         rest = &rest[digits..];
-        let (unit, length) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
-        total += number * length;
+        let (unit, unit_ns) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
+        total_ns += number * unit_ns;
         rest = &rest[unit.len()..];
     }
-    let milliseconds = (total / 1e6).ceil();
+    let milliseconds = (total_ns / 1e6).ceil();
     (!text.is_empty() && milliseconds < 1e15).then(|| format!("{}ms", milliseconds as u64))
 }
 
@@ -77,12 +77,12 @@ const LAYOUT_ELEMENTS: [(&str, &str); 34] = [
 pub(super) fn layout(layout: &str) -> String {
     let (mut rest, mut format) = (layout, String::new());
     while let Some(first) = rest.chars().next() {
-        if let Some((part, converted)) = LAYOUT_ELEMENTS
+        if let Some((element, converted)) = LAYOUT_ELEMENTS
             .iter()
-            .find(|(part, _)| rest.starts_with(part))
+            .find(|(element, _)| rest.starts_with(element))
         {
             format.push_str(converted);
-            rest = &rest[part.len()..];
+            rest = &rest[element.len()..];
         } else {
             format.push(first);
             rest = &rest[first.len_utf8()..];

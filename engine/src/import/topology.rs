@@ -21,8 +21,8 @@ const CONVERGENCE_REMARK: &str = "copies of a message converge at this step. Go 
 
 /// Returns the first non-empty string found under any of `keys`.
 fn text<'a>(value: &'a Value, keys: &[&str]) -> &'a str {
-    let found = keys.iter().filter_map(|key| value[*key].as_str());
-    found
+    let strings = keys.iter().filter_map(|key| value[*key].as_str());
+    strings
         .map(str::trim)
         .find(|text| !text.is_empty())
         .unwrap_or_default()
@@ -40,66 +40,66 @@ struct RawLegacyStep<'a> {
 
 /// Returns the raw steps and edges, or empty slices if there are too many.
 fn raw_graph<'a>(
-    found: &LegacyWorkflow<'a>,
+    legacy: &LegacyWorkflow<'a>,
     remarks: &mut ImportRemarks,
 ) -> (&'a [Value], &'a [Value]) {
     let list = |key: &str| {
-        found
+        legacy
             .workflow
             .get(key)
             .and_then(Value::as_array)
             .map_or(&[][..], Vec::as_slice)
     };
-    let (drawn, edges) = (list("nodes"), list("edges"));
-    if drawn.len().max(edges.len()) > GRAPH_ELEMENTS_MAX {
+    let (nodes, edges) = (list("nodes"), list("edges"));
+    if nodes.len().max(edges.len()) > GRAPH_ELEMENTS_MAX {
         let message = format!(
             "the workflow has {} steps and {} edges; the import limit is {GRAPH_ELEMENTS_MAX} of each",
-            drawn.len(),
+            nodes.len(),
             edges.len()
         );
-        remarks.left_out(&found.pointer, message);
+        remarks.left_out(&legacy.pointer, message);
         return (&[], &[]);
     }
-    if drawn.is_empty() {
-        remarks.left_out(&found.pointer, "the workflow is empty: it has no `nodes`");
+    if nodes.is_empty() {
+        remarks.left_out(&legacy.pointer, "the workflow is empty: it has no `nodes`");
     }
-    (drawn, edges)
+    (nodes, edges)
 }
 
 /// Returns the converted steps and the edges between them.
 pub(super) fn read(
-    found: &LegacyWorkflow<'_>,
-    ends: &mut ImportedConnectors,
-    head: &Map<String, Value>,
+    legacy: &LegacyWorkflow<'_>,
+    connectors: &mut ImportedConnectors,
+    metadata: &Map<String, Value>,
     remarks: &mut ImportRemarks,
 ) -> (Vec<ConvertedStep>, Vec<LegacyWorkflowEdge>) {
-    let (drawn, edges) = raw_graph(found, remarks);
-    let (notes, others): (Vec<_>, Vec<_>) = drawn
+    let (nodes, edges) = raw_graph(legacy, remarks);
+    let (notes, step_nodes): (Vec<_>, Vec<_>) = nodes
         .iter()
         .enumerate()
         .partition(|(_, node)| node["type"] == "note");
-    let originals = others.into_iter().map(|(nth, value)| RawLegacyStep {
+    let originals = step_nodes.into_iter().map(|(index, value)| RawLegacyStep {
         id: match &value["id"] {
             Value::String(id) if !id.is_empty() => id.clone(),
             Value::Number(id) => id.to_string(),
-            _ => format!("node-{}", nth + 1),
+            _ => format!("node-{}", index + 1),
         },
-        index: nth,
+        index,
         value,
     });
     let originals: Vec<_> = originals.collect();
     let notes: BTreeSet<&str> = notes.iter().map(|(_, note)| text(note, &["id"])).collect();
-    let links = read_edges(edges, &originals, &notes, &found.pointer, remarks);
-    let with_successors: BTreeSet<usize> = links.iter().map(|link| link.from).collect();
-    let workflow = head["id"].as_str().unwrap_or_default();
+    let legacy_edges = read_edges(edges, &originals, &notes, &legacy.pointer, remarks);
+    let with_successors: BTreeSet<usize> = legacy_edges.iter().map(|edge| edge.from).collect();
+    let workflow = metadata["id"].as_str().unwrap_or_default();
     let steps = originals.iter().enumerate();
-    let steps = steps.map(|(nth, original)| {
+    let steps = steps.map(|(index, original)| {
         convert_step(
             original,
-            with_successors.contains(&nth),
+            with_successors.contains(&index),
             workflow,
-            &found.pointer,
-            ends,
+            &legacy.pointer,
+            connectors,
             remarks,
         )
     });
@@ -109,7 +109,7 @@ pub(super) fn read(
         .iter()
         .map(|step| step.fragment.is_fork() || step.fragment.is_unfinished());
     let forks: Vec<bool> = forks.collect();
-    for at in fan_in::convergence_points(steps.len(), &links, &forks) {
+    for at in fan_in::convergence_points(steps.len(), &legacy_edges, &forks) {
         let step = &mut steps[at];
         if !step.fragment.is_unfinished() {
             remarks.left_out(&step.pointer, CONVERGENCE_REMARK);
@@ -118,7 +118,7 @@ pub(super) fn read(
                 GraphFragment::unfinished(CONVERGENCE_REMARK, &Map::new()).then(fragment);
         }
     }
-    (steps, links)
+    (steps, legacy_edges)
 }
 
 /// Reads the edges. Edges attached to notes are dropped along with the notes.
@@ -126,86 +126,86 @@ fn read_edges(
     edges: &[Value],
     originals: &[RawLegacyStep<'_>],
     notes: &BTreeSet<&str>,
-    at: &str,
+    base_pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> Vec<LegacyWorkflowEdge> {
     let steps = originals
         .iter()
         .enumerate()
-        .map(|(place, original)| (original.id.as_str(), place));
+        .map(|(index, original)| (original.id.as_str(), index));
     let steps: BTreeMap<&str, usize> = steps.collect();
-    let mut links = Vec::new();
-    for (nth, edge) in edges.iter().enumerate() {
-        let pointer = format!("{at}/edges/{nth}");
-        let ends = [
+    let mut legacy_edges = Vec::new();
+    for (edge_index, edge) in edges.iter().enumerate() {
+        let pointer = format!("{base_pointer}/edges/{edge_index}");
+        let endpoints = [
             text(edge, &["source_id", "sourceId", "source"]),
             text(edge, &["target_id", "targetId", "target"]),
         ];
-        let [Some(from), Some(to)] = ends.map(|end| steps.get(end).copied()) else {
-            if !ends.iter().any(|end| notes.contains(end)) {
+        let [Some(from), Some(to)] = endpoints.map(|end| steps.get(end).copied()) else {
+            if !endpoints.iter().any(|end| notes.contains(end)) {
                 let message = format!(
                     "the edge from `{}` to `{}` references a step that does not exist",
-                    ends[0], ends[1]
+                    endpoints[0], endpoints[1]
                 );
                 remarks.left_out(&pointer, message);
             }
             continue;
         };
-        let own = text(&edge["config"], &["label"]);
-        let label = if own.is_empty() {
+        let config_label = text(&edge["config"], &["label"]);
+        let label = if config_label.is_empty() {
             text(edge, &["label", "source_handle", "sourceHandle"])
         } else {
-            own
+            config_label
         };
-        links.push(LegacyWorkflowEdge {
+        legacy_edges.push(LegacyWorkflowEdge {
             from,
             to,
             label: label.to_owned(),
             pointer,
         });
     }
-    links
+    legacy_edges
 }
 
 /// Converts one step.
 fn convert_step(
     original: &RawLegacyStep<'_>,
-    leads_on: bool,
+    has_successors: bool,
     workflow: &str,
-    at: &str,
-    ends: &mut ImportedConnectors,
+    base_pointer: &str,
+    connectors: &mut ImportedConnectors,
     remarks: &mut ImportRemarks,
 ) -> ConvertedStep {
     let (id, value) = (original.id.as_str(), original.value);
-    let pointer = format!("{at}/nodes/{}", original.index);
+    let pointer = format!("{base_pointer}/nodes/{}", original.index);
     let empty = Map::new();
     let config = value["config"].as_object().unwrap_or(&empty);
     let kind = text(value, &["type"]);
-    let own = text(value, &["ref_id", "refId"]);
-    let ref_id = match if own.is_empty() {
+    let top_level_ref = text(value, &["ref_id", "refId"]);
+    let ref_id = match if top_level_ref.is_empty() {
         text(&value["config"], &["ref_id"])
     } else {
-        own
+        top_level_ref
     } {
         // Templates use these values for a source or sink that has yet to be created.
         "" | "new" => id,
-        named => named,
+        explicit => explicit,
     };
     if matches!(kind, "source" | "sink") {
-        ends.add_inline(kind, ref_id, config, &pointer, remarks);
+        connectors.add_inline(kind, ref_id, config, &pointer, remarks);
     }
     let mut context = ImportContext {
         workflow,
         node: id,
         pointer: pointer.clone(),
         remarks,
-        lookups: &mut ends.lookups,
+        lookups: &mut connectors.lookups,
     };
     let legacy = LegacyStep {
         kind,
         ref_id,
         config,
-        has_successors: leads_on,
+        has_successors,
     };
     let mut fragment = node(&legacy, &mut context);
     if let Some(label) = config

@@ -16,11 +16,11 @@ pub(super) fn validate_document(
         return;
     };
     // Missing connectors have already been reported, and they also make sinks unreachable.
-    let missing = ["source `", "sink `"];
+    let missing_prefixes = ["source `", "sink `"];
     let is_missing = |problem: &ConfigProblem| {
-        let mut starts = missing.iter();
+        let mut prefixes = missing_prefixes.iter();
         problem.pointer.starts_with("/workflow/nodes/")
-            && starts.any(|start| problem.message.starts_with(start))
+            && prefixes.any(|prefix| problem.message.starts_with(prefix))
             && problem.message.ends_with("` does not exist")
     };
     let has_missing = problems.iter().any(is_missing);
@@ -71,14 +71,18 @@ fn input_pointer(document: &ImportedDocument, pointer: &str) -> String {
         ("/sources/", &document.sources),
         ("/sinks/", &document.sinks),
     ];
-    for (start, origins) in lists {
-        let Some(rest) = pointer.strip_prefix(start) else {
+    for (prefix, origins) in lists {
+        let Some(rest) = pointer.strip_prefix(prefix) else {
             continue;
         };
-        let (nth, key) = rest.split_once('/').unwrap_or((rest, ""));
-        if let Some(origin) = nth.parse::<usize>().ok().and_then(|nth| origins.get(nth)) {
+        let (index, key) = rest.split_once('/').unwrap_or((rest, ""));
+        if let Some(origin) = index
+            .parse::<usize>()
+            .ok()
+            .and_then(|index| origins.get(index))
+        {
             // Step keys differ from those in the input.
-            return if start == "/workflow/nodes/" || key.is_empty() {
+            return if prefix == "/workflow/nodes/" || key.is_empty() {
                 origin.clone()
             } else {
                 format!("{origin}/{key}")

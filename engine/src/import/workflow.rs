@@ -23,27 +23,34 @@ pub(super) struct ImportedDocument {
 
 /// Converts a workflow and validates the resulting document.
 pub(super) fn workflow(
-    found: &LegacyWorkflow<'_>,
+    legacy: &LegacyWorkflow<'_>,
     catalog: &ConnectorCatalog,
     remarks: &mut ImportRemarks,
 ) -> Value {
-    let at = found.pointer.as_str();
-    let metadata = metadata::read(found, remarks);
-    let mut connectors = ImportedConnectors::new(found, remarks);
-    let (steps, links) = topology::read(found, &mut connectors, &metadata, remarks);
-    let mut graph = ImportedGraph::new(steps, &links, remarks);
-    let limits = extract_rate_limits(&mut graph, at, remarks);
+    let workflow_pointer = legacy.pointer.as_str();
+    let metadata = metadata::read(legacy, remarks);
+    let mut connectors = ImportedConnectors::new(legacy, remarks);
+    let (steps, edges) = topology::read(legacy, &mut connectors, &metadata, remarks);
+    let mut graph = ImportedGraph::new(steps, &edges, remarks);
+    let limits = extract_rate_limits(&mut graph, workflow_pointer, remarks);
     let nodes = graph.nodes.iter().enumerate();
-    let starts = nodes.filter(|(_, node)| node.step.kind == "source");
-    let mut included: BTreeSet<usize> = starts
-        .flat_map(|(start, _)| graph.reachable(start, None))
+    let sources = nodes.filter(|(_, node)| node.step.kind == "source");
+    let mut included: BTreeSet<usize> = sources
+        .flat_map(|(source, _)| graph.reachable(source, None))
         .collect();
     if included.is_empty() {
         included = (0..graph.nodes.len())
-            .filter(|nth| !is_bypassed(&graph, *nth))
+            .filter(|index| !is_bypassed(&graph, *index))
             .collect();
     }
-    let document = build_document(&metadata, &graph, &included, &connectors, &limits, at);
+    let document = build_document(
+        &metadata,
+        &graph,
+        &included,
+        &connectors,
+        &limits,
+        workflow_pointer,
+    );
     validation::validate_document(&document, catalog, remarks);
     document.bundle
 }
@@ -55,36 +62,36 @@ fn is_bypassed(graph: &ImportedGraph, node: usize) -> bool {
 /// Returns the rate limit of each sink in messages per second, and removes the rate limit steps.
 fn extract_rate_limits(
     graph: &mut ImportedGraph,
-    at: &str,
+    workflow_pointer: &str,
     remarks: &mut ImportRemarks,
 ) -> BTreeMap<String, u64> {
     let (mut limits, count) = (BTreeMap::new(), graph.nodes.len());
     for limit in (0..count)
-        .filter(|nth| graph.nodes[*nth].step.kind == RATE_LIMIT)
+        .filter(|index| graph.nodes[*index].step.kind == RATE_LIMIT)
         .collect::<Vec<_>>()
     {
         let rate = graph.nodes[limit].step.config["rate"]
             .as_u64()
             .unwrap_or(100);
-        let starts = (0..count).filter(|nth| graph.nodes[*nth].step.kind == "source");
-        let bypassing: BTreeSet<usize> = starts
-            .flat_map(|start| graph.reachable(start, Some(limit)))
+        let sources = (0..count).filter(|index| graph.nodes[*index].step.kind == "source");
+        let bypassing: BTreeSet<usize> = sources
+            .flat_map(|source| graph.reachable(source, Some(limit)))
             .collect();
-        for nth in graph.reachable(limit, None) {
-            let created = &graph.nodes[nth].step;
-            if created.kind != "sink" {
+        for index in graph.reachable(limit, None) {
+            let step = &graph.nodes[index].step;
+            if step.kind != "sink" {
                 continue;
             }
-            if bypassing.contains(&nth) {
+            if bypassing.contains(&index) {
                 let message = format!(
                     "sink `{}` has no rate limit, because some of its messages bypass the limit \
                      step; set `rate_limit` next to its `config`",
-                    created.ref_id
+                    step.ref_id
                 );
-                remarks.left_out(at, message);
+                remarks.left_out(workflow_pointer, message);
                 continue;
             }
-            let lowest = limits.entry(created.ref_id.clone()).or_insert(rate);
+            let lowest = limits.entry(step.ref_id.clone()).or_insert(rate);
             *lowest = rate.min(*lowest);
         }
     }
@@ -94,11 +101,11 @@ fn extract_rate_limits(
 
 /// Returns the sinks that a workflow writes to, including the members of sink groups.
 fn referenced_sinks<'a>(
-    named: BTreeSet<&'a str>,
+    direct_ids: BTreeSet<&'a str>,
     metadata: &'a Map<String, Value>,
     connectors: &'a ImportedConnectors,
 ) -> BTreeSet<&'a str> {
-    let mut sink_ids = named;
+    let mut sink_ids = direct_ids;
     sink_ids.extend(metadata.get("dead_letter_sink_id").and_then(Value::as_str));
     let mut pending: Vec<&str> = sink_ids.iter().copied().collect();
     while let Some(id) = pending.pop() {
@@ -122,43 +129,43 @@ fn build_document(
     included: &BTreeSet<usize>,
     connectors: &ImportedConnectors,
     limits: &BTreeMap<String, u64>,
-    at: &str,
+    workflow_pointer: &str,
 ) -> ImportedDocument {
-    let created = || included.iter().map(|nth| &graph.nodes[*nth].step);
-    let named = |kind: &str| -> BTreeSet<&str> {
-        let nodes = created().filter(|created| created.kind == kind);
-        nodes.map(|created| created.ref_id.as_str()).collect()
+    let step = || included.iter().map(|index| &graph.nodes[*index].step);
+    let ref_ids = |kind: &str| -> BTreeSet<&str> {
+        let nodes = step().filter(|step| step.kind == kind);
+        nodes.map(|step| step.ref_id.as_str()).collect()
     };
-    let read = named("source");
-    let read = connectors
+    let used_sources = ref_ids("source");
+    let used_sources = connectors
         .sources
         .iter()
-        .filter(|(id, _)| read.contains(id.as_str()));
-    let read = read.map(|(_, (source, pointer))| (source.clone(), pointer.clone()));
-    let lookups: BTreeSet<&str> = created()
-        .filter_map(|created| created.config.get("source")?.as_str())
+        .filter(|(id, _)| used_sources.contains(id.as_str()));
+    let used_sources = used_sources.map(|(_, (source, pointer))| (source.clone(), pointer.clone()));
+    let lookups: BTreeSet<&str> = step()
+        .filter_map(|step| step.config.get("source")?.as_str())
         .collect();
     let lookups = connectors
         .lookups
         .generated
         .iter()
         .filter(|source| source["id"].as_str().is_some_and(|id| lookups.contains(id)));
-    let (sources, source_pointers): (Vec<Value>, _) = read
-        .chain(lookups.map(|source| (source.clone(), at.to_owned())))
+    let (sources, source_pointers): (Vec<Value>, _) = used_sources
+        .chain(lookups.map(|source| (source.clone(), workflow_pointer.to_owned())))
         .unzip();
-    let written = referenced_sinks(named("sink"), metadata, connectors);
-    let written = connectors
+    let used_sinks = referenced_sinks(ref_ids("sink"), metadata, connectors);
+    let used_sinks = connectors
         .sinks
         .iter()
-        .filter(|(id, _)| written.contains(id.as_str()));
-    let written = written.map(|(id, (sink, pointer))| {
+        .filter(|(id, _)| used_sinks.contains(id.as_str()));
+    let used_sinks = used_sinks.map(|(id, (sink, pointer))| {
         let mut sink = sink.clone();
         if let Some(limit) = limits.get(id) {
             sink["rate_limit"] = (*limit).into();
         }
         (sink, pointer.clone())
     });
-    let (sinks, sink_pointers): (Vec<Value>, _) = written.unzip();
+    let (sinks, sink_pointers): (Vec<Value>, _) = used_sinks.unzip();
     let (nodes, edges) = graph.document(included);
     let mut workflow = metadata.clone();
     workflow.insert("nodes".to_owned(), nodes.into());
@@ -167,10 +174,10 @@ fn build_document(
         bundle: json!({"workflow": workflow, "sources": sources, "sinks": sinks}),
         nodes: included
             .iter()
-            .map(|nth| graph.nodes[*nth].pointer.clone())
+            .map(|index| graph.nodes[*index].pointer.clone())
             .collect(),
         sources: source_pointers,
         sinks: sink_pointers,
-        pointer: at.to_owned(),
+        pointer: workflow_pointer.to_owned(),
     }
 }

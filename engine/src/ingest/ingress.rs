@@ -69,16 +69,16 @@ pub(crate) struct IngressShared {
     pub(crate) protocol: PushProtocol,
     pub(crate) source: Arc<dyn PushSource>,
     /// ID of the source step, if the workflow has several sources.
-    pub(crate) node: Option<Text>,
+    pub(crate) source_step: Option<Text>,
     pub(crate) level: AcknowledgmentLevel,
     pub(crate) buffer: WorkflowBuffer,
     pub(crate) progress: Arc<DeliveryProgress>,
-    pub(crate) stamp: IngestStamper,
+    pub(crate) stamper: IngestStamper,
     pub(crate) gate: IngressGate,
-    pub(crate) recovery: Arc<ReplayCoordinator>,
+    pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     pub(crate) backpressure: BackpressureReporter,
     /// Canceled when the workflow has stopped.
-    pub(crate) ended: CancellationToken,
+    pub(crate) stopped: CancellationToken,
 }
 
 /// Reports in the workflow status that senders are being rejected, until capacity is available
@@ -218,7 +218,7 @@ impl Ingress {
     /// Returns whether the workflow has stopped accepting messages because it is stopping or has
     /// stopped.
     pub fn is_closed(&self) -> bool {
-        self.shared.gate.is_closed() || self.shared.ended.is_cancelled()
+        self.shared.gate.is_closed() || self.shared.stopped.is_cancelled()
     }
 
     /// Returns the protocol that the source is served over.
@@ -234,7 +234,7 @@ impl Ingress {
     /// Sets each message's timestamp, and generates an ID if the sender provided none. Each message
     /// is stamped only once.
     pub fn stamp(&self, messages: &mut [Message]) {
-        self.shared.stamp.apply(messages);
+        self.shared.stamper.apply(messages);
     }
 
     /// Ingests messages and returns once they meet the workflow's acknowledgment level (I1).
@@ -249,31 +249,31 @@ impl Ingress {
             level,
             buffer,
             progress,
-            stamp,
-            ended,
+            stamper,
+            stopped,
             gate,
-            recovery,
-            node,
+            replay_coordinator,
+            source_step,
             ..
         } = &*self.shared;
-        recovery.wait_before_push().await;
-        if ended.is_cancelled() {
+        replay_coordinator.wait_before_push().await;
+        if stopped.is_cancelled() {
             return Err(SubmitError::NotRunning {
                 reason: "it has stopped".to_owned(),
             });
         }
         let admission = gate.enter()?;
-        if let Some(node) = node {
+        if let Some(source_step) = source_step {
             for message in &mut messages {
-                message.set_outlet(Some(StepOutput::new(node.clone(), "")));
+                message.set_outlet(Some(StepOutput::new(source_step.clone(), "")));
             }
         }
-        stamp.apply(&mut messages);
-        let next = match buffer {
+        stamper.apply(&mut messages);
+        let next_sequence = match buffer {
             WorkflowBuffer::File(file) => {
                 let enqueued = file.enqueue(&messages, None, false);
                 let enqueued = tokio::time::timeout(CAPACITY_WAIT, enqueued).await;
-                let (ticket, next) = enqueued
+                let (ticket, next_sequence) = enqueued
                     .map_err(|_| self.reject_as_full(CapacityShortage::Throughput))?
                     .map_err(|error| self.submit_error(&error, file.log()))?;
                 drop(admission);
@@ -284,13 +284,14 @@ impl Ingress {
                     // crash.
                     _ => SubmitError::Unknown,
                 })?;
-                next
+                next_sequence
             }
             WorkflowBuffer::Ring(ring) => {
-                let next = ring.try_push(messages);
-                let next = next.map_err(|_| self.reject_as_full(CapacityShortage::Ring))?;
+                let next_sequence = ring.try_push(messages);
+                let next_sequence =
+                    next_sequence.map_err(|_| self.reject_as_full(CapacityShortage::Ring))?;
                 drop(admission);
-                next
+                next_sequence
             }
         };
         match level {
@@ -298,8 +299,8 @@ impl Ingress {
             AcknowledgmentLevel::Delivered => tokio::select! {
                 biased;
                 // I1: respond only after every sink has confirmed, or the dead letter is on disk.
-                () = progress.passed(next) => Ok(()),
-                () = ended.cancelled() => Err(SubmitError::Unknown),
+                () = progress.wait_until_passed(next_sequence) => Ok(()),
+                () = stopped.cancelled() => Err(SubmitError::Unknown),
             },
         }
     }

@@ -33,7 +33,7 @@ type MemberOpenFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorEr
 pub(crate) struct MergedSourceMember {
     pub(crate) id: Text,
     /// The step at which the member's messages enter the graph.
-    pub(crate) node: Text,
+    pub(crate) source_step: Text,
     pub(crate) factory: Arc<dyn SourceFactory>,
 }
 
@@ -53,26 +53,26 @@ impl MergedSourceFactory {
     }
 
     /// Returns a member's position. The first member's may date from when it was the only source.
-    fn position_of(&self, at: usize, position: &Position) -> Option<Position> {
-        let own = position.below(&self.members[at].id);
-        own.or_else(|| position.unnamed().filter(|_| at == 0))
+    fn position_of(&self, index: usize, position: &Position) -> Option<Position> {
+        let member_position = position.below(&self.members[index].id);
+        member_position.or_else(|| position.unnamed().filter(|_| index == 0))
     }
 
     /// Compares positions member by member.
     fn compare(
         &self,
         position: &Position,
-        other: &Position,
+        other_position: &Position,
         compare: impl Fn(&dyn SourceFactory, &Position, &Position) -> Result<bool, PositionError>,
     ) -> Result<bool, PositionError> {
-        for (at, member) in self.members.iter().enumerate() {
-            let Some(other) = self.position_of(at, other) else {
+        for (index, member) in self.members.iter().enumerate() {
+            let Some(other_position) = self.position_of(index, other_position) else {
                 continue;
             };
-            let Some(own) = self.position_of(at, position) else {
+            let Some(member_position) = self.position_of(index, position) else {
                 return Ok(false);
             };
-            if !compare(&*member.factory, &own, &other)? {
+            if !compare(&*member.factory, &member_position, &other_position)? {
                 return Ok(false);
             }
         }
@@ -87,21 +87,23 @@ impl SourceFactory for MergedSourceFactory {
         cx: SourceContext,
     ) -> MemberOpenFuture<'_, Box<dyn Source>> {
         Box::pin(async move {
-            let members = self.members.iter().enumerate().map(|(at, member)| {
-                let position = position.as_ref().and_then(|all| self.position_of(at, all));
+            let members = self.members.iter().enumerate().map(|(index, member)| {
+                let position = position
+                    .as_ref()
+                    .and_then(|combined| self.position_of(index, combined));
                 let context = SourceContext {
                     source: member.id.clone(),
                     ..cx.clone()
                 };
                 MergedMemberReader::new(member.clone(), position, context)
             });
-            let group: Box<dyn Source> = Box::new(MergedSource {
+            let merged: Box<dyn Source> = Box::new(MergedSource {
                 members: members.collect(),
                 first: 0,
                 in_transaction: None,
                 is_finite: self.pushed.is_empty(),
             });
-            Ok(group)
+            Ok(merged)
         })
     }
 
@@ -109,17 +111,17 @@ impl SourceFactory for MergedSourceFactory {
         Box::pin(async {
             // An unreachable member is opened later, but a configuration error is reported
             // immediately.
-            let mut last = None;
+            let mut outcome = None;
             for member in &*self.members {
                 match member.factory.probe().await {
-                    Ok(()) => last = Some(Ok(())),
+                    Ok(()) => outcome = Some(Ok(())),
                     Err(error) if error.kind().policy() == ErrorPolicy::Pause => {
-                        last = last.or(Some(Err(error)));
+                        outcome = outcome.or(Some(Err(error)));
                     }
                     Err(error) => return Err(error),
                 }
             }
-            last.unwrap_or(Ok(()))
+            outcome.unwrap_or(Ok(()))
         })
     }
 
@@ -136,17 +138,18 @@ impl SourceFactory for MergedSourceFactory {
     }
 
     fn terms(&self) -> SourceCapabilities {
-        let all: Vec<_> = self
+        let capabilities: Vec<_> = self
             .members
             .iter()
             .map(|member| member.factory.terms())
             .collect();
-        let other = all
+        let restricted = capabilities
             .iter()
             .map(|terms| terms.resumes)
             .find(|resumes| *resumes != ResumeMode::Anywhere);
-        let terms = SourceCapabilities::unknown().resumes(other.unwrap_or(ResumeMode::Anywhere));
-        if all.iter().any(|terms| terms.transactions) {
+        let terms =
+            SourceCapabilities::unknown().resumes(restricted.unwrap_or(ResumeMode::Anywhere));
+        if capabilities.iter().any(|terms| terms.transactions) {
             terms.with_transactions()
         } else {
             terms
@@ -155,11 +158,11 @@ impl SourceFactory for MergedSourceFactory {
 
     fn check(&self) -> MemberOpenFuture<'_, Vec<PreflightFinding>> {
         Box::pin(async {
-            let mut found = Vec::new();
+            let mut findings = Vec::new();
             for member in &*self.members {
-                found.extend(member.factory.check().await?);
+                findings.extend(member.factory.check().await?);
             }
-            Ok(found)
+            Ok(findings)
         })
     }
 
@@ -211,11 +214,11 @@ impl MergedMemberReader {
         reader
     }
 
-    fn open(&self, after: Duration) -> MemberOpenFuture<'static, Box<dyn Source>> {
+    fn open(&self, delay: Duration) -> MemberOpenFuture<'static, Box<dyn Source>> {
         let (factory, context) = (self.member.factory.clone(), self.context.clone());
         let position = self.position.clone();
         Box::pin(async move {
-            tokio::time::sleep(after).await;
+            tokio::time::sleep(delay).await;
             factory.open(position, context).await
         })
     }
@@ -239,13 +242,16 @@ impl MergedMemberReader {
     }
 
     /// Reads a batch, or continues opening the member.
-    async fn next(&mut self, limit: ReadLimit) -> Result<Option<ReadOutcome>, ConnectorError> {
+    async fn poll_member(
+        &mut self,
+        limit: ReadLimit,
+    ) -> Result<Option<ReadOutcome>, ConnectorError> {
         let read = match &mut self.state {
             MemberReaderState::Open(source) => source.read(limit).await,
             MemberReaderState::Opening(opening) => match opening.await {
                 Ok(mut source) => {
-                    if let Some(each) = self.marks_each {
-                        source.mark_each(each);
+                    if let Some(enabled) = self.marks_each {
+                        source.mark_each(enabled);
                     }
                     self.state = MemberReaderState::Open(source);
                     return Ok(None);
@@ -278,8 +284,8 @@ impl MergedMemberReader {
             mut messages,
             position,
         } = batch;
-        let after = crate::storage::source_position::after_read(&messages, position.clone());
-        crate::storage::source_position::merge(&mut self.position, &after);
+        let end_position = crate::storage::source_position::after_read(&messages, position.clone());
+        crate::storage::source_position::merge(&mut self.position, &end_position);
         // The last message may lack a position only in the middle of a transaction.
         if let Some(last) = messages
             .last_mut()
@@ -290,7 +296,7 @@ impl MergedMemberReader {
         let id = &self.member.id;
         for message in &mut messages {
             message.position = message.position.as_ref().map(|position| position.under(id));
-            message.set_outlet(Some(StepOutput::new(self.member.node.clone(), "")));
+            message.set_outlet(Some(StepOutput::new(self.member.source_step.clone(), "")));
         }
         SourceBatch {
             messages,
@@ -318,9 +324,9 @@ impl<T> Future for FirstReady<'_, T> {
     type Output = (usize, T);
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        for (at, future) in &mut self.0 {
-            if let Poll::Ready(done) = future.as_mut().poll(cx) {
-                return Poll::Ready((*at, done));
+        for (index, future) in &mut self.0 {
+            if let Poll::Ready(output) = future.as_mut().poll(cx) {
+                return Poll::Ready((*index, output));
             }
         }
         Poll::Pending
@@ -341,31 +347,31 @@ impl Source for MergedSource {
             let (count, first, in_transaction) =
                 (self.members.len(), self.first, self.in_transaction);
             let members = self.members.iter_mut().enumerate();
-            let members = members.filter(|(at, _)| {
-                in_transaction.is_none_or(|in_transaction| in_transaction == *at)
+            let members = members.filter(|(index, _)| {
+                in_transaction.is_none_or(|in_transaction| in_transaction == *index)
             });
             let mut reads: Vec<_> = members
-                .map(|(at, member)| {
-                    let next: MemberReadFuture<'_, _> = Box::pin(member.next(limit));
-                    (at, next)
+                .map(|(index, member)| {
+                    let next: MemberReadFuture<'_, _> = Box::pin(member.poll_member(limit));
+                    (index, next)
                 })
                 .collect();
-            reads.sort_by_key(|(at, _)| (at + count - first) % count);
-            let (at, read) = FirstReady(reads).await;
+            reads.sort_by_key(|(index, _)| (index + count - first) % count);
+            let (index, read) = FirstReady(reads).await;
             let Some(read) = read? else {
-                if !matches!(self.members[at].state, MemberReaderState::Open(_)) {
+                if !matches!(self.members[index].state, MemberReaderState::Open(_)) {
                     // Its open transaction will be redelivered from the start.
                     self.in_transaction = None;
                 }
                 continue;
             };
-            self.first = (at + 1) % count;
+            self.first = (index + 1) % count;
             if let ReadOutcome::Batch(batch) = &read {
                 let is_incomplete = |last: &Message| last.position.is_none();
-                let transactions = self.members[at].member.factory.terms().transactions;
+                let transactions = self.members[index].member.factory.terms().transactions;
                 let is_incomplete =
                     transactions && batch.messages.last().is_some_and(is_incomplete);
-                self.in_transaction = is_incomplete.then_some(at);
+                self.in_transaction = is_incomplete.then_some(index);
             }
             return Ok(read);
         }
@@ -375,57 +381,59 @@ impl Source for MergedSource {
         Ok(ReadOutcome::End)
     }
 
-    fn mark_each(&mut self, each: bool) {
+    fn mark_each(&mut self, enabled: bool) {
         for member in &mut self.members {
-            member.marks_each = Some(each);
+            member.marks_each = Some(enabled);
             if let MemberReaderState::Open(source) = &mut member.state {
-                source.mark_each(each);
+                source.mark_each(enabled);
             }
         }
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        for (at, member) in self.members.iter_mut().enumerate() {
-            let own = position.below(&member.member.id);
-            if let (Some(own), MemberReaderState::Open(source)) = (own, &mut member.state)
-                && let Err(error) = source.acknowledge(&own).await
+        for (index, member) in self.members.iter_mut().enumerate() {
+            let member_position = position.below(&member.member.id);
+            if let (Some(member_position), MemberReaderState::Open(source)) =
+                (member_position, &mut member.state)
+                && let Err(error) = source.acknowledge(&member_position).await
             {
                 member.fail(error)?;
                 // Its open transaction will be redelivered from the start.
                 self.in_transaction = self
                     .in_transaction
-                    .filter(|in_transaction| *in_transaction != at);
+                    .filter(|in_transaction| *in_transaction != index);
             }
         }
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        let mut closed = Ok(());
+        let mut result = Ok(());
         for member in &mut self.members {
             if let MemberReaderState::Open(source) = &mut member.state {
-                closed = closed.and(source.close().await);
+                result = result.and(source.close().await);
             }
         }
-        closed
+        result
     }
 
     fn report(&self) -> SourceReport {
-        let mut all = SourceReport::default();
+        let mut merged = SourceReport::default();
         for member in &self.members {
             let MemberReaderState::Open(source) = &member.state else {
-                all.warning = all.warning.or_else(|| member.last_error.clone());
+                merged.warning = merged.warning.or_else(|| member.last_error.clone());
                 continue;
             };
             let report = source.report();
-            all.warning = all.warning.or(report.warning);
-            all.gauges
+            merged.warning = merged.warning.or(report.warning);
+            merged
+                .gauges
                 .extend(report.gauges.into_iter().map(|mut gauge| {
                     gauge.name = format!("{}_{}", member.member.id, gauge.name).into();
                     gauge
                 }));
         }
-        all
+        merged
     }
 
     async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {

@@ -55,10 +55,10 @@ pub(crate) struct SourceReportTimer {
 
 impl SourceReportTimer {
     pub(crate) fn new() -> Self {
-        let mut every = tokio::time::interval(REPORT_INTERVAL);
-        every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut interval = tokio::time::interval(REPORT_INTERVAL);
+        interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self {
-            interval: every,
+            interval,
             has_reported: false,
         }
     }
@@ -88,16 +88,16 @@ pub(crate) struct SourceReader {
     /// Position to resume from after reopening the source: just past the buffered messages.
     pub(crate) position: Option<Position>,
     pub(crate) checkpoint: Arc<Checkpointer>,
-    pub(crate) safe: watch::Receiver<Option<Position>>,
+    pub(crate) safe_position: watch::Receiver<Option<Position>>,
     /// User commands for the source.
     pub(crate) commands: mpsc::Receiver<SourceCommandRequest>,
     /// Publishes the source's report.
-    pub(crate) control: Arc<SourceMailbox>,
+    pub(crate) mailbox: Arc<SourceMailbox>,
     /// Dead-letters messages that are too large for the log.
     pub(crate) oversized: OversizedMessageHandler,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) metrics: EngineMetrics,
-    pub(crate) stamp: IngestStamper,
+    pub(crate) stamper: IngestStamper,
     pub(crate) stop: CancellationToken,
     /// Whether a sink compares each message's position with its committed offset.
     pub(crate) sink_compares_positions: bool,
@@ -154,7 +154,7 @@ impl SourceReader {
     pub(crate) async fn run(mut self) -> Result<SourceReaderOutcome, StopReason> {
         let outcome = self.read_to_end().await;
         // Remove the gauges, or their stale values would be exported forever.
-        for gauge in self.control.report().gauges {
+        for gauge in self.mailbox.report().gauges {
             let labels = [&*self.context.workflow, &*self.context.source, &*gauge.name];
             // Another run may already have removed it.
             drop(self.metrics.source_gauges.remove_label_values(&labels));
@@ -270,11 +270,11 @@ impl SourceReader {
             biased;
             () = self.stop.cancelled() => SourceReaderEvent::Stop,
             result = first_durable(pending), if !pending.is_empty() => SourceReaderEvent::Durable(result),
-            changed = self.safe.changed(), if acks_from_checkpoint => match changed {
+            changed = self.safe_position.changed(), if acks_from_checkpoint => match changed {
                 Ok(()) => SourceReaderEvent::SafePositionChanged,
                 Err(_) => SourceReaderEvent::Stop,
             },
-            Some(requested) = self.commands.recv() => SourceReaderEvent::Command(requested),
+            Some(request) = self.commands.recv() => SourceReaderEvent::Command(request),
             () = self.report_timer.tick() => SourceReaderEvent::ReportDue,
             // Reading is cancel-safe by contract.
             read = source.read(READ_LIMIT), if has_capacity => SourceReaderEvent::Read(read),
@@ -290,10 +290,10 @@ impl SourceReader {
         self.report_timer.has_reported |= report != SourceReport::default();
         for gauge in &report.gauges {
             let labels = [&*self.context.workflow, &*self.context.source, &*gauge.name];
-            let value = self.metrics.source_gauges.with_label_values(&labels);
-            value.set(gauge.value);
+            let metric = self.metrics.source_gauges.with_label_values(&labels);
+            metric.set(gauge.value);
         }
-        self.control.set_report(report);
+        self.mailbox.set_report(report);
     }
 
     /// Returns whether acknowledgments are driven by the checkpoint rather than by log durability
@@ -324,10 +324,11 @@ impl SourceReader {
         if let Some(last) = messages.last_mut().filter(|_| !self.transactions) {
             last.position.get_or_insert_with(|| position.clone());
         }
-        self.stamp.apply(&mut messages);
+        self.stamper.apply(&mut messages);
         match self.buffer.clone() {
             WorkflowBuffer::Ring(ring) if messages.is_empty() => {
-                self.checkpoint.follow(ring.bounds().1, &position);
+                self.checkpoint
+                    .record_idle_position(ring.bounds().1, &position);
             }
             WorkflowBuffer::Ring(ring) => {
                 let (stop, acks_from_checkpoint) =
@@ -339,7 +340,7 @@ impl SourceReader {
                         biased;
                         () = stop.cancelled() => return Ok(false),
                         _next = &mut push => break,
-                        Ok(()) = self.safe.changed(), if acks_from_checkpoint => {
+                        Ok(()) = self.safe_position.changed(), if acks_from_checkpoint => {
                             self.acknowledge_safe(source, outcome).await;
                         }
                         () = self.report_timer.tick() => self.publish_report(source),
@@ -351,13 +352,13 @@ impl SourceReader {
                     thin_positions(&mut messages);
                 }
                 let appended = self.append(&file, &messages, &position, source, outcome);
-                let Some((ticket, is_alone)) = appended.await? else {
+                let Some((ticket, is_position_only)) = appended.await? else {
                     return Ok(false);
                 };
                 pending.push_back(PendingAppend {
                     ticket,
                     position: position.clone(),
-                    next_sequence_if_empty: is_alone.then(|| file.bounds().1),
+                    next_sequence_if_empty: is_position_only.then(|| file.bounds().1),
                 });
             }
         }
@@ -371,7 +372,7 @@ impl SourceReader {
         source: &mut dyn Source,
         outcome: &mut SourceReaderOutcome,
     ) {
-        let position = self.safe.borrow_and_update().clone();
+        let position = self.safe_position.borrow_and_update().clone();
         if let Some(position) = position {
             self.acknowledge(source, position, outcome).await;
         }
@@ -404,9 +405,9 @@ impl SourceReader {
         }
         // Append one at a time, each durable before the next, and write the position last.
         for message in messages {
-            let alone = std::slice::from_ref(message);
+            let single = std::slice::from_ref(message);
             match self
-                .append_batch(file, alone, None, source, outcome)
+                .append_batch(file, single, None, source, outcome)
                 .await?
             {
                 BatchAppendOutcome::Ticket(ticket) => {
@@ -420,8 +421,8 @@ impl SourceReader {
             }
         }
         self.publish_report(source);
-        let behind = self.append_batch(file, &[], Some(position), source, outcome);
-        match behind.await? {
+        let position_append = self.append_batch(file, &[], Some(position), source, outcome);
+        match position_append.await? {
             BatchAppendOutcome::Ticket(ticket) => Ok(Some((ticket, true))),
             BatchAppendOutcome::Stopped => Ok(None),
             BatchAppendOutcome::TooLarge(_) => Err(StopReason::failed(
@@ -441,7 +442,7 @@ impl SourceReader {
         outcome: &mut SourceReaderOutcome,
     ) -> Result<BatchAppendOutcome, StopReason> {
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
-        let mut explained = false;
+        let mut reported_full = false;
         loop {
             let register = position.map(|position| (&*self.position_key, position));
             let mut enqueued = file.enqueue(messages, register, false).await;
@@ -457,7 +458,7 @@ impl SourceReader {
                     if let Some(last) = messages.last() {
                         self.is_in_transaction = self.transactions && last.position.is_none();
                     }
-                    if explained {
+                    if reported_full {
                         self.status.set_reason(None);
                     }
                     return Ok(BatchAppendOutcome::Ticket(ticket));
@@ -473,7 +474,7 @@ impl SourceReader {
                     let shortage = CapacityShortage::from_append_error(&error, file.log());
                     self.status
                         .set_reason(Some(format!("the source is paused: {shortage}")));
-                    explained = true;
+                    reported_full = true;
                     let wait = tokio::time::sleep(backoff.next_delay());
                     tokio::pin!(wait);
                     let (stop, acks_from_checkpoint) =
@@ -483,7 +484,7 @@ impl SourceReader {
                             biased;
                             () = stop.cancelled() => return Ok(BatchAppendOutcome::Stopped),
                             () = &mut wait => break,
-                            Ok(()) = self.safe.changed(), if acks_from_checkpoint => {
+                            Ok(()) = self.safe_position.changed(), if acks_from_checkpoint => {
                                 self.acknowledge_safe(source, outcome).await;
                             }
                             () = self.report_timer.tick() => self.publish_report(source),
@@ -526,18 +527,18 @@ impl SourceReader {
     async fn on_durable(
         &self,
         source: &mut dyn Source,
-        written: Option<PendingAppend>,
+        append: Option<PendingAppend>,
         outcome: &mut SourceReaderOutcome,
     ) {
         if let Some(PendingAppend {
             position,
             next_sequence_if_empty: Some(next),
             ..
-        }) = &written
+        }) = &append
         {
-            self.checkpoint.follow(*next, position);
+            self.checkpoint.record_idle_position(*next, position);
         }
-        let position = written.map(|written| written.position);
+        let position = append.map(|append| append.position);
         if let Some(position) = &position {
             self.position_tracker.end_batch(position);
         }
@@ -637,10 +638,7 @@ impl SourceReaderOutcome {
 
 async fn first_durable(pending: &mut PendingAppends) -> Result<(), LogError> {
     match pending.front_mut() {
-        Some(written) => (&mut written.ticket)
-            .await
-            .map(drop)
-            .map_err(LogError::from),
+        Some(append) => (&mut append.ticket).await.map(drop).map_err(LogError::from),
         None => Ok(()),
     }
 }
@@ -648,17 +646,17 @@ async fn first_durable(pending: &mut PendingAppends) -> Result<(), LogError> {
 /// Strips unneeded positions. Keeps the last one of the batch and a few in between, so that a large
 /// batch can be acknowledged incrementally.
 fn thin_positions(messages: &mut [Message]) {
-    let Some((_, others)) = messages.split_last_mut() else {
+    let Some((_, leading)) = messages.split_last_mut() else {
         return;
     };
-    if others.len() < POSITION_STRIDE {
+    if leading.len() < POSITION_STRIDE {
         return;
     }
-    for (at, message) in others.iter_mut().enumerate() {
+    for (index, message) in leading.iter_mut().enumerate() {
         let is_whole = message.position.as_ref().is_none_or(Position::is_whole);
         // Keep partial positions: the last one of each part is needed, and another part's position
         // cannot replace it.
-        if is_whole && !(at + 1).is_multiple_of(POSITION_STRIDE) {
+        if is_whole && !(index + 1).is_multiple_of(POSITION_STRIDE) {
             message.position = None;
         }
     }

@@ -23,10 +23,10 @@ const WARN_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) struct IngestStamper {
     workflow: Text,
     // `HERMOD_IDEMPOTENCY_REQUIRED`: warn about messages without a key.
-    required: bool,
+    keys_required: bool,
     present: IntCounter,
     missing: IntCounter,
-    warned_ms: Arc<AtomicI64>,
+    last_warning_ms: Arc<AtomicI64>,
     spans: SpanRecorder,
 }
 
@@ -38,8 +38,8 @@ impl IngestStamper {
                 .idempotency_missing
                 .with_label_values(&[&**workflow]),
             workflow: workflow.clone(),
-            required,
-            warned_ms: Arc::default(),
+            keys_required: required,
+            last_warning_ms: Arc::default(),
             spans: metrics.spans().clone(),
         }
     }
@@ -48,7 +48,7 @@ impl IngestStamper {
     pub(crate) fn apply(&self, messages: &mut [Message]) {
         let now_ms = clock::now_ms();
         let (mut present, mut missing) = (0, 0);
-        let traces = self.spans.is_enabled();
+        let is_tracing = self.spans.is_enabled();
         // A message with an ingest time has already been stamped.
         for message in messages
             .iter_mut()
@@ -61,7 +61,7 @@ impl IngestStamper {
             } else {
                 present += 1;
             }
-            if traces {
+            if is_tracing {
                 self.spans.received(&self.workflow, message);
             }
         }
@@ -73,9 +73,9 @@ impl IngestStamper {
     }
 
     fn warn(&self, now_ms: i64, missing: u64) {
-        let since = now_ms - self.warned_ms.load(Ordering::Relaxed);
-        if self.required && since >= WARN_INTERVAL.as_millis() as i64 {
-            self.warned_ms.store(now_ms, Ordering::Relaxed);
+        let elapsed_ms = now_ms - self.last_warning_ms.load(Ordering::Relaxed);
+        if self.keys_required && elapsed_ms >= WARN_INTERVAL.as_millis() as i64 {
+            self.last_warning_ms.store(now_ms, Ordering::Relaxed);
             tracing::warn!(
                 workflow = %self.workflow, messages = missing, total = self.missing.get(),
                 "messages without an idempotency key were assigned new IDs; resending them will \
@@ -92,19 +92,19 @@ mod tests {
     #[test]
     fn stamps_once_and_counts_missing_keys() {
         let metrics = EngineMetrics::new();
-        let stamp = IngestStamper::new(&"w".into(), &metrics, true);
+        let stamper = IngestStamper::new(&"w".into(), &metrics, true);
         let mut messages = [
             Message::new("mine", ""),
             Message::new("", ""),
             Message::new("", ""),
         ];
-        stamp.apply(&mut messages);
-        let first = messages.clone();
-        stamp.apply(&mut messages);
-        assert_eq!(messages, first);
+        stamper.apply(&mut messages);
+        let stamped_once = messages.clone();
+        stamper.apply(&mut messages);
+        assert_eq!(messages, stamped_once);
         assert_eq!(messages[0].id, "mine");
         assert!(messages[1].id < messages[2].id, "new ids increase");
         assert!(messages.iter().all(|message| message.ingest_time_ms > 0));
-        assert_eq!((stamp.present.get(), stamp.missing.get()), (1, 2));
+        assert_eq!((stamper.present.get(), stamper.missing.get()), (1, 2));
     }
 }

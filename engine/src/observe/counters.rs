@@ -76,7 +76,7 @@ pub struct EdgeCount {
 
 /// Shared counters of one graph.
 pub(crate) struct GraphCounters {
-    nodes: Vec<StepCounters>,
+    steps: Vec<StepCounters>,
     edges: Vec<AtomicU64>,
 }
 
@@ -92,7 +92,7 @@ struct StepCounters {
 impl GraphCounters {
     pub(crate) fn new(graph: &CompiledGraph) -> Self {
         Self {
-            nodes: graph
+            steps: graph
                 .steps()
                 .iter()
                 .map(|_| StepCounters::default())
@@ -103,22 +103,34 @@ impl GraphCounters {
 
     /// Adds these counts to those of another graph version, matching steps and edges by ID.
     pub(crate) fn add_to(&self, graph: &CompiledGraph, counts: &mut GraphCounts) {
-        let mut nodes: HashMap<Text, &mut StepCount> = HashMap::new();
-        nodes.extend(counts.nodes.iter_mut().map(|one| (one.id.clone(), one)));
-        for (node, info) in self.nodes.iter().zip(graph.steps()) {
-            let Some(count) = nodes.get_mut(&info.id) else {
+        let mut steps: HashMap<Text, &mut StepCount> = HashMap::new();
+        steps.extend(
+            counts
+                .nodes
+                .iter_mut()
+                .map(|entry| (entry.id.clone(), entry)),
+        );
+        for (step, info) in self.steps.iter().zip(graph.steps()) {
+            let Some(count) = steps.get_mut(&info.id) else {
                 continue;
             };
-            count.processed += node.processed.load(Relaxed);
-            count.errors += node.errors.load(Relaxed);
-            let last = lock(&node.last_error).clone();
-            let time = |last: &Option<LastError>| last.as_ref().map(|last| last.time_ms);
-            if time(&last) > time(&count.last_error) {
-                count.last_error = last;
+            count.processed += step.processed.load(Relaxed);
+            count.errors += step.errors.load(Relaxed);
+            let last_error = lock(&step.last_error).clone();
+            let time_ms = |last_error: &Option<LastError>| {
+                last_error.as_ref().map(|last_error| last_error.time_ms)
+            };
+            if time_ms(&last_error) > time_ms(&count.last_error) {
+                count.last_error = last_error;
             }
         }
         let mut edges: HashMap<Text, &mut EdgeCount> = HashMap::new();
-        edges.extend(counts.edges.iter_mut().map(|one| (one.id.clone(), one)));
+        edges.extend(
+            counts
+                .edges
+                .iter_mut()
+                .map(|entry| (entry.id.clone(), entry)),
+        );
         for (passed, id) in self.edges.iter().zip(graph.edges()) {
             if let Some(count) = edges.get_mut(id) {
                 count.passed += passed.load(Relaxed);
@@ -153,15 +165,16 @@ impl EvaluatorCounters {
         sinks: SinkSet,
         end: u64,
     ) {
-        let nodes = counters.nodes.len();
+        let step_count = counters.steps.len();
         self.count_from.clear();
-        self.processed.resize(nodes, 0);
-        self.errors.resize(nodes, 0);
+        self.processed.resize(step_count, 0);
+        self.errors.resize(step_count, 0);
         self.passed.resize(counters.edges.len(), 0);
-        for (at, node) in counters.nodes.iter().enumerate() {
-            let is_reached = graph.is_source(at) || graph.downstream_sinks(at).intersects(sinks);
+        for (index, step) in counters.steps.iter().enumerate() {
+            let is_reached =
+                graph.is_source(index) || graph.downstream_sinks(index).intersects(sinks);
             self.count_from.push(if is_reached {
-                node.claimed.fetch_max(end, Relaxed)
+                step.claimed.fetch_max(end, Relaxed)
             } else {
                 end
             });
@@ -169,20 +182,21 @@ impl EvaluatorCounters {
     }
 
     /// Releases the claim on trailing messages that were not evaluated after all.
-    pub(crate) fn release(&self, counters: &GraphCounters, rest: Range<u64>) {
-        for (node, count_from) in counters.nodes.iter().zip(&self.count_from) {
-            if *count_from < rest.end {
-                let claimed = rest.start.max(*count_from);
+    pub(crate) fn release(&self, counters: &GraphCounters, unevaluated: Range<u64>) {
+        for (step, count_from) in counters.steps.iter().zip(&self.count_from) {
+            if *count_from < unevaluated.end {
+                let claimed = unevaluated.start.max(*count_from);
                 // If another evaluator has claimed more since, they stay uncounted.
-                let released = (node.claimed).compare_exchange(rest.end, claimed, Relaxed, Relaxed);
+                let released =
+                    (step.claimed).compare_exchange(unevaluated.end, claimed, Relaxed, Relaxed);
                 released.ok();
             }
         }
     }
 
     /// Returns whether the current message reaches this step for the first time.
-    pub(crate) fn is_first(&self, node: usize) -> bool {
-        self.seq >= self.count_from[node]
+    pub(crate) fn is_first(&self, step: usize) -> bool {
+        self.seq >= self.count_from[step]
     }
 
     /// Publishes the counts, and calls the callback with each step's processed and failed counts.
@@ -191,13 +205,13 @@ impl EvaluatorCounters {
         counters: &GraphCounters,
         mut on_step: impl FnMut(usize, u64, u64),
     ) {
-        for (at, node) in counters.nodes.iter().enumerate() {
-            let processed = std::mem::take(&mut self.processed[at]);
-            let errors = std::mem::take(&mut self.errors[at]);
+        for (index, step) in counters.steps.iter().enumerate() {
+            let processed = std::mem::take(&mut self.processed[index]);
+            let errors = std::mem::take(&mut self.errors[index]);
             if processed > 0 {
-                node.processed.fetch_add(processed, Relaxed);
-                node.errors.fetch_add(errors, Relaxed);
-                on_step(at, processed, errors);
+                step.processed.fetch_add(processed, Relaxed);
+                step.errors.fetch_add(errors, Relaxed);
+                on_step(index, processed, errors);
             }
         }
         for (passed, edge) in self.passed.iter_mut().zip(&counters.edges) {
@@ -208,25 +222,25 @@ impl EvaluatorCounters {
                 }
             }
         }
-        for (at, last) in self.last_errors.drain(..) {
-            *lock(&counters.nodes[at].last_error) = Some(last);
+        for (index, last_error) in self.last_errors.drain(..) {
+            *lock(&counters.steps[index].last_error) = Some(last_error);
         }
     }
 }
 
 impl GraphObserver for EvaluatorCounters {
-    fn on_input(&mut self, node: usize, _: &Message) {
-        self.processed[node] += u64::from(self.is_first(node));
+    fn on_input(&mut self, step: usize, _: &Message) {
+        self.processed[step] += u64::from(self.is_first(step));
     }
 
-    fn on_error(&mut self, node: usize, reason: &str) {
-        if !self.is_first(node) {
+    fn on_error(&mut self, step: usize, reason: &str) {
+        if !self.is_first(step) {
             return;
         }
-        self.errors[node] += 1;
+        self.errors[step] += 1;
         // Only the latest error of each step is kept.
-        self.last_errors.retain(|(at, _)| *at != node);
-        self.last_errors.push((node, LastError::now(reason)));
+        self.last_errors.retain(|(index, _)| *index != step);
+        self.last_errors.push((step, LastError::now(reason)));
     }
 
     fn on_edge(&mut self, edge: usize, to: usize, _: &Message) {

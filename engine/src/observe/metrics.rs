@@ -131,8 +131,8 @@ impl EngineMetrics {
         }
         // A dead letter can belong to several sinks, so write failures have an empty sink label.
         self.dead_letter_errors.with_label_values(&[workflow, ""]);
-        for node in graph.steps() {
-            let labels = [workflow, &*node.id, node.kind];
+        for step in graph.steps() {
+            let labels = [workflow, &*step.id, step.kind];
             self.node_processed.with_label_values(&labels);
             self.node_errors.with_label_values(&labels);
         }
@@ -186,8 +186,11 @@ impl EngineMetrics {
     }
 }
 
-fn register<C: Collector + Clone + 'static>(registry: &Registry, made: prometheus::Result<C>) -> C {
-    let collector = made.expect("metric names and labels are constants and valid");
+fn register<C: Collector + Clone + 'static>(
+    registry: &Registry,
+    created: prometheus::Result<C>,
+) -> C {
+    let collector = created.expect("metric names and labels are constants and valid");
     registry
         .register(Box::new(collector.clone()))
         .expect("each metric is registered once");

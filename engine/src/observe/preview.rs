@@ -23,7 +23,7 @@ impl MessagePreview {
     pub fn of(message: &Message, max: usize) -> Self {
         let mut truncator = PreviewTruncator {
             remaining: max,
-            left_out: 0,
+            removed_bytes: 0,
         };
         let id = truncator.text(&message.id);
         let (database, schema) = (
@@ -45,7 +45,7 @@ impl MessagePreview {
         if head.len() > truncator.remaining {
             payload = trim_partial_char(&head[..truncator.remaining]);
             // The size of a value that has not been serialized yet is an estimate.
-            truncator.left_out += message.payload.size().saturating_sub(payload.len()).max(1);
+            truncator.removed_bytes += message.payload.size().saturating_sub(payload.len()).max(1);
         }
         Self {
             message: Message {
@@ -62,7 +62,7 @@ impl MessagePreview {
                 ingest_time_ms: message.ingest_time_ms,
                 position: None,
             },
-            left_out: truncator.left_out,
+            left_out: truncator.removed_bytes,
         }
     }
 }
@@ -70,25 +70,25 @@ impl MessagePreview {
 /// Copies prefixes until a byte budget is exhausted.
 struct PreviewTruncator {
     remaining: usize,
-    left_out: usize,
+    removed_bytes: usize,
 }
 
 impl PreviewTruncator {
     fn consume(&mut self, length: usize, taken: usize) {
         self.remaining -= taken;
-        self.left_out += length - taken;
+        self.removed_bytes += length - taken;
     }
 
     fn text(&mut self, text: &Text) -> Text {
-        let max = text.floor_char_boundary(self.remaining.min(TEXT_BYTES_MAX));
-        self.consume(text.len(), max);
-        Text::from(&text[..max])
+        let len = text.floor_char_boundary(self.remaining.min(TEXT_BYTES_MAX));
+        self.consume(text.len(), len);
+        Text::from(&text[..len])
     }
 
     fn bytes(&mut self, bytes: &Bytes) -> Bytes {
-        let max = bytes.len().min(self.remaining.min(TEXT_BYTES_MAX));
-        self.consume(bytes.len(), max);
-        Bytes::copy_from_slice(&bytes[..max])
+        let len = bytes.len().min(self.remaining.min(TEXT_BYTES_MAX));
+        self.consume(bytes.len(), len);
+        Bytes::copy_from_slice(&bytes[..len])
     }
 }
 
@@ -108,26 +108,26 @@ mod tests {
     fn truncates_long_message_and_reports_removed_bytes() {
         let mut message = Message::new("m", "ä".repeat(100)).with_key("key");
         message.metadata.set("a", "b");
-        let whole = MessagePreview::of(&message, 1000);
-        assert_eq!((&whole.message, whole.left_out), (&message, 0));
+        let full = MessagePreview::of(&message, 1000);
+        assert_eq!((&full.message, full.left_out), (&message, 0));
         let exact = MessagePreview::of(&message, 206);
         assert_eq!((&exact.message, exact.left_out), (&message, 0));
-        let cut = MessagePreview::of(&message, 57);
-        assert_eq!(cut.message.payload.bytes(), "ä".repeat(25));
-        assert_eq!(cut.left_out, 150);
-        let nothing = MessagePreview::of(&message, 0);
-        assert_eq!((nothing.message.size(), nothing.left_out), (96, 206));
+        let truncated = MessagePreview::of(&message, 57);
+        assert_eq!(truncated.message.payload.bytes(), "ä".repeat(25));
+        assert_eq!(truncated.left_out, 150);
+        let empty = MessagePreview::of(&message, 0);
+        assert_eq!((empty.message.size(), empty.left_out), (96, 206));
     }
 
     #[test]
     fn truncates_modified_payload() {
         let mut message = Message::new("m", r#"{"a":"text"}"#);
         message.payload.value_mut().unwrap()["b"] = 1.into();
-        let whole = MessagePreview::of(&message, 1000);
-        assert_eq!(whole.message.payload.bytes(), r#"{"a":"text","b":1}"#);
-        assert_eq!(whole.left_out, 0);
-        let cut = MessagePreview::of(&message, 6);
-        assert_eq!(cut.message.payload.bytes(), r#"{"a":"#);
-        assert!(cut.left_out > 0);
+        let full = MessagePreview::of(&message, 1000);
+        assert_eq!(full.message.payload.bytes(), r#"{"a":"text","b":1}"#);
+        assert_eq!(full.left_out, 0);
+        let truncated = MessagePreview::of(&message, 6);
+        assert_eq!(truncated.message.payload.bytes(), r#"{"a":"#);
+        assert!(truncated.left_out > 0);
     }
 }

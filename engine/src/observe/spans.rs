@@ -163,15 +163,16 @@ impl SpanRecorder {
 mod tests {
     use super::*;
 
-    const SENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-0";
+    const TRACEPARENT_PREFIX: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-0";
 
     #[test]
     fn trace_propagates_from_sender_to_sink() {
         let (spans, workflow) = (SpanRecorder::default(), Text::from_static("w"));
-        let mut message = Message::new("m", "").with_header("traceparent", format!("{SENT}1"));
-        let before = message.clone();
+        let mut message =
+            Message::new("m", "").with_header("traceparent", format!("{TRACEPARENT_PREFIX}1"));
+        let original = message.clone();
         spans.received(&workflow, &mut message);
-        assert_eq!(message, before, "tracing is disabled");
+        assert_eq!(message, original, "tracing is disabled");
         let mut receiver = spans.collect(0.0, 8).unwrap();
         spans.received(&workflow, &mut message);
         let duration = Duration::from_millis(5);
@@ -180,7 +181,8 @@ mod tests {
         let delivered = receiver.try_recv().unwrap();
         assert_eq!(
             ingested.parent,
-            TraceContext::parse(&format!("{SENT}1")).map(|parent_context| parent_context.span)
+            TraceContext::parse(&format!("{TRACEPARENT_PREFIX}1"))
+                .map(|parent_context| parent_context.span)
         );
         assert_eq!(delivered.parent, Some(ingested.context.span));
         assert_eq!(delivered.context.trace, ingested.context.trace);
@@ -192,7 +194,8 @@ mod tests {
     fn i9_skips_unsampled_messages_and_drops_overflow() {
         let (spans, workflow) = (SpanRecorder::default(), Text::from_static("w"));
         let mut receiver = spans.collect(1.0, 1).unwrap();
-        let mut unsampled = Message::new("m", "").with_header("traceparent", format!("{SENT}0"));
+        let mut unsampled =
+            Message::new("m", "").with_header("traceparent", format!("{TRACEPARENT_PREFIX}0"));
         spans.received(&workflow, &mut unsampled);
         assert!(receiver.try_recv().is_err());
         for _ in 0..3 {

@@ -171,15 +171,15 @@ impl ReportedSinkStatus {
 
 /// Combines several errors, keeping the earliest start and the latest reason.
 fn merge_errors<'a>(errors: impl Iterator<Item = &'a OngoingError>) -> Option<OngoingError> {
-    errors.cloned().reduce(|first, other| {
+    errors.cloned().reduce(|merged, error| {
         let (since_ms, failures) = (
-            first.since_ms.min(other.since_ms),
-            first.failures + other.failures,
+            merged.since_ms.min(error.since_ms),
+            merged.failures + error.failures,
         );
-        let latest = if other.latest_ms > first.latest_ms {
-            other
+        let latest = if error.latest_ms > merged.latest_ms {
+            error
         } else {
-            first
+            merged
         };
         OngoingError {
             since_ms,
@@ -224,15 +224,15 @@ impl WorkflowStatusReporter {
 
     /// Transitions to `state`. Terminal states are final.
     pub(crate) fn transition(&self, state: WorkflowRunState, reason: Option<String>) {
-        let mut shown = self.lock();
+        let mut status = self.lock();
         if matches!(
-            shown.state,
+            status.state,
             WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
         ) {
             return;
         }
-        shown.state = state;
-        shown.reason = reason;
+        status.state = state;
+        status.reason = reason;
     }
 
     /// Sets the reason why the workflow has not started, if it is still probing.
@@ -400,9 +400,9 @@ fn update_error(error: &mut Option<OngoingError>, reason: Option<String>) {
         return;
     };
     let now_ms = clock::now_ms();
-    let (since_ms, failures) = error
-        .as_ref()
-        .map_or((now_ms, 0), |before| (before.since_ms, before.failures));
+    let (since_ms, failures) = error.as_ref().map_or((now_ms, 0), |previous| {
+        (previous.since_ms, previous.failures)
+    });
     *error = Some(OngoingError {
         reason,
         since_ms,

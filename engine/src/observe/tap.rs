@@ -91,7 +91,7 @@ impl LiveTap {
         let mut queue = self.subscriber.queue();
         queue.bytes = 0;
         TapSample {
-            messages: std::mem::take(&mut queue.waiting),
+            messages: std::mem::take(&mut queue.messages),
             seen: queue.seen,
             dropped: queue.dropped,
         }
@@ -114,7 +114,7 @@ struct TapSubscriber {
 
 #[derive(Default)]
 struct TapQueue {
-    waiting: Vec<SampledEdgeMessage>,
+    messages: Vec<SampledEdgeMessage>,
     bytes: usize,
     seen: u64,
     dropped: u64,
@@ -122,7 +122,7 @@ struct TapQueue {
 
 impl TapQueue {
     fn is_full(&self) -> bool {
-        self.waiting.len() >= MESSAGES_MAX || self.bytes >= BYTES_MAX
+        self.messages.len() >= MESSAGES_MAX || self.bytes >= BYTES_MAX
     }
 }
 
@@ -133,15 +133,15 @@ impl TapSubscriber {
 
     /// Returns whether a message matches the filter, and the number of bytes searched.
     fn matches(&self, message: &Message) -> (bool, usize) {
-        let Some(text) = &self.contains else {
+        let Some(finder) = &self.contains else {
             return (true, 0);
         };
         let key = message.key.as_deref().unwrap_or_default();
         let head = message.payload.head(MessagePreview::BYTES_MAX);
-        let found = [message.id.as_bytes(), key, &head]
+        let is_match = [message.id.as_bytes(), key, &head]
             .iter()
-            .any(|part| text.find(part).is_some());
-        (found, head.len())
+            .any(|part| finder.find(part).is_some());
+        (is_match, head.len())
     }
 }
 
@@ -190,12 +190,12 @@ impl TapRegistry {
         let sessions = subscribers.into_iter().filter_map(|subscriber| {
             let edge = graph.edges().iter().position(|id| *id == subscriber.edge)?;
             let queue = subscriber.queue();
-            let (messages, bytes) = (queue.waiting.len(), queue.bytes);
+            let (messages, bytes) = (queue.messages.len(), queue.bytes);
             drop(queue);
             Some(TapChunkSession {
                 subscriber,
                 edge,
-                found: TapQueue {
+                samples: TapQueue {
                     bytes,
                     ..TapQueue::default()
                 },
@@ -211,35 +211,35 @@ impl TapRegistry {
 pub(crate) struct TapChunkSession {
     subscriber: Arc<TapSubscriber>,
     edge: usize,
-    found: TapQueue,
+    samples: TapQueue,
     /// Number of messages already queued before this chunk.
     already_queued: usize,
     searched: usize,
 }
 
 impl TapChunkSession {
-    fn observe(&mut self, seq: u64, entered: &Message, message: &Message) {
-        self.found.seen += 1;
-        let is_full = self.already_queued + self.found.waiting.len() >= MESSAGES_MAX
-            || self.found.bytes >= BYTES_MAX;
+    fn observe(&mut self, seq: u64, original: &Message, message: &Message) {
+        self.samples.seen += 1;
+        let is_full = self.already_queued + self.samples.messages.len() >= MESSAGES_MAX
+            || self.samples.bytes >= BYTES_MAX;
         if is_full || self.searched >= SEARCH_BYTES_MAX {
-            self.found.dropped += 1;
+            self.samples.dropped += 1;
             return;
         }
         let (is_match, searched) = self.subscriber.matches(message);
         self.searched += searched;
         if is_match {
             let message = MessagePreview::of(message, MessagePreview::BYTES_MAX);
-            let entered = MessagePreview::of(entered, MessagePreview::BYTES_MAX);
-            let seen = SampledEdgeMessage {
-                number: self.found.seen,
+            let original = MessagePreview::of(original, MessagePreview::BYTES_MAX);
+            let sample = SampledEdgeMessage {
+                number: self.samples.seen,
                 seq,
                 time_ms: clock::now_ms(),
-                entered: (entered.message != message.message).then_some(entered),
+                entered: (original.message != message.message).then_some(original),
                 message,
             };
-            self.found.bytes += seen.size();
-            self.found.waiting.push(seen);
+            self.samples.bytes += sample.size();
+            self.samples.messages.push(sample);
         }
     }
 
@@ -247,17 +247,17 @@ impl TapChunkSession {
     /// evaluator may have filled it.
     pub(crate) fn end(self) {
         let mut queue = self.subscriber.queue();
-        for mut seen in self.found.waiting {
+        for mut sample in self.samples.messages {
             if queue.is_full() {
                 queue.dropped += 1;
             } else {
-                seen.number += queue.seen;
-                queue.bytes += seen.size();
-                queue.waiting.push(seen);
+                sample.number += queue.seen;
+                queue.bytes += sample.size();
+                queue.messages.push(sample);
             }
         }
-        queue.seen += self.found.seen;
-        queue.dropped += self.found.dropped;
+        queue.seen += self.samples.seen;
+        queue.dropped += self.samples.dropped;
     }
 }
 
@@ -266,16 +266,16 @@ pub(crate) struct TapObserver<'a> {
     pub(crate) counters: &'a mut EvaluatorCounters,
     pub(crate) sessions: &'a mut [TapChunkSession],
     /// The message as it entered the graph.
-    pub(crate) entered: &'a Message,
+    pub(crate) original: &'a Message,
 }
 
 impl GraphObserver for TapObserver<'_> {
-    fn on_input(&mut self, node: usize, message: &Message) {
-        self.counters.on_input(node, message);
+    fn on_input(&mut self, step: usize, message: &Message) {
+        self.counters.on_input(step, message);
     }
 
-    fn on_error(&mut self, node: usize, reason: &str) {
-        self.counters.on_error(node, reason);
+    fn on_error(&mut self, step: usize, reason: &str) {
+        self.counters.on_error(step, reason);
     }
 
     fn on_edge(&mut self, edge: usize, to: usize, message: &Message) {
@@ -285,7 +285,7 @@ impl GraphObserver for TapObserver<'_> {
                 .sessions
                 .iter_mut()
                 .filter(|session| session.edge == edge);
-            sessions.for_each(|session| session.observe(self.counters.seq, self.entered, message));
+            sessions.for_each(|session| session.observe(self.counters.seq, self.original, message));
         }
     }
 }

@@ -97,18 +97,18 @@ impl WorkflowPlan {
     /// messages.
     pub(crate) fn take_dead_letter_sink(&mut self) -> Option<SinkPlan> {
         let id = self.workflow_setting(DEAD_LETTER_SINK)?.as_str()?;
-        let at = self.sinks.iter().position(|sink| *sink.id == *id)?;
-        Some(self.sinks.remove(at))
+        let index = self.sinks.iter().position(|sink| *sink.id == *id)?;
+        Some(self.sinks.remove(index))
     }
 
     /// Removes and returns the sink that hosts the remote buffer, with the requested replica count.
     /// It receives no regular messages.
     pub(crate) fn take_buffer_sink(&mut self) -> Option<(SinkPlan, Option<u8>)> {
         let id = self.workflow_setting(BUFFER_SINK)?.as_str()?;
-        let at = self.sinks.iter().position(|sink| *sink.id == *id)?;
-        let copies = self.workflow_setting(BUFFER_COPIES).and_then(Value::as_u64);
-        let copies = copies.and_then(|copies| u8::try_from(copies).ok());
-        Some((self.sinks.remove(at), copies))
+        let index = self.sinks.iter().position(|sink| *sink.id == *id)?;
+        let replicas = self.workflow_setting(BUFFER_COPIES).and_then(Value::as_u64);
+        let replicas = replicas.and_then(|replicas| u8::try_from(replicas).ok());
+        Some((self.sinks.remove(index), replicas))
     }
 
     /// Returns whether the workflow uses a remote buffer, which any owner can reach.

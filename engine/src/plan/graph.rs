@@ -19,8 +19,8 @@ impl GraphDocument {
     pub(crate) fn from_stored(text: &[u8]) -> Result<Self, serde_json::Error> {
         let value = hermod_sdk::parse_stored_json(text)?;
         let mut graph = Self::deserialize(&value)?;
-        for (at, node) in graph.nodes.iter_mut().enumerate() {
-            if let Some(Value::Object(config)) = value.pointer(&format!("/nodes/{at}/config")) {
+        for (index, node) in graph.nodes.iter_mut().enumerate() {
+            if let Some(Value::Object(config)) = value.pointer(&format!("/nodes/{index}/config")) {
                 node.config.clone_from(config);
             }
         }
@@ -85,13 +85,13 @@ struct RawEdgeConfig {
 
 impl From<RawEdge> for EdgeDocument {
     fn from(raw: RawEdge) -> Self {
-        let in_config = raw.config.unwrap_or_default().label.unwrap_or_default();
+        let config_label = raw.config.unwrap_or_default().label.unwrap_or_default();
         Self {
             id: raw.id,
             source_id: raw.source_id,
             target_id: raw.target_id,
             label: if raw.label.is_empty() {
-                in_config
+                config_label
             } else {
                 raw.label
             },

@@ -65,7 +65,7 @@ impl LaneKey {
             (source, key).hash(&mut hasher);
             hasher.finish()
         };
-        let found = match self {
+        let key_hash = match self {
             Self::Key => message.key.as_deref().map(hash),
             Self::Id => Some(hash(message.id.as_bytes())),
             Self::Metadata(name) => message
@@ -89,7 +89,7 @@ impl LaneKey {
                 key.map(|key| hash(key.as_bytes()))
             }
         };
-        LaneRoute::Lane(found.map_or(0, |hash| (hash % lanes.max(1) as u64) as usize))
+        LaneRoute::Lane(key_hash.map_or(0, |hash| (hash % lanes.max(1) as u64) as usize))
     }
 }
 
@@ -115,13 +115,13 @@ mod tests {
 
     #[test]
     fn i4_same_key_maps_to_same_lane() {
-        let one = Message::new("1", r#"{"customer":{"id":7},"n":1}"#).with_key("a");
-        let two = Message::new("2", r#"{"customer":{"id":"7"},"n":2}"#).with_key("b");
-        assert_eq!(route("customer.id", &one), route("customer.id", &two));
-        assert_ne!(route("n", &one), route("n", &two));
-        assert_ne!(route("key", &one), route("key", &two));
-        assert_eq!(route("key", &one), route("@key", &one));
-        for message in [&one, &two] {
+        let first = Message::new("1", r#"{"customer":{"id":7},"n":1}"#).with_key("a");
+        let second = Message::new("2", r#"{"customer":{"id":"7"},"n":2}"#).with_key("b");
+        assert_eq!(route("customer.id", &first), route("customer.id", &second));
+        assert_ne!(route("n", &first), route("n", &second));
+        assert_ne!(route("key", &first), route("key", &second));
+        assert_eq!(route("key", &first), route("@key", &first));
+        for message in [&first, &second] {
             assert_eq!(route("nothing.here", message), LaneRoute::Lane(0));
             assert_eq!(route("@metadata.tenant", message), LaneRoute::Lane(0));
         }

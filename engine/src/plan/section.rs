@@ -18,7 +18,7 @@ const LIST_MAX: usize = 10_000;
 pub(crate) struct DocumentSection<'a> {
     map: &'a Map<String, Value>,
     pointer: String,
-    read: BTreeSet<&'a str>,
+    read_keys: BTreeSet<&'a str>,
 }
 
 impl<'a> DocumentSection<'a> {
@@ -40,7 +40,7 @@ impl<'a> DocumentSection<'a> {
         Self {
             map,
             pointer: pointer.to_owned(),
-            read: BTreeSet::new(),
+            read_keys: BTreeSet::new(),
         }
     }
 
@@ -50,13 +50,13 @@ impl<'a> DocumentSection<'a> {
     }
 
     /// Returns the pointer to a key.
-    pub(crate) fn at(&self, key: &str) -> String {
+    pub(crate) fn pointer_to(&self, key: &str) -> String {
         format!("{}/{}", self.pointer, escape(key))
     }
 
     /// Returns the value of a key, including `null`.
     pub(crate) fn raw_value(&mut self, key: &'static str) -> Option<&'a Value> {
-        self.read.insert(key);
+        self.read_keys.insert(key);
         self.map.get(key)
     }
 
@@ -69,10 +69,11 @@ impl<'a> DocumentSection<'a> {
     pub(crate) fn rest(&mut self, except: &[&str]) -> Map<String, Value> {
         let pairs = self.map.iter();
         let rest = pairs.filter(|(key, _)| {
-            !self.read.contains(key.as_str()) && !except.contains(&key.as_str())
+            !self.read_keys.contains(key.as_str()) && !except.contains(&key.as_str())
         });
         let rest: Vec<_> = rest.collect();
-        self.read.extend(rest.iter().map(|(key, _)| key.as_str()));
+        self.read_keys
+            .extend(rest.iter().map(|(key, _)| key.as_str()));
         rest.into_iter()
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect()
@@ -81,9 +82,9 @@ impl<'a> DocumentSection<'a> {
     /// Returns every key with the given prefix, in definition order.
     pub(crate) fn starting_with(&mut self, prefix: &str) -> Vec<(&'a str, &'a Value)> {
         let pairs = self.map.iter().map(|(key, value)| (key.as_str(), value));
-        let found: Vec<_> = pairs.filter(|(key, _)| key.starts_with(prefix)).collect();
-        self.read.extend(found.iter().map(|(key, _)| *key));
-        found
+        let matching: Vec<_> = pairs.filter(|(key, _)| key.starts_with(prefix)).collect();
+        self.read_keys.extend(matching.iter().map(|(key, _)| *key));
+        matching
     }
 
     /// Reads a string, treating an empty one as absent.
@@ -95,7 +96,7 @@ impl<'a> DocumentSection<'a> {
         let value = self.value(key)?;
         let text = value.as_str();
         if text.is_none() {
-            report.error(self.at(key), "must be a string");
+            report.error(self.pointer_to(key), "must be a string");
         }
         text.filter(|text| !text.is_empty())
     }
@@ -106,9 +107,9 @@ impl<'a> DocumentSection<'a> {
         key: &'static str,
         report: &mut ValidationReport,
     ) -> Option<&'a str> {
-        let before = report.problems.len();
+        let problem_count = report.problems.len();
         let text = self.text(key, report);
-        if text.is_none() && report.problems.len() == before {
+        if text.is_none() && report.problems.len() == problem_count {
             report.error(self.pointer.clone(), format!("`{key}` is missing"));
         }
         text
@@ -150,11 +151,11 @@ impl<'a> DocumentSection<'a> {
         coerce(&mut value, schema);
         let number = value.as_u64();
         match number {
-            None => report.error(self.at(key), format!("must be {expected}")),
+            None => report.error(self.pointer_to(key), format!("must be {expected}")),
             Some(number) if !range.contains(&number) => {
                 let (min, max) = range.clone().into_inner();
                 let message = format!("must be between {min}{unit} and {max}{unit}");
-                report.error(self.at(key), message);
+                report.error(self.pointer_to(key), message);
             }
             Some(_) => {}
         }
@@ -170,7 +171,7 @@ impl<'a> DocumentSection<'a> {
         let mut value = self.value(key)?.clone();
         coerce(&mut value, &json!({"type": "boolean"}));
         if !value.is_boolean() {
-            report.error(self.at(key), "must be `true` or `false`");
+            report.error(self.pointer_to(key), "must be `true` or `false`");
         }
         value.as_bool()
     }
@@ -183,13 +184,13 @@ impl<'a> DocumentSection<'a> {
         report: &mut ValidationReport,
     ) -> Option<T> {
         let text = self.text(key, report)?;
-        let known: Vec<&str> = options.iter().map(|(word, _)| *word).collect();
-        let mut given = Value::from(text);
-        coerce(&mut given, &json!({"enum": known}));
-        let found = options.iter().find(|(word, _)| given == *word);
+        let names: Vec<&str> = options.iter().map(|(name, _)| *name).collect();
+        let mut coerced = Value::from(text);
+        coerce(&mut coerced, &json!({"enum": names}));
+        let found = options.iter().find(|(name, _)| coerced == *name);
         if found.is_none() {
-            let message = format!("`{text}` is not one of `{}`", known.join("`, `"));
-            report.error(self.at(key), message);
+            let message = format!("`{text}` is not one of `{}`", names.join("`, `"));
+            report.error(self.pointer_to(key), message);
         }
         found.map(|(_, value)| *value)
     }
@@ -201,7 +202,7 @@ impl<'a> DocumentSection<'a> {
         report: &mut ValidationReport,
     ) -> Option<DocumentSection<'a>> {
         let value = self.value(key)?;
-        DocumentSection::new(value, &self.at(key), report)
+        DocumentSection::new(value, &self.pointer_to(key), report)
     }
 
     /// Returns a nested object as is, or an empty one if the key is absent.
@@ -214,7 +215,7 @@ impl<'a> DocumentSection<'a> {
             None => Some(Map::new()),
             Some(Value::Object(map)) => Some(map.clone()),
             Some(_) => {
-                report.error(self.at(key), "must be an object");
+                report.error(self.pointer_to(key), "must be an object");
                 None
             }
         }
@@ -238,22 +239,22 @@ impl<'a> DocumentSection<'a> {
         key: &'static str,
         report: &mut ValidationReport,
     ) -> Option<Vec<Option<DocumentSection<'a>>>> {
-        let at = self.at(key);
+        let pointer = self.pointer_to(key);
         match self.value(key) {
             Some(Value::Array(items)) if items.len() > LIST_MAX => {
                 let message = format!("has {} entries, but the maximum is {LIST_MAX}", items.len());
-                report.error(at, message);
+                report.error(pointer, message);
                 None
             }
             Some(Value::Array(items)) => {
                 let items = items.iter().enumerate();
                 let sections = items.map(|(index, item)| {
-                    DocumentSection::new(item, &format!("{at}/{index}"), report)
+                    DocumentSection::new(item, &format!("{pointer}/{index}"), report)
                 });
                 Some(sections.collect())
             }
             Some(_) => {
-                report.error(at, "must be an array");
+                report.error(pointer, "must be an array");
                 None
             }
             None => {
@@ -266,28 +267,28 @@ impl<'a> DocumentSection<'a> {
     /// Checks every key that was not read.
     pub(crate) fn check_unread_keys(&self, keys: &UnparsedKeys, report: &mut ValidationReport) {
         for (key, value) in self.map {
-            let at = self.at(key);
+            let pointer = self.pointer_to(key);
             let key = key.as_str();
-            if self.read.contains(key) || keys.silent.contains(&key) {
+            if self.read_keys.contains(key) || keys.silent.contains(&key) {
                 continue;
             }
             if let Some((_, reason)) = keys.unsupported.iter().find(|(name, _)| *name == key) {
                 if !is_empty(value) {
-                    report.error(at, *reason);
+                    report.error(pointer, *reason);
                 }
             } else if keys.inert.contains(&key) {
                 if !is_empty(value) {
-                    report.warn(at, format!("`{key}` is kept but has no effect"));
+                    report.warn(pointer, format!("`{key}` is kept but has no effect"));
                 }
             } else {
-                report.error(at, self.describe_unknown(key, keys));
+                report.error(pointer, self.describe_unknown(key, keys));
             }
         }
     }
 
     /// Returns the keys that have been read so far.
     pub(crate) fn known_keys(&self) -> Vec<&'a str> {
-        self.read.iter().copied().collect()
+        self.read_keys.iter().copied().collect()
     }
 
     fn describe_unknown(&self, key: &str, keys: &UnparsedKeys) -> String {

@@ -29,17 +29,17 @@ pub(crate) fn find_unknown_keys(
     schema: &Value,
     pointer: &str,
     common: &[&str],
-    found: &mut Vec<ConfigProblem>,
+    problems: &mut Vec<ConfigProblem>,
 ) {
     // An optional object is `anyOf: [object, null]`.
     for branch in schema["anyOf"].as_array().into_iter().flatten() {
-        find_unknown_keys(value, branch, pointer, common, found);
+        find_unknown_keys(value, branch, pointer, common, problems);
     }
     match (value, schema["properties"].as_object()) {
         (Value::Array(items), _) if schema["items"].is_object() => {
             for (index, item) in items.iter().enumerate() {
                 let pointer = format!("{pointer}/{index}");
-                find_unknown_keys(item, &schema["items"], &pointer, &[], found);
+                find_unknown_keys(item, &schema["items"], &pointer, &[], problems);
             }
         }
         (Value::Object(members), Some(properties)) => {
@@ -47,10 +47,10 @@ pub(crate) fn find_unknown_keys(
             for (key, member) in members {
                 let pointer = format!("{pointer}/{}", escape(key));
                 if let Some(property) = properties.get(key) {
-                    find_unknown_keys(member, property, &pointer, &[], found);
+                    find_unknown_keys(member, property, &pointer, &[], problems);
                 } else {
                     let message = describe(key, &known, common);
-                    found.push(ConfigProblem { pointer, message });
+                    problems.push(ConfigProblem { pointer, message });
                 }
             }
         }

@@ -109,12 +109,12 @@ impl ComputePool {
         slice: impl FnOnce() -> T + Send + 'static,
         is_busy: bool,
     ) -> Result<T, StopReason> {
-        let died = || StopReason::failed("a compute thread exited unexpectedly");
+        let thread_died = || StopReason::failed("a compute thread exited unexpectedly");
         if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
             // An embedding application with a current-thread runtime keeps control of its threads
             // and its clock.
-            let done = tokio::task::spawn_blocking(slice).await;
-            return done.map_err(|_| died());
+            let result = tokio::task::spawn_blocking(slice).await;
+            return result.map_err(|_| thread_died());
         }
         let slot = if is_busy {
             self.slots.acquire().await.ok()
@@ -123,26 +123,26 @@ impl ComputePool {
         };
         let idle = self.idle().pop();
         let thread = idle.map_or_else(ComputeThread::start, Ok)?;
-        let (finish, mut finished) = oneshot::channel();
-        let job: ComputeJob = Box::new(move || drop(finish.send(slice())));
-        thread.jobs.send(job).map_err(|_| died())?;
-        let in_time = tokio::time::timeout(OVERRUN, &mut finished).await;
+        let (result_tx, mut result_rx) = oneshot::channel();
+        let job: ComputeJob = Box::new(move || drop(result_tx.send(slice())));
+        thread.jobs.send(job).map_err(|_| thread_died())?;
+        let in_time = tokio::time::timeout(OVERRUN, &mut result_rx).await;
         drop(slot);
         let output = if let Ok(output) = in_time {
             output
         } else if let Ok(_permit) = self.overruns.try_acquire() {
-            finished.await
+            result_rx.await
         } else {
             thread.deprioritize();
             // Still queue for a permit; otherwise new slices would starve this thread.
             let output = tokio::select! {
-                output = &mut finished => output,
-                _permit = self.overruns.acquire() => finished.await,
+                output = &mut result_rx => output,
+                _permit = self.overruns.acquire() => result_rx.await,
             };
             // An unprivileged process cannot raise a priority again, so the thread is not reused.
-            return output.map_err(|_| died());
+            return output.map_err(|_| thread_died());
         };
-        let output = output.map_err(|_| died())?;
+        let output = output.map_err(|_| thread_died())?;
         let mut idle = self.idle();
         if idle.len() < self.idle_max {
             idle.push(thread);
@@ -159,10 +159,10 @@ impl ComputeThread {
     fn start() -> Result<Self, StopReason> {
         let (jobs, queue) = mpsc::sync_channel::<ComputeJob>(1);
         let id = Arc::new(OnceLock::new());
-        let own_id = id.clone();
+        let shared_id = id.clone();
         let run = move || {
             if let Some(id) = thread_id() {
-                own_id.get_or_init(|| id);
+                shared_id.get_or_init(|| id);
             }
             for job in queue {
                 job();

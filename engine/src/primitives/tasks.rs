@@ -39,11 +39,11 @@ impl TaskGroup {
     pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let cancel = self.cancel.clone();
         let span = tracing::debug_span!("task", name);
-        let inner = self.tracker.clone();
+        let tracker = self.tracker.clone();
         self.tracker.spawn(
             async move {
                 // Track the inner task too, so that shutdown waits for it.
-                if let Err(error) = inner.spawn(task).await
+                if let Err(error) = tracker.spawn(task).await
                     && error.is_panic()
                 {
                     tracing::error!(

@@ -84,11 +84,11 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
     let search = BufferSearch {
         log,
         stream,
-        shapes: BufferRowSchemas::new(log.clone(), name.into()),
+        row_schemas: BufferRowSchemas::new(log.clone(), name.into()),
         finder: filter.contains.as_deref().map(Finder::new),
-        is_whole: filter.is_whole,
+        full_preview: filter.is_whole,
     };
-    let mut result = BrowsePage {
+    let mut page = BrowsePage {
         first: low,
         epoch: epoch::latest(log, workflow),
         oldest_ms: (first < end)
@@ -96,36 +96,36 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
             .flatten(),
         ..BrowsePage::default()
     };
-    let mut searched = 0;
-    while high > low && result.messages.len() < filter.limit && searched < SCAN_BYTES_MAX {
+    let mut bytes_scanned = 0;
+    while high > low && page.messages.len() < filter.limit && bytes_scanned < SCAN_BYTES_MAX {
         let from = high.saturating_sub(CHUNK).max(low);
-        let mut chunk = search.read(from..high, &mut searched);
+        let mut chunk = search.read(from..high, &mut bytes_scanned);
         chunk.reverse();
-        let remaining = filter.limit - result.messages.len();
+        let remaining = filter.limit - page.messages.len();
         high = match chunk.get(remaining.saturating_sub(1)) {
             Some(last) if chunk.len() > remaining => last.seq,
             _ => from,
         };
         chunk.truncate(remaining);
-        result.messages.extend(chunk);
+        page.messages.extend(chunk);
     }
-    result.next = (high > low).then_some(high);
-    Some(result)
+    page.next = (high > low).then_some(high);
+    Some(page)
 }
 
 struct BufferSearch<'a> {
     log: &'a Log,
     stream: StreamId,
-    shapes: BufferRowSchemas,
+    row_schemas: BufferRowSchemas,
     finder: Option<Finder<'a>>,
-    is_whole: bool,
+    full_preview: bool,
 }
 
 impl BufferSearch<'_> {
     /// Reads the matching messages in a sequence range, in order. Skips damaged records, which the
     /// workflow has already reported.
-    fn read(&self, seqs: Range<u64>, searched: &mut usize) -> Vec<BufferedMessage> {
-        let mut result = Vec::new();
+    fn read(&self, seqs: Range<u64>, bytes_scanned: &mut usize) -> Vec<BufferedMessage> {
+        let mut messages = Vec::new();
         let mut next = seqs.start;
         while next < seqs.end {
             let limit = LogReadLimit {
@@ -142,23 +142,24 @@ impl BufferSearch<'_> {
             let Some(last) = records.last() else { break };
             next = last.seq.0 + 1;
             for record in &records {
-                *searched += record.payload.len();
+                *bytes_scanned += record.payload.len();
                 let is_match = self.is_match(&record.payload);
-                let decoded = is_match
-                    .then(|| envelope::decode(&record.payload, &|id| self.shapes.find(id)).ok());
+                let decoded = is_match.then(|| {
+                    envelope::decode(&record.payload, &|id| self.row_schemas.find(id)).ok()
+                });
                 if let Some(MessageEnvelope { message, .. }) = decoded.flatten() {
-                    result.push(BufferedMessage {
+                    messages.push(BufferedMessage {
                         seq: record.seq.0,
                         message: MessagePreview::of(&message, self.preview_bytes()),
                     });
                 }
             }
         }
-        result
+        messages
     }
 
     fn preview_bytes(&self) -> usize {
-        if self.is_whole || self.finder.is_some() {
+        if self.full_preview || self.finder.is_some() {
             MessagePreview::BYTES_MAX
         } else {
             PREVIEW_BYTES
@@ -213,8 +214,8 @@ impl Workflow {
         });
         let (replays, next) = read.await.unwrap_or_default();
         if !replays.is_empty() {
-            let data = DataLog::new(log.clone());
-            let enqueued = data.enqueue(|| {
+            let data_log = DataLog::new(log.clone());
+            let enqueued = data_log.enqueue(|| {
                 let mut batch = Batch::new();
                 for (message, replay) in &replays {
                     batch.append_with(stream, |out| {
@@ -245,9 +246,9 @@ const RESEND_LIMITS: (usize, usize) = (1_000, 4 << 20);
 type ReplayedMessages = Vec<(hermod_sdk::Message, ReplayInfo)>;
 
 /// Addresses a message to the requested sinks, at the stage where it entered the workflow before.
-fn resend_info(earlier: Option<ReplayInfo>, request: &ResendRequest) -> ReplayInfo {
+fn resend_info(previous: Option<ReplayInfo>, request: &ResendRequest) -> ReplayInfo {
     let sinks = request.sinks.clone();
-    let target = match earlier.map(|replay| replay.target) {
+    let target = match previous.map(|replay| replay.target) {
         Some(ReplayTarget::Sinks(_)) => ReplayTarget::Sinks(sinks),
         Some(ReplayTarget::Graph(_)) => ReplayTarget::Graph(sinks),
         Some(ReplayTarget::Decoder(_)) | None => ReplayTarget::Decoder(sinks),
@@ -266,18 +267,18 @@ fn read_for_resend(
     request: &ResendRequest,
     matcher: TextMatcher,
 ) -> (ReplayedMessages, Option<u64>) {
-    let shapes = BufferRowSchemas::new(log.clone(), name);
+    let row_schemas = BufferRowSchemas::new(log.clone(), name);
     let finder = request.contains.as_deref().map(Finder::new);
     let now_ms = clock::now_ms();
     let (mut next, until) = request.seqs;
     let first = log.bounds(stream).map_or(next, |bounds| bounds.first.0);
     next = next.max(first);
     let mut replays: ReplayedMessages = Vec::new();
-    let (mut bytes, mut searched) = (0, 0);
+    let (mut bytes, mut bytes_scanned) = (0, 0);
     while next < until
         && replays.len() < RESEND_LIMITS.0
         && bytes < RESEND_LIMITS.1
-        && searched < SCAN_BYTES_MAX
+        && bytes_scanned < SCAN_BYTES_MAX
     {
         let limit = LogReadLimit {
             records: ((until - next) as usize).min(RESEND_LIMITS.0 - replays.len()),
@@ -290,14 +291,14 @@ fn read_for_resend(
         let Some(last) = records.last() else { break };
         next = last.seq.0 + 1;
         for record in &records {
-            searched += record.payload.len();
+            bytes_scanned += record.payload.len();
             let is_match = finder
                 .as_ref()
                 .is_none_or(|finder| finder.find(&record.payload).is_some());
             if !is_match {
                 continue;
             }
-            let find = |id| shapes.find(id);
+            let find = |id| row_schemas.find(id);
             let Ok(MessageEnvelope {
                 mut message,
                 replay,
@@ -321,9 +322,9 @@ fn read_for_resend(
             replays.push((message, resend_info(replay, request)));
         }
     }
-    let more = next < until
+    let has_more = next < until
         && log
             .bounds(stream)
             .is_some_and(|bounds| next < bounds.durable.0);
-    (replays, more.then_some(next))
+    (replays, has_more.then_some(next))
 }

@@ -121,8 +121,9 @@ impl Engine {
         let _guard = self.lock_dead_letters(&plan.id).await;
         let takeover = match &log {
             Some(log) => {
-                let dropped = &options.drop_removed_sinks;
-                let takeover = takeover::take_over(log, &plan, dropped, ownership.as_ref()).await?;
+                let droppable_sinks = &options.drop_removed_sinks;
+                let takeover =
+                    takeover::take_over(log, &plan, droppable_sinks, ownership.as_ref()).await?;
                 state::remove_stale_state(log, &plan.id, &plan.sinks).await?;
                 takeover
             }
@@ -132,8 +133,8 @@ impl Engine {
         let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
             Some((sink, takeover::node_id(log).await?))
         } else {
-            if let Some(letters) = self.dead_letters(&plan.id) {
-                letters.clear_closed().await?;
+            if let Some(dead_letters) = self.dead_letters(&plan.id) {
+                dead_letters.clear_closed().await?;
             }
             None
         };
@@ -152,16 +153,16 @@ impl Engine {
             name: keys::buffer(workflow),
             reason,
         };
-        let node = self.log().ok_or(StartError::NoLog)?;
+        let node_log = self.log().ok_or(StartError::NoLog)?;
         let undelivered =
-            orphaned::backlog(node.log(), workflow).map_or(0, |found| found.messages());
+            orphaned::backlog(node_log.log(), workflow).map_or(0, |backlog| backlog.messages());
         if undelivered > 0 {
             return Err(unusable(format!(
                 "has {undelivered} undelivered messages; run the workflow with \
                  `buffer: {{ type: file }}` until they are delivered"
             )));
         }
-        let dir = node
+        let dir = node_log
             .log()
             .dir()
             .with_file_name("journals")
@@ -176,7 +177,7 @@ impl Engine {
         })?;
         tracing::info!(workflow = %workflow, sink = %sink.id, "{}", remote_buffer.guarantees.words);
         self.inner.dead_letter_queues.remove(workflow);
-        remote_buffer.adopt_positions(&node, workflow).await?;
+        remote_buffer.adopt_positions(&node_log, workflow).await?;
         Ok(remote_buffer)
     }
 
@@ -199,8 +200,9 @@ impl Engine {
         plan.sinks
             .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
         let log = self.log().ok_or(StartError::NoLog)?;
-        let dropped = &self.inner.options.drop_removed_sinks;
-        let takeover = takeover::take_over_orphan(&log, &plan, dropped, scope, epoch).await?;
+        let droppable_sinks = &self.inner.options.drop_removed_sinks;
+        let takeover =
+            takeover::take_over_orphan(&log, &plan, droppable_sinks, scope, epoch).await?;
         takeover.versions.connect(&lookups);
         self.run(plan, takeover, Some(log), None, None)
     }
@@ -237,7 +239,7 @@ impl Engine {
             batch
         })
         .await?;
-        takeover::report(workflow, &outcome);
+        takeover::log_fenced_outcome(workflow, &outcome);
         Ok(outcome)
     }
 
@@ -272,7 +274,8 @@ impl Engine {
         };
         let workflow = scope.split('~').next().unwrap_or(scope);
         let _guard = self.lock_dead_letters(workflow).await;
-        let undelivered = orphaned::backlog(log.log(), scope).map_or(0, |found| found.messages());
+        let undelivered =
+            orphaned::backlog(log.log(), scope).map_or(0, |backlog| backlog.messages());
         if undelivered > 0 {
             return Ok(false);
         }
@@ -282,8 +285,8 @@ impl Engine {
 
     /// Blocks replays of a workflow's dead letters until the guard is dropped.
     async fn lock_dead_letters(&self, workflow: &str) -> Option<tokio::sync::OwnedMutexGuard<()>> {
-        let letters = self.dead_letters(workflow)?;
-        Some(letters.lock_updates().await)
+        let dead_letters = self.dead_letters(workflow)?;
+        Some(dead_letters.lock_updates().await)
     }
 
     /// Returns a workflow's dead-letter queue if it exists in the log, whether or not the workflow
@@ -299,7 +302,7 @@ impl Engine {
     /// Fails if the workflow is running.
     fn ensure_not_running(&self, scope: &str) -> Result<(), StartError> {
         match self.running().get(scope) {
-            Some(shared) if !shared.ended.is_cancelled() => Err(StartError::Running {
+            Some(shared) if !shared.stopped.is_cancelled() => Err(StartError::Running {
                 workflow: shared.plan.id.clone(),
             }),
             _ => Ok(()),
@@ -314,35 +317,35 @@ impl Engine {
         remote_buffer: Option<RemoteBufferLog>,
         dead_letter_sink: Option<(SinkPlan, u64)>,
     ) -> Result<Workflow, StartError> {
-        let letters = log
+        let dead_letters = log
             .as_ref()
             .map(|log| self.inner.dead_letter_queues.get_or_create(log, &plan.id));
-        let letters = letters.transpose()?;
+        let dead_letters = dead_letters.transpose()?;
         let options = self.inner.options.clone();
-        if let Some(letters) = letters.as_ref().filter(|_| dead_letter_sink.is_some()) {
-            letters.track_closed()?;
+        if let Some(dead_letters) = dead_letters.as_ref().filter(|_| dead_letter_sink.is_some()) {
+            dead_letters.track_closed()?;
         }
         let resources = self.inner.resources.clone();
-        let mut pipeline = Pipeline::new(plan, takeover, log, letters, options, resources)?;
+        let mut pipeline = Pipeline::new(plan, takeover, log, dead_letters, options, resources)?;
         // A remote buffer has its own log, and its server enforces the limits.
         if remote_buffer.is_none() {
             pipeline.enforce_quota();
         }
-        if let Some((sink, node)) = dead_letter_sink {
-            pipeline.set_dead_letter_sink(sink, node);
+        if let Some((sink, node_id)) = dead_letter_sink {
+            pipeline.set_dead_letter_sink(sink, node_id);
         }
         let shared = pipeline.shared().clone();
         self.running().insert(shared.scope.clone(), shared.clone());
         if let Some(paused) = self.paused().get(&shared.plan.id) {
             Workflow::new(shared.clone()).pause_sinks(paused);
         }
-        let (letters, workflow) = (
+        let (dead_letters, workflow) = (
             self.inner.dead_letter_queues.clone(),
             shared.plan.id.clone(),
         );
         let cleanup = async move {
             if let Some(remote_buffer) = remote_buffer {
-                letters.remove(&workflow);
+                dead_letters.remove(&workflow);
                 remote_buffer.close().await;
             }
         };
@@ -356,7 +359,7 @@ impl Engine {
         let mut running = self.running();
         if running
             .get(id)
-            .is_some_and(|shared| shared.ended.is_cancelled())
+            .is_some_and(|shared| shared.stopped.is_cancelled())
             && let Some(shared) = running.remove(id)
         {
             self.metrics().remove_workflow(&shared.plan);
@@ -435,14 +438,14 @@ impl Engine {
     pub fn pause_sinks(&self, workflow: &str, paused: BTreeSet<String>) {
         // Hold the lock throughout, so that a run starting concurrently is either seen here or sees
         // this update.
-        let mut all = self.paused();
+        let mut paused_by_workflow = self.paused();
         if let Some(running) = self.workflow(workflow) {
             running.pause_sinks(&paused);
         }
         if paused.is_empty() {
-            all.remove(workflow);
+            paused_by_workflow.remove(workflow);
         } else {
-            all.insert(workflow.into(), paused);
+            paused_by_workflow.insert(workflow.into(), paused);
         }
     }
 

@@ -17,7 +17,7 @@ use std::{
     },
 };
 
-use hermod_sdk::{SinkContext, SinkHost, SinkOwnership as Right, SourceFactory, Text};
+use hermod_sdk::{SinkContext, SinkHost, SinkOwnership, SourceFactory, Text};
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
@@ -84,8 +84,8 @@ pub(crate) struct PipelineShared {
     pub(crate) dead_letters: Option<DeadLetterQueue>,
     /// Entry points for pushed messages.
     pub(crate) ingresses: Vec<Ingress>,
-    pub(crate) source_control: Arc<SourceMailbox>,
-    pub(crate) recovery: Arc<ReplayCoordinator>,
+    pub(crate) source_mailbox: Arc<SourceMailbox>,
+    pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     /// Flow control state of each sink.
     pub(crate) flows: Vec<Arc<FlowControl>>,
     /// Requests a drain, with its deadline.
@@ -93,7 +93,7 @@ pub(crate) struct PipelineShared {
     /// Stops all components immediately.
     pub(crate) abort: CancellationToken,
     /// Canceled when the workflow has stopped.
-    pub(crate) ended: CancellationToken,
+    pub(crate) stopped: CancellationToken,
 }
 
 /// Resources shared by all workflows of an engine.
@@ -142,27 +142,34 @@ impl Pipeline {
         options: EngineOptions,
         resources: EngineResources,
     ) -> Result<Self, StartError> {
-        let drains = takeover.is_draining_orphan(&plan);
-        let ended = CancellationToken::new();
+        let is_draining_orphan = takeover.is_draining_orphan(&plan);
+        let stopped = CancellationToken::new();
         let (buffer, position) = (takeover.buffer, takeover.position);
         let progress = Arc::new(DeliveryProgress::new(&takeover.cursors, buffer.ring()));
         let status = WorkflowStatusReporter::new(plan.sinks.len());
-        let auto_replays = plan.replays_automatically() && dead_letters.is_some() && !drains;
-        let recovery = Arc::new(ReplayCoordinator::new(auto_replays));
-        let inputs = (!drains).then(|| {
+        let auto_replays =
+            plan.replays_automatically() && dead_letters.is_some() && !is_draining_orphan;
+        let replay_coordinator = Arc::new(ReplayCoordinator::new(auto_replays));
+        let inputs = (!is_draining_orphan).then(|| {
             open_inputs(
-                &plan, &buffer, &progress, &recovery, &status, &options, &ended,
+                &plan,
+                &buffer,
+                &progress,
+                &replay_coordinator,
+                &status,
+                &options,
+                &stopped,
             )
         });
         let (source, ingresses) = inputs.transpose()?.unwrap_or_default();
-        let ring_position = matches!(buffer, WorkflowBuffer::Ring(_)) && source.is_some();
+        let stores_ring_position = matches!(buffer, WorkflowBuffer::Ring(_)) && source.is_some();
         let checkpoint = Checkpointer::new(CheckpointSetup {
             log: log.clone(),
             plan: &plan,
             scope: takeover.scope.clone(),
             epoch: takeover.epoch,
             buffer: buffer.clone(),
-            position_key: ring_position.then(|| keys::position(&plan.id, &plan.source.id)),
+            position_key: stores_ring_position.then(|| keys::position(&plan.id, &plan.source.id)),
             progress: &progress,
             replica: takeover.replica,
             supports_savepoints: savepoint::are_supported(&plan),
@@ -172,7 +179,7 @@ impl Pipeline {
         init_metrics(&takeover.versions, &plan, &progress, metrics);
         let shared = PipelineShared {
             start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
-            recovery,
+            replay_coordinator,
             flows: flows(&plan),
             versions: takeover.versions,
             taps: Arc::default(),
@@ -183,10 +190,10 @@ impl Pipeline {
             status,
             dead_letters,
             ingresses,
-            source_control: Arc::new(SourceMailbox::new()),
+            source_mailbox: Arc::new(SourceMailbox::new()),
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
-            ended,
+            stopped,
             plan,
         };
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
@@ -211,13 +218,13 @@ impl Pipeline {
     }
 
     /// Copies every dead letter to `sink`, labeled with this node's ID.
-    pub(crate) fn set_dead_letter_sink(&mut self, sink: SinkPlan, node: u64) {
+    pub(crate) fn set_dead_letter_sink(&mut self, sink: SinkPlan, node_id: u64) {
         let dead_letters = self.shared.dead_letters.clone().zip(self.log.clone());
         self.dead_letter_sink = dead_letters.map(|(dead_letters, log)| {
             Arc::new(DeadLetterSinkSync {
                 workflow: self.shared.plan.id.clone(),
                 epoch: self.shared.epoch,
-                node: format!("{node:016x}"),
+                node: format!("{node_id:016x}"),
                 sink,
                 host: self.host.clone(),
                 dead_letters,
@@ -234,8 +241,8 @@ impl Pipeline {
         &self.shared
     }
 
-    /// Runs the workflow to completion. The given future is awaited before the `ended` token is
-    /// canceled.
+    /// Runs the workflow to completion. `cleanup` is awaited before the workflow is reported as
+    /// stopped.
     pub(crate) async fn run(mut self, cleanup: impl Future<Output = ()> + Send) {
         let workflow = self.shared.plan.id.clone();
         let (state, reason) = match panics::supervise("the workflow", self.run_to_end()).await {
@@ -263,71 +270,76 @@ impl Pipeline {
             tracing::error!(%workflow, "closing the remote buffer {panic}");
         }
         drop(self.crash_registration.take());
-        self.shared.ended.cancel();
+        self.shared.stopped.cancel();
     }
 
     async fn run_to_end(&self) -> Result<WorkflowRunState, StopReason> {
         let mut components = self.start_components();
         match panics::catch_async(self.supervise_components(&mut components)).await {
-            Ok(ended) => ended,
+            Ok(result) => result,
             Err(panic) => {
-                let stop = panic.stop("stopping the workflow");
-                self.fail(&mut components, "workflow", stop).await
+                let reason = panic.stop("stopping the workflow");
+                self.fail(&mut components, "workflow", reason).await
             }
         }
     }
 
     fn start_components(&self) -> PipelineComponents {
-        let (report, failures) = mpsc::channel(16);
+        let (failure_tx, failures) = mpsc::channel(16);
         let tasks = TaskGroup::new();
-        let delivered = TaskGroup::new();
+        let delivery_tasks = TaskGroup::new();
         let end = watch::Sender::new(None);
         let probes = StartupProbes::new(
             self.shared.plan.id.clone(),
             self.shared.status.clone(),
             self.shared.drain.subscribe(),
         );
-        self.start(&tasks, "startup", &report, self.startup(probes.clone()));
-        self.start_deliveries(&delivered, &report, &probes, end.subscribe());
-        if let Some(queue) = self.dead_letter_sink.clone() {
-            self.start(&tasks, "dead-letter sink", &report, async move {
-                queue.run().await
+        self.spawn_component(&tasks, "startup", &failure_tx, self.startup(probes.clone()));
+        self.start_deliveries(&delivery_tasks, &failure_tx, &probes, end.subscribe());
+        if let Some(dead_letter_sink) = self.dead_letter_sink.clone() {
+            self.spawn_component(&tasks, "dead-letter sink", &failure_tx, async move {
+                dead_letter_sink.run().await
             });
         }
         let workflow = Workflow::new(self.shared.clone());
-        if let Some(redrive) = AutoReplayer::new(workflow, self.dead_letter_sink.clone()) {
-            self.start(&tasks, "dead-letter replay", &report, redrive.run());
+        if let Some(replayer) = AutoReplayer::new(workflow, self.dead_letter_sink.clone()) {
+            self.spawn_component(&tasks, "dead-letter replay", &failure_tx, replayer.run());
         }
         let checkpoint = self.checkpoint.clone();
-        self.start(&tasks, "checkpoint", &report, async move {
+        self.spawn_component(&tasks, "checkpoint", &failure_tx, async move {
             checkpoint.run().await
         });
         let checkpoint = self.checkpoint.clone();
-        self.start(&tasks, "replica", &report, async move {
+        self.spawn_component(&tasks, "replica", &failure_tx, async move {
             checkpoint.replicate().await
         });
         for operator in &self.operators {
-            self.start(&tasks, "timer", &report, operator.clone().supervise_timer());
+            self.spawn_component(
+                &tasks,
+                "timer",
+                &failure_tx,
+                operator.clone().supervise_timer(),
+            );
         }
-        if let Some(saver) = self.savepoint_writer() {
-            self.start(&tasks, "savepoints", &report, async move {
-                saver.run().await;
+        if let Some(savepoint_writer) = self.savepoint_writer() {
+            self.spawn_component(&tasks, "savepoints", &failure_tx, async move {
+                savepoint_writer.run().await;
                 Ok(())
             });
         }
-        let intake = self
+        let source_reader = self
             .source
             .clone()
-            .map(|factory| self.start_source_reader(&tasks, &report, probes, factory));
-        if intake.is_none() {
+            .map(|factory| self.start_source_reader(&tasks, &failure_tx, probes, factory));
+        if source_reader.is_none() {
             // There is no source reader, so no command would ever be answered.
-            drop(self.shared.source_control.take_receiver());
+            drop(self.shared.source_mailbox.take_receiver());
         }
         PipelineComponents {
             tasks,
             failures,
-            delivery_tasks: delivered,
-            source_reader: intake,
+            delivery_tasks,
+            source_reader,
             end,
         }
     }
@@ -338,19 +350,22 @@ impl Pipeline {
         probes: StartupProbes,
     ) -> impl Future<Output = Result<(), StopReason>> + Send + 'static {
         let shared = self.shared.clone();
-        let pulls = self.source.is_some();
+        let has_pull_source = self.source.is_some();
         // At level `delivered`, pushing waits for every sink; at `durable`, the ingress is open
         // from the start.
         let needs_all_sinks = !shared.ingresses.is_empty()
             && shared.plan.acknowledge == AcknowledgmentLevel::Delivered;
-        let sinks = if needs_all_sinks {
+        let required_sinks = if needs_all_sinks {
             shared.plan.sinks.len()
         } else {
             1
         };
         async move {
-            shared.recovery.wait_for_startup_replay().await;
-            if !probes.ready(pulls, sinks).await {
+            shared.replay_coordinator.wait_for_startup_replay().await;
+            if !probes
+                .wait_until_ready(has_pull_source, required_sinks)
+                .await
+            {
                 return Ok(());
             }
             for ingress in &shared.ingresses {
@@ -366,29 +381,29 @@ impl Pipeline {
     }
 
     /// Spawns a component and reports its failure or panic.
-    fn start(
+    fn spawn_component(
         &self,
         tasks: &TaskGroup,
         name: &'static str,
-        report: &mpsc::Sender<(&'static str, StopReason)>,
+        failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
         component: impl Future<Output = Result<(), StopReason>> + Send + 'static,
     ) {
-        let report = report.clone();
+        let failure_tx = failure_tx.clone();
         let abort = self.shared.abort.clone();
         let cancelled = tasks.cancelled().clone();
         let component = Box::pin(component);
         tasks.spawn(name, async move {
-            let task = format!("the {name} task");
+            let description = format!("the {name} task");
             let result = tokio::select! {
                 // I13: a task that dies fails its workflow.
-                result = panics::supervise(&task, component) => result,
+                result = panics::supervise(&description, component) => result,
                 () = abort.cancelled() => Ok(()),
                 () = cancelled.cancelled() => Ok(()),
             };
-            if let Err(stop) = result {
+            if let Err(reason) = result {
                 // One failure is enough: if the channel is full or closed, the workflow is already
                 // stopping.
-                drop(report.try_send((name, stop)));
+                drop(failure_tx.try_send((name, reason)));
             }
         });
     }
@@ -396,7 +411,7 @@ impl Pipeline {
     fn start_deliveries(
         &self,
         tasks: &TaskGroup,
-        report: &mpsc::Sender<(&'static str, StopReason)>,
+        failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
         probes: &StartupProbes,
         end: watch::Receiver<Option<u64>>,
     ) {
@@ -426,25 +441,25 @@ impl Pipeline {
             if cursors[index] < claimed {
                 feed.start_detached(cursors[index]);
             }
-            let halt = SinkShutdown {
+            let shutdown = SinkShutdown {
                 sink: index,
                 progress: progress.clone(),
                 drain: self.shared.drain.subscribe(),
                 end: end.clone(),
             };
-            let delivery = self.delivery(index, halt.clone());
-            let writer = self.writer(tasks, report, delivery, cursors[index]);
+            let delivery = self.delivery(index, shutdown.clone());
+            let writer = self.writer(tasks, failure_tx, delivery, cursors[index]);
             let (probes, sink) = (probes.clone(), sink.clone());
-            let recovery = self.shared.recovery.clone();
-            self.start(tasks, "delivery", report, async move {
+            let replay_coordinator = self.shared.replay_coordinator.clone();
+            self.spawn_component(tasks, "delivery", failure_tx, async move {
                 let is_ready = async {
-                    recovery.wait_until_indexed().await;
-                    probes.sink(index, &sink.id, &*sink.factory).await
+                    replay_coordinator.wait_until_indexed().await;
+                    probes.wait_for_sink(index, &sink.id, &*sink.factory).await
                 };
                 let is_ready = tokio::select! {
                     biased;
                     is_ready = is_ready => is_ready,
-                    () = halt.idle() => false,
+                    () = shutdown.wait_until_drained() => false,
                 };
                 if is_ready {
                     panics::supervise(&format!("sink `{}`", sink.id), writer.run(feed)).await?;
@@ -464,7 +479,7 @@ impl Pipeline {
             queues,
             status: status.clone(),
         };
-        self.start(tasks, "dispatcher", report, dispatcher.run(end));
+        self.spawn_component(tasks, "dispatcher", failure_tx, dispatcher.run(end));
     }
 
     /// Starts the sink's lane writers, if it has lanes. Returns the router that feeds them, or else
@@ -472,26 +487,26 @@ impl Pipeline {
     fn writer(
         &self,
         tasks: &TaskGroup,
-        report: &mpsc::Sender<(&'static str, StopReason)>,
+        failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
         delivery: SinkDelivery,
         cursor: u64,
     ) -> FeedConsumer {
         let Some(lane_plan) = self.shared.plan.lanes(delivery.id()) else {
             return FeedConsumer::Single(Box::new(delivery));
         };
-        let sink = format!("sink `{}`", delivery.id());
-        let (divider, writers) = delivery.into_lanes(lane_plan, cursor);
+        let description = format!("sink `{}`", delivery.id());
+        let (router, writers) = delivery.into_lanes(lane_plan, cursor);
         for writer in writers {
-            let sink = sink.clone();
-            self.start(tasks, "lane", report, async move {
-                panics::supervise(&sink, writer.run()).await
+            let description = description.clone();
+            self.spawn_component(tasks, "lane", failure_tx, async move {
+                panics::supervise(&description, writer.run()).await
             });
         }
-        FeedConsumer::Lanes(Box::new(divider))
+        FeedConsumer::Lanes(Box::new(router))
     }
 
     /// Creates the delivery for a sink.
-    fn delivery(&self, index: usize, halt: SinkShutdown) -> SinkDelivery {
+    fn delivery(&self, index: usize, shutdown: SinkShutdown) -> SinkDelivery {
         let PipelineShared {
             plan,
             progress,
@@ -517,9 +532,9 @@ impl Pipeline {
                 stream: buffer.stream().clone(),
                 epoch: self.shared.epoch,
                 tenure: if self.is_draining_orphan() {
-                    Right::Drain
+                    SinkOwnership::Drain
                 } else {
-                    Right::Owner
+                    SinkOwnership::Owner
                 },
             },
             plan: sink,
@@ -528,14 +543,14 @@ impl Pipeline {
             progress: progress.clone(),
             buffer: buffer.clone(),
             dead_letters: self.shared.dead_letters.clone(),
-            recovery: self.shared.recovery.clone(),
+            replay_coordinator: self.shared.replay_coordinator.clone(),
             status: status.clone(),
             metrics: self.options.metrics.clone(),
-            covers: self
+            position_comparer: self
                 .source
                 .clone()
                 .filter(|_| plan.acknowledge == AcknowledgmentLevel::Delivered),
-            halt,
+            shutdown,
             flow: self.shared.flows[index].clone(),
             crash_watch: self.evaluator.crash_watch.clone(),
         })

@@ -126,7 +126,7 @@ pub(crate) fn in_memory(plan: &WorkflowPlan) -> Result<WorkflowTakeover, StartEr
 pub(crate) async fn take_over(
     log: &DataLog,
     plan: &WorkflowPlan,
-    drop_removed: &[Text],
+    droppable_sinks: &[Text],
     ownership: Option<&WorkflowOwnership>,
 ) -> Result<WorkflowTakeover, StartError> {
     let latest = epoch::latest(log.log(), &plan.id);
@@ -137,7 +137,7 @@ pub(crate) async fn take_over(
     if epoch <= latest && !is_fenced {
         return Err(StartError::Stale { epoch, latest });
     }
-    let start = StartPosition::find(log.log(), plan, ownership, is_fenced)?;
+    let start_position = StartPosition::find(log.log(), plan, ownership, is_fenced)?;
     let (buffer, fresh) = match plan.buffer {
         BufferPlan::Ring { messages, bytes } => (ring_buffer(RingLimits { messages, bytes }), true),
         BufferPlan::File { .. } => file_buffer(log, plan, epoch, is_fenced).await?,
@@ -147,12 +147,12 @@ pub(crate) async fn take_over(
         (vec![end; plan.sinks.len()], Vec::new())
     } else {
         let stream = buffer.stream();
-        let removed = removed_sinks(log.log(), plan, &plan.id, stream, end, drop_removed)?;
+        let removed = removed_sinks(log.log(), plan, &plan.id, stream, end, droppable_sinks)?;
         (cursors(log.log(), plan, &plan.id, &buffer, end), removed)
     };
     let low = cursors.iter().copied().min().unwrap_or(end);
     let versions = versions(log, plan, &plan.id, is_fenced, &buffer, low)?;
-    let closed = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
+    let watermarks = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
     let restored = RestoredOperatorState::read(savepoint, log.log(), plan, buffer.stream(), end)?;
@@ -173,10 +173,10 @@ pub(crate) async fn take_over(
         for name in &removed {
             batch.unset(name);
         }
-        for (name, end) in &closed {
+        for (name, end) in &watermarks {
             batch.set(name, end);
         }
-        start.record(&mut batch);
+        start_position.record(&mut batch);
         restored.record(&mut batch);
         versions.record(&mut batch);
         batch.reserved();
@@ -184,7 +184,7 @@ pub(crate) async fn take_over(
     })
     .await?;
     if let Some(fenced_buffer) = &fenced_buffer {
-        report(&plan.id, fenced_buffer);
+        log_fenced_outcome(&plan.id, fenced_buffer);
     }
     tracing::debug!(workflow = %plan.id, epoch, fresh, end, low, "took over the workflow");
     Ok(WorkflowTakeover {
@@ -192,7 +192,7 @@ pub(crate) async fn take_over(
         scope: plan.id.clone(),
         buffer,
         cursors,
-        position: start.position,
+        position: start_position.position,
         generation: ownership.map_or(epoch, |ownership| ownership.generation),
         versions: versions.compiled,
         only_replays: false,
@@ -261,9 +261,9 @@ impl StartPosition {
         };
         let key = keys::position(&plan.id, &plan.source.id);
         let sources = plan.graph.nodes.iter().filter(|node| node.kind == "source");
-        let all = position.as_ref().filter(|_| sources.count() < 2);
-        let unmerged =
-            all.and_then(|all| source_position::unmerge(log, &key, &plan.source.id, all));
+        let combined = position.as_ref().filter(|_| sources.count() < 2);
+        let unmerged = combined
+            .and_then(|combined| source_position::unmerge(log, &key, &plan.source.id, combined));
         Ok(match unmerged {
             None => Self {
                 position,
@@ -295,7 +295,7 @@ impl StartPosition {
 pub(crate) async fn take_over_orphan(
     log: &DataLog,
     plan: &WorkflowPlan,
-    drop_removed: &[Text],
+    droppable_sinks: &[Text],
     scope: &str,
     epoch: u64,
 ) -> Result<WorkflowTakeover, StartError> {
@@ -304,10 +304,17 @@ pub(crate) async fn take_over_orphan(
     let buffer = WorkflowBuffer::File(Arc::new(FileBuffer::new(log.clone(), name.into(), stream)));
     let (_, end) = buffer.bounds();
     // I3: the backlog of a removed sink is discarded only when it is named explicitly.
-    removed_sinks(log.log(), plan, scope, buffer.stream(), end, drop_removed)?;
+    removed_sinks(
+        log.log(),
+        plan,
+        scope,
+        buffer.stream(),
+        end,
+        droppable_sinks,
+    )?;
     let cursors = cursors(log.log(), plan, scope, &buffer, end);
-    let low = cursors.iter().copied().min().unwrap_or(end);
-    let versions = versions(log, plan, scope, false, &buffer, low)?;
+    let min_cursor = cursors.iter().copied().min().unwrap_or(end);
+    let versions = versions(log, plan, scope, false, &buffer, min_cursor)?;
     log.append(|| {
         let mut batch = Batch::new();
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
@@ -329,7 +336,7 @@ pub(crate) async fn take_over_orphan(
 }
 
 /// Logs what happened to a fenced buffer.
-pub(crate) fn report(workflow: &str, fenced_buffer: &FencedBufferOutcome) {
+pub(crate) fn log_fenced_outcome(workflow: &str, fenced_buffer: &FencedBufferOutcome) {
     match fenced_buffer {
         FencedBufferOutcome::Nothing => {}
         FencedBufferOutcome::Discarded { messages } => tracing::info!(
@@ -360,7 +367,7 @@ async fn file_buffer(
 ) -> Result<(WorkflowBuffer, bool), StartError> {
     let key = keys::buffer(&plan.id);
     let stored = log.log().register(&key).filter(|_| !is_fenced);
-    let fresh = stored.is_none();
+    let is_new = stored.is_none();
     let name = if let Some(bytes) = stored {
         Text::try_from(bytes).map_err(|_| corrupt(&key, &"the buffer name is not valid UTF-8"))?
     } else {
@@ -373,7 +380,7 @@ async fn file_buffer(
         .map_err(crate::storage::log::LogError::from)?;
     Ok((
         WorkflowBuffer::File(Arc::new(FileBuffer::new(log.clone(), name, stream))),
-        fresh,
+        is_new,
     ))
 }
 
@@ -407,12 +414,13 @@ fn cursors(
     end: u64,
 ) -> Vec<u64> {
     let (first, _) = buffer.bounds();
-    let stored = |sink: &Text| {
+    let stored_cursor = |sink: &Text| {
         let bytes = log.register(&keys::cursor(scope, sink))?;
         StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *buffer.stream())
     };
-    let next = |sink: &Text| stored(sink).map_or(end, |cursor| cursor.next.clamp(first, end));
-    plan.sinks.iter().map(|sink| next(&sink.id)).collect()
+    let next_seq =
+        |sink: &Text| stored_cursor(sink).map_or(end, |cursor| cursor.next.clamp(first, end));
+    plan.sinks.iter().map(|sink| next_seq(&sink.id)).collect()
 }
 
 /// Returns the registers of removed sinks that can be deleted.
@@ -422,7 +430,7 @@ fn removed_sinks(
     scope: &str,
     stream: &Text,
     end: u64,
-    drop_removed: &[Text],
+    droppable_sinks: &[Text],
 ) -> Result<Vec<String>, StartError> {
     let prefix = keys::cursors(scope);
     let mut removed = Vec::new();
@@ -433,7 +441,7 @@ fn removed_sinks(
         }
         let cursor = StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *stream);
         let backlog = cursor.map_or(0, |cursor| end.saturating_sub(cursor.next));
-        if backlog > 0 && !drop_removed.iter().any(|name| &**name == sink) {
+        if backlog > 0 && !droppable_sinks.iter().any(|name| &**name == sink) {
             return Err(StartError::RemovedSink {
                 sink: sink.to_owned(),
                 backlog,
@@ -442,7 +450,7 @@ fn removed_sinks(
         if backlog > 0 {
             tracing::warn!(workflow = %plan.id, sink, backlog, "discarding the backlog of a removed sink");
         }
-        removed.push(keys::closed(scope, sink));
+        removed.push(keys::sink_watermark(scope, sink));
         removed.push(name);
     }
     Ok(removed)
@@ -481,7 +489,7 @@ fn versions(
     scope: &str,
     is_fenced: bool,
     buffer: &WorkflowBuffer,
-    low: u64,
+    min_cursor: u64,
 ) -> Result<GraphVersionUpdate, StartError> {
     let current = compile(&plan.graph, plan).map_err(StartError::Graph)?;
     let WorkflowBuffer::File(file) = buffer else {
@@ -503,50 +511,54 @@ fn versions(
     // Concatenate the parts in name order.
     let parts: BTreeMap<_, _> = registers.iter().map(|(name, part)| (name, part)).collect();
     for (name, part) in parts {
-        let from =
+        let first_seq =
             version_of(name, &prefix).ok_or_else(|| corrupt(name, &"invalid graph version key"))?;
-        texts.entry(from).or_default().extend_from_slice(part);
+        texts.entry(first_seq).or_default().extend_from_slice(part);
     }
     let mut stored = Vec::new();
-    for (from, text) in texts {
+    for (first_seq, text) in texts {
         let graph = GraphDocument::from_stored(&text).map_err(|error| corrupt(&prefix, &error))?;
-        stored.push((from, graph));
+        stored.push((first_seq, graph));
     }
     // An orphaned buffer accepts no new messages, so the current version is not recorded.
-    let drains = scope != &*plan.id && !stored.is_empty();
-    let changed = !drains && stored.last().is_none_or(|(_, last)| *last != plan.graph);
+    let is_draining_orphan = scope != &*plan.id && !stored.is_empty();
+    let is_changed =
+        !is_draining_orphan && stored.last().is_none_or(|(_, last)| *last != plan.graph);
     // Keep the version that accepted the oldest pending message, and all later ones.
-    let needed = stored
-        .partition_point(|(from, _)| *from <= low)
+    let first_needed = stored
+        .partition_point(|(first_seq, _)| *first_seq <= min_cursor)
         .saturating_sub(1);
-    let kept_from = stored.get(needed).map_or(0, |(from, _)| *from);
+    let oldest_kept_seq = stored
+        .get(first_needed)
+        .map_or(0, |(first_seq, _)| *first_seq);
     let mut compiled = Vec::new();
-    for (from, graph) in stored.into_iter().skip(needed) {
+    for (first_seq, graph) in stored.into_iter().skip(first_needed) {
         // A version that accepted no messages is replaced by its successor.
-        if changed && from == end {
+        if is_changed && first_seq == end {
             continue;
         }
         let mut graph = compile(&graph, plan).map_err(|error| corrupt(&prefix, &error))?;
         graph.adopt_schema(&current);
-        compiled.push((from, Arc::new(graph)));
+        compiled.push((first_seq, Arc::new(graph)));
     }
     let mut set = Vec::new();
-    if changed {
+    if is_changed {
         compiled.push((end, Arc::new(current)));
         let text = serde_json::to_vec(&plan.graph).unwrap_or_default();
         for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
             set.push((keys::graph_part(scope, end, part), bytes.to_vec()));
         }
     }
-    let outdated = |name: &String| {
-        let from = version_of(name, &prefix).unwrap_or(0);
-        let replaced = changed && from == end && !set.iter().any(|(new, _)| new == name);
-        from < kept_from || replaced
+    let is_outdated = |name: &String| {
+        let first_seq = version_of(name, &prefix).unwrap_or(0);
+        let is_replaced =
+            is_changed && first_seq == end && !set.iter().any(|(new_name, _)| new_name == name);
+        first_seq < oldest_kept_seq || is_replaced
     };
     let unset = registers
         .into_iter()
         .map(|(name, _)| name)
-        .filter(outdated)
+        .filter(is_outdated)
         .collect();
     Ok(GraphVersionUpdate {
         compiled: GraphVersions::new(compiled),

@@ -27,10 +27,10 @@ pub struct WorkflowTotals {
 impl Workflow {
     /// Returns the workflow's cumulative counters.
     pub fn totals(&self, metrics: &EngineMetrics) -> WorkflowTotals {
-        let (plan, (first, first_dead_letter)) = (self.plan(), self.start_seqs());
+        let (plan, (first_seq, first_dead_letter)) = (self.plan(), self.start_seqs());
         let (workflow, source) = (&*plan.id, &*plan.source.id);
-        let failed = |stage| metrics.errors.with_label_values(&[workflow, source, stage]);
-        let errors = ["read", "transform", "sink"].map(|stage| failed(stage).get());
+        let error_counter = |stage| metrics.errors.with_label_values(&[workflow, source, stage]);
+        let errors = ["read", "transform", "sink"].map(|stage| error_counter(stage).get());
         let duration = metrics.duration.with_label_values(&[workflow]);
         let sinks = plan.sinks.iter().zip(self.delivered());
         let sinks = sinks.map(|(sink, delivered)| {
@@ -42,7 +42,7 @@ impl Workflow {
         let dead_letters = self.dead_letters();
         let next_dead_letter = dead_letters.map_or(0, |dead_letters| dead_letters.bounds().1);
         WorkflowTotals {
-            taken: self.next_seq().saturating_sub(first),
+            taken: self.next_seq().saturating_sub(first_seq),
             dead_letters: next_dead_letter.saturating_sub(first_dead_letter),
             errors: errors.iter().sum(),
             latency_seconds: duration.get_sample_sum(),

@@ -29,10 +29,10 @@ pub(crate) struct OperatorPlaceholder(&'static str);
 impl OperatorPlaceholder {
     /// Returns a sink plan for each stateful step of a graph.
     pub(crate) fn sink_plans(document: &GraphDocument) -> Vec<SinkPlan> {
-        let nodes = document.nodes.iter();
-        let found = nodes.filter_map(|node| Some((node, graph::stateful_kind(&node.kind)?)));
-        let plans = found.map(|(node, kind)| SinkPlan {
-            id: node.id.as_str().into(),
+        let steps = document.nodes.iter();
+        let stateful = steps.filter_map(|step| Some((step, graph::stateful_kind(&step.kind)?)));
+        let plans = stateful.map(|(step, kind)| SinkPlan {
+            id: step.id.as_str().into(),
             kind,
             factory: Arc::new(Self(kind)),
             delivery: DeliveryPlan {
@@ -118,8 +118,8 @@ pub(crate) async fn remove_stale_state(
     let prefix = keys::operator_states(workflow);
     let streams = log.log().streams().into_iter();
     let removed = streams.filter(|stream| {
-        let node = stream.name.strip_prefix(&prefix);
-        node.is_some_and(|node| sinks.iter().all(|sink| *sink.id != *node))
+        let step_id = stream.name.strip_prefix(&prefix);
+        step_id.is_some_and(|step_id| sinks.iter().all(|sink| *sink.id != *step_id))
     });
     let removed: Vec<_> = removed.collect();
     if removed.is_empty() {

@@ -3,7 +3,7 @@
 mod sink;
 
 use std::{
-    sync::{Arc, Mutex as Shared, PoisonError},
+    sync::{Arc, Mutex as StdMutex, PoisonError},
     time::Duration,
 };
 
@@ -74,7 +74,7 @@ struct OperatorRunnerInner {
     id_prefix: Text,
     stream: StreamId,
     /// Runtime state, set once the operator is open.
-    state: Shared<Option<Arc<Mutex<OperatorRuntimeState>>>>,
+    state: StdMutex<Option<Arc<Mutex<OperatorRuntimeState>>>>,
     /// Set if its timer task has panicked.
     timer_panic: watch::Sender<Option<CaughtPanic>>,
 }
@@ -83,12 +83,12 @@ struct OperatorRunnerInner {
 struct OperatorRuntimeState {
     store: OperatorStateStore,
     /// Emitted messages that have not been written yet.
-    out: Vec<Message>,
+    output: Vec<Message>,
     dead_letters: Vec<dead_letter::DeadLetterEntry>,
     /// Size of the pending messages and dead letters.
     pending_bytes: usize,
     /// The buffer's name and the sequence number of the next message to process.
-    next: (Text, u64),
+    progress: (Text, u64),
     /// A failed write that must be retried before anything else.
     pending_write: Option<OperatorWrite>,
     /// Whether a write was abandoned with an unknown outcome.
@@ -101,7 +101,7 @@ struct OperatorRuntimeState {
 /// One atomic write.
 struct OperatorWrite {
     delta: StateDelta,
-    out: Vec<Message>,
+    output: Vec<Message>,
     dead_letters: Vec<dead_letter::DeadLetterEntry>,
 }
 
@@ -117,14 +117,14 @@ impl OperatorRunner {
         let name = format!(
             "{}{}",
             keys::operator_states(&setup.scope),
-            setup.operator.node
+            setup.operator.step_id
         );
         let stream = setup.log.log().stream(&name)?;
         Ok(Self(Arc::new(OperatorRunnerInner {
-            id_prefix: format!("{}/{}", setup.scope, setup.operator.node).into(),
+            id_prefix: format!("{}/{}", setup.scope, setup.operator.step_id).into(),
             setup,
             stream,
-            state: Shared::default(),
+            state: StdMutex::default(),
             timer_panic: watch::Sender::new(None),
         })))
     }
@@ -142,9 +142,9 @@ impl OperatorRunner {
     /// Fails once the step's timer task has panicked (I13).
     pub(crate) async fn supervise_timer(self) -> Result<(), StopReason> {
         let mut changes = self.0.timer_panic.subscribe();
-        let waited = changes.wait_for(Option::is_some).await;
-        let panic = waited.ok().and_then(|panic| *panic);
-        let step = format!("step `{}`", self.0.setup.operator.node);
+        let result = changes.wait_for(Option::is_some).await;
+        let panic = result.ok().and_then(|panic| *panic);
+        let step = format!("step `{}`", self.0.setup.operator.step_id);
         panic.map_or(Ok(()), |panic| Err(panic.stop(&step)))
     }
 
@@ -154,7 +154,7 @@ impl OperatorRunner {
         let state = self.0.state()?;
         Some(SuspendedOperator {
             state: state.lock_owned().await,
-            node: self.0.setup.operator.node.clone(),
+            step_id: self.0.setup.operator.step_id.clone(),
         })
     }
 
@@ -166,19 +166,19 @@ impl OperatorRunner {
             return Ok(false);
         };
         let mut state = state.lock().await;
-        let node = self.0.setup.operator.logic.clone();
-        self.0.drain(&mut state, |cx| node.finish(cx)).await?;
+        let logic = self.0.setup.operator.logic.clone();
+        self.0.drain(&mut state, |cx| logic.finish(cx)).await?;
         let timing = self.0.timing(&state);
         Ok(!self
             .0
-            .with_context(&mut state, timing, |cx| node.has_delayed_messages(cx)))
+            .with_context(&mut state, timing, |cx| logic.has_delayed_messages(cx)))
     }
 }
 
 /// Keeps an operator suspended until dropped.
 pub(crate) struct SuspendedOperator {
     state: OwnedMutexGuard<OperatorRuntimeState>,
-    node: Text,
+    step_id: Text,
 }
 
 impl SuspendedOperator {
@@ -193,27 +193,27 @@ impl SuspendedOperator {
         let state = &self.state;
         let is_flushed =
             state.pending_write.is_none() && !state.is_in_doubt && state.write_bytes() == 0;
-        is_flushed.then(|| (self.node.clone(), state.store.snapshot()))
+        is_flushed.then(|| (self.step_id.clone(), state.store.snapshot()))
     }
 }
 
-fn size(messages: &[Message]) -> usize {
+fn estimated_bytes(messages: &[Message]) -> usize {
     messages.iter().map(|message| message.size() + 64).sum()
 }
 
 /// Returns the buffer that the operator consumes and the sequence number of the next message to
 /// process.
 fn read_progress(store: &OperatorStateStore) -> Option<(Text, u64)> {
-    let mut head = StateDecoder::new(store.get(&[PROGRESS_KEY])?);
-    let stream = Text::try_from(Bytes::copy_from_slice(head.text())).ok()?;
-    Some((stream, head.time() as u64))
+    let mut decoder = StateDecoder::new(store.get(&[PROGRESS_KEY])?);
+    let stream = Text::try_from(Bytes::copy_from_slice(decoder.text())).ok()?;
+    Some((stream, decoder.time() as u64))
 }
 
 fn encode_progress(stream: &Text, next: u64) -> Vec<u8> {
-    let head = StateEncoder::default()
+    let encoder = StateEncoder::default()
         .text(stream.as_bytes())
         .time(next as i64);
-    head.into_bytes()
+    encoder.into_bytes()
 }
 
 impl OperatorRunnerInner {
@@ -226,7 +226,7 @@ impl OperatorRunnerInner {
     fn load(&self) -> Result<OperatorStateStore, ConnectorError> {
         let log = self.setup.log.log();
         let unreadable = |error: &dyn std::fmt::Display| {
-            let node = &self.setup.operator.node;
+            let node = &self.setup.operator.step_id;
             let message = format!("cannot read the state of step `{node}`: {error}");
             ConnectorError::new(ErrorKind::Corrupt, message)
         };
@@ -243,16 +243,16 @@ impl OperatorRunnerInner {
             // I6: an operator that has lost state must not continue as if nothing had happened.
             let records = reader.read(limit).map_err(|error| unreadable(&error))?;
             for record in records {
-                let read = store.apply(&record.payload, record.seq.0);
-                read.map_err(|error| unreadable(&error))?;
+                let applied = store.apply(&record.payload, record.seq.0);
+                applied.map_err(|error| unreadable(&error))?;
                 next = record.seq.0 + 1;
             }
         }
-        let head = read_progress(&store);
-        if head.is_some_and(|(stream, _)| stream != *self.setup.buffer.name()) {
+        let progress = read_progress(&store);
+        if progress.is_some_and(|(stream, _)| stream != *self.setup.buffer.name()) {
             // Another owner fenced the buffer that this state belongs to, and keeps its own state.
             tracing::warn!(
-                workflow = %self.setup.workflow, node = %self.setup.operator.node, entries = store.len(),
+                workflow = %self.setup.workflow, node = %self.setup.operator.step_id, entries = store.len(),
                 "discarding operator state that belongs to an earlier buffer"
             );
             return Ok(OperatorStateStore::new(end));
@@ -276,9 +276,9 @@ impl OperatorRunnerInner {
             .is_none_or(|next| *next < end);
         let is_quiet = !is_behind && status.source_error().is_none();
         OperatorTiming {
-            now: now_ms,
-            opened: state.opened_ms,
-            idle: is_quiet.then(|| now_ms - state.last_input_ms),
+            now_ms,
+            opened_ms: state.opened_ms,
+            idle_ms: is_quiet.then(|| now_ms - state.last_input_ms),
         }
     }
 
@@ -294,17 +294,17 @@ impl OperatorRunnerInner {
         timing: OperatorTiming,
         action: impl FnOnce(&mut OperatorContext<'_>) -> T,
     ) -> T {
-        let (operator, out) = (&self.setup.operator, state.out.len());
+        let (operator, output_start) = (&self.setup.operator, state.output.len());
         let result = action(&mut OperatorContext {
             store: &mut state.store,
-            out: &mut state.out,
-            node: &operator.node,
+            out: &mut state.output,
+            step_id: &operator.step_id,
             id_prefix: &self.id_prefix,
             output_labels: &operator.output_labels,
             write_bytes_max: self.write_bytes_max(),
             timing,
         });
-        state.pending_bytes += size(&state.out[out..]);
+        state.pending_bytes += estimated_bytes(&state.output[output_start..]);
         result
     }
 
@@ -319,12 +319,12 @@ impl OperatorRunnerInner {
             self.reclaim_state(state, batch).await?;
         }
         let stream = &batch.token.stream;
-        let progress = state.next.clone();
+        let progress = state.progress.clone();
         let next = if progress.0 == *stream { progress.1 } else { 0 };
         let timing = self.timing(state);
         // Flush early enough that every message gets the same budget as the first.
         let bytes_max = self.write_bytes_max();
-        let step = WRITE_BYTES.min(bytes_max / 2);
+        let flush_threshold = WRITE_BYTES.min(bytes_max / 2);
         let mut budget = state.write_bytes() + bytes_max;
         let mut records = batch.records.iter().peekable();
         while let Some(record) = records.next() {
@@ -341,14 +341,14 @@ impl OperatorRunnerInner {
             self.with_context(state, timing, |cx| {
                 self.setup.operator.logic.end_input_message(cx);
             });
-            if state.write_bytes() > step {
-                state.next = (stream.clone(), record.seq + 1);
+            if state.write_bytes() > flush_threshold {
+                state.progress = (stream.clone(), record.seq + 1);
                 self.write(state).await?;
             }
             budget = state.write_bytes() + bytes_max;
         }
-        state.last_input_ms = timing.now;
-        state.next = (stream.clone(), next.max(batch.token.last + 1));
+        state.last_input_ms = timing.now_ms;
+        state.progress = (stream.clone(), next.max(batch.token.last + 1));
         self.write(state).await?;
         self.advance_time(state).await
     }
@@ -359,9 +359,9 @@ impl OperatorRunnerInner {
         state: &mut OperatorRuntimeState,
         batch: &Batch,
     ) -> Result<(), ConnectorError> {
-        let (node, timing) = (self.setup.operator.logic.clone(), self.timing(state));
+        let (logic, timing) = (self.setup.operator.logic.clone(), self.timing(state));
         if let Some(record) = batch.records.first() {
-            self.with_context(state, timing, |cx| node.observe(&record.message, cx));
+            self.with_context(state, timing, |cx| logic.observe(&record.message, cx));
         }
         self.advance_time(state).await?;
         if state.store.bytes() <= STATE_BYTES_MAX {
@@ -384,7 +384,7 @@ impl OperatorRunnerInner {
         timing: OperatorTiming,
         budget: usize,
     ) {
-        let (out, waiting) = (state.out.len(), state.pending_bytes);
+        let (output_len, pending_before) = (state.output.len(), state.pending_bytes);
         let message = record.message.clone();
         if message.table_event().is_some() {
             if self.setup.operator.logic.emits_table_rows() {
@@ -415,9 +415,9 @@ impl OperatorRunnerInner {
         if let Err(error) = result {
             state.store.rollback();
             self.setup.progress.exclude(record.seq..record.seq + 1);
-            state.out.truncate(out);
-            state.pending_bytes = waiting + record.message.size() + 64;
-            let node = &self.setup.operator.node;
+            state.output.truncate(output_len);
+            state.pending_bytes = pending_before + record.message.size() + 64;
+            let node = &self.setup.operator.step_id;
             tracing::warn!(
                 workflow = %self.setup.workflow, %node, message_id = %record.message.id,
                 reason = %error.reason, "message sent to the dead-letter queue"
@@ -430,14 +430,14 @@ impl OperatorRunnerInner {
                 kind: Text::from_static("transform"),
                 reason: error.reason,
                 attempts: 1,
-                time_ms: timing.now,
+                time_ms: timing.now_ms,
             });
         }
     }
 
     async fn advance_time(&self, state: &mut OperatorRuntimeState) -> Result<(), ConnectorError> {
-        let node = self.setup.operator.logic.clone();
-        self.drain(state, |cx| node.advance_time(cx)).await
+        let logic = self.setup.operator.logic.clone();
+        self.drain(state, |cx| logic.advance_time(cx)).await
     }
 
     /// Calls the operator repeatedly until it has no more work, writing the output in chunks.
@@ -467,12 +467,13 @@ impl OperatorRunnerInner {
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         }
         if state.pending_write.is_none() {
-            let is_idle =
-                !state.store.is_changed() && state.out.is_empty() && state.dead_letters.is_empty();
+            let is_idle = !state.store.is_changed()
+                && state.output.is_empty()
+                && state.dead_letters.is_empty();
             if is_idle {
                 return Ok(());
             }
-            let (stream, next) = &state.next;
+            let (stream, next) = &state.progress;
             state
                 .store
                 .put(&[PROGRESS_KEY], &encode_progress(stream, *next));
@@ -480,7 +481,7 @@ impl OperatorRunnerInner {
             let budget = bytes_max.saturating_sub(state.write_bytes() + WRITE_OVERHEAD_BYTES);
             state.pending_write = Some(OperatorWrite {
                 delta: state.store.take_delta(budget),
-                out: std::mem::take(&mut state.out),
+                output: std::mem::take(&mut state.output),
                 dead_letters: std::mem::take(&mut state.dead_letters),
             });
             state.pending_bytes = 0;
@@ -489,9 +490,9 @@ impl OperatorRunnerInner {
             return Ok(());
         };
         state.is_in_doubt = true;
-        let written = self.append(&pending, state.store.first_needed()).await;
+        let result = self.append(&pending, state.store.first_needed()).await;
         state.is_in_doubt = false;
-        match written {
+        match result {
             Ok(seq) => {
                 self.count_dead_letters(&pending.dead_letters);
                 state.store.mark_written(pending.delta, seq);
@@ -513,31 +514,31 @@ impl OperatorRunnerInner {
     }
 
     /// Returns the sequence number of the appended state record.
-    async fn append(&self, pending: &OperatorWrite, needed: u64) -> Result<u64, LogError> {
+    async fn append(&self, pending: &OperatorWrite, first_needed: u64) -> Result<u64, LogError> {
         let log = self.setup.log.log();
         // This is the stream's only writer.
         let seq = log.bounds(self.stream).map_or(0, |bounds| bounds.next.0);
         let buffer = self.setup.buffer.stream_id();
-        let put = |batch: &mut hermod_wal::Batch| {
-            for message in &pending.out {
+        let fill_batch = |batch: &mut hermod_wal::Batch| {
+            for message in &pending.output {
                 batch.append_with(buffer, |out| {
                     envelope::encode(message, None, RowSchemaEncoding::Inline, out);
                 });
             }
             batch.append(self.stream, &pending.delta.record);
-            batch.trim(self.stream, Seq(needed));
+            batch.trim(self.stream, Seq(first_needed));
         };
         if !pending.dead_letters.is_empty() {
             self.setup
                 .dead_letters
-                .write_with(&pending.dead_letters, put)
+                .write_with(&pending.dead_letters, fill_batch)
                 .await?;
             return Ok(seq);
         }
         let append = |is_reserved| {
             self.setup.log.append(move || {
                 let mut batch = hermod_wal::Batch::new();
-                put(&mut batch);
+                fill_batch(&mut batch);
                 if is_reserved {
                     batch.reserved();
                 }
@@ -547,7 +548,7 @@ impl OperatorRunnerInner {
         match append(false).await {
             // Use the reserve: the operator's input can only be trimmed after this write.
             Err(LogError::Full(_)) => append(true).await?,
-            written => written?,
+            result => result?,
         }
         Ok(seq)
     }
@@ -566,7 +567,7 @@ impl OperatorRunnerInner {
         } = &self.setup;
         let count = dead_letters.len() as u64;
         status.count_errors(*index, count, &last.reason);
-        let labels = [&**workflow, &*operator.node];
+        let labels = [&**workflow, &*operator.step_id];
         metrics
             .dead_letters
             .with_label_values(&labels)
@@ -590,7 +591,7 @@ impl OperatorRunnerInner {
             let is_repeat = std::mem::replace(&mut has_warned, result.is_err());
             if let Some(error) = result.err().filter(|_| !is_repeat) {
                 tracing::warn!(
-                    workflow = %self.setup.workflow, node = %self.setup.operator.node,
+                    workflow = %self.setup.workflow, node = %self.setup.operator.step_id,
                     error = error.report(), "cannot emit due output; will retry"
                 );
             }

@@ -88,45 +88,46 @@ enum SavepointError {
 impl SavepointWriter {
     /// Creates savepoints until canceled.
     pub(crate) async fn run(&self) {
-        let (mut latest, mut saved) = (None, Instant::now());
+        let (mut saved_mark, mut saved_at) = (None, Instant::now());
         // Earliest times for the next savepoint that pauses reading, and for the next one while
         // idle.
-        let (mut wait, mut pause_at, mut idle_save_at) =
-            (SAVEPOINT_INTERVAL, saved + SAVEPOINT_INTERVAL, saved);
-        let (mut is_large, mut has_warned) = (false, false);
+        let (mut interval, mut pause_at, mut idle_save_at) =
+            (SAVEPOINT_INTERVAL, saved_at + SAVEPOINT_INTERVAL, saved_at);
+        let (mut is_too_large, mut has_warned) = (false, false);
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let current = self.current_mark();
             let now = Instant::now();
-            if latest.as_ref() == Some(&current) {
-                saved = now;
+            if saved_mark.as_ref() == Some(&current) {
+                saved_at = now;
                 continue;
             }
             if now >= pause_at || (now >= idle_save_at && self.is_idle()) {
                 let result = self.save().await;
                 if result.is_ok() {
-                    (latest, saved, wait) = (Some(self.current_mark()), now, SAVEPOINT_INTERVAL);
-                    (is_large, has_warned) = (false, false);
+                    (saved_mark, saved_at, interval) =
+                        (Some(self.current_mark()), now, SAVEPOINT_INTERVAL);
+                    (is_too_large, has_warned) = (false, false);
                 } else {
-                    wait = (wait * 2).min(SAVEPOINT_INTERVAL_MAX);
+                    interval = (interval * 2).min(SAVEPOINT_INTERVAL_MAX);
                 }
-                pause_at = now + wait;
+                pause_at = now + interval;
                 if let Err(SavepointError::TooLarge) = result {
-                    (idle_save_at, is_large) = (pause_at, true);
+                    (idle_save_at, is_too_large) = (pause_at, true);
                 }
             }
             // Acknowledge anyway: the source cannot retain data forever.
-            if is_large || saved.elapsed() > ACKNOWLEDGMENT_DELAY_MAX {
+            if is_too_large || saved_at.elapsed() > ACKNOWLEDGMENT_DELAY_MAX {
                 self.checkpoint.record_position(current.position.as_ref());
                 if !std::mem::replace(&mut has_warned, true) {
-                    self.warn_missing(is_large);
+                    self.warn_missing(is_too_large);
                 }
             }
         }
     }
 
-    fn warn_missing(&self, is_large: bool) {
-        let reason = if is_large {
+    fn warn_missing(&self, is_too_large: bool) {
+        let reason = if is_too_large {
             "the operator state is too large for the metadata store"
         } else {
             "the sinks have not caught up with the source for several minutes"
@@ -159,7 +160,9 @@ impl SavepointWriter {
     /// Waits until everything is delivered, including operator output.
     pub(crate) async fn wait_until_idle(&self) {
         while !self.is_idle() {
-            self.progress.passed(self.buffer.bounds().1).await;
+            self.progress
+                .wait_until_passed(self.buffer.bounds().1)
+                .await;
         }
     }
 
@@ -180,26 +183,27 @@ impl SavepointWriter {
                 if !self.is_idle() {
                     continue;
                 }
-                let is_large = suspended
+                let is_too_large = suspended
                     .iter()
                     .map(SuspendedOperator::bytes)
                     .sum::<usize>()
                     > BYTES_MAX;
                 let snapshots = suspended
                     .iter()
-                    .filter(|_| !is_large)
+                    .filter(|_| !is_too_large)
                     .map(SuspendedOperator::snapshot);
                 return Some((
                     position.clone(),
-                    is_large,
+                    is_too_large,
                     snapshots.collect::<Option<_>>()?,
                 ));
             }
         });
         let result = result.await.ok().flatten();
-        let (position, is_large, snapshots): (_, _, Vec<_>) = result.ok_or(SavepointError::Busy)?;
+        let (position, is_too_large, snapshots): (_, _, Vec<_>) =
+            result.ok_or(SavepointError::Busy)?;
         let encoding =
-            tokio::task::spawn_blocking(move || encode(&snapshots).filter(|_| !is_large));
+            tokio::task::spawn_blocking(move || encode(&snapshots).filter(|_| !is_too_large));
         let compressed = encoding
             .await
             .ok()
@@ -215,16 +219,16 @@ impl SavepointWriter {
 
 /// Encodes and compresses operator snapshots for the store. Returns `None` if they are too large.
 fn encode(snapshots: &[(Text, Vec<u8>)]) -> Option<Bytes> {
-    let mut all = Vec::new();
-    for (node, snapshot) in snapshots {
-        put_bytes(&mut all, node.as_bytes());
-        put_bytes(&mut all, snapshot);
+    let mut encoded = Vec::new();
+    for (step_id, snapshot) in snapshots {
+        put_bytes(&mut encoded, step_id.as_bytes());
+        put_bytes(&mut encoded, snapshot);
     }
-    if all.len() > BYTES_MAX {
+    if encoded.len() > BYTES_MAX {
         return None;
     }
     let mut compressed = vec![FORMAT];
-    compressed.extend(zstd::bulk::compress(&all, 3).ok()?);
+    compressed.extend(zstd::bulk::compress(&encoded, 3).ok()?);
     (compressed.len() <= COMPRESSED_BYTES_MAX).then(|| compressed.into())
 }
 
@@ -240,12 +244,13 @@ pub(crate) fn decode(compressed: &Bytes) -> Result<Vec<(Text, Bytes)>, String> {
         };
         return Err(newer.to_string());
     }
-    let all = zstd::bulk::decompress(rest, BYTES_MAX).map_err(|error| error.to_string())?;
-    let all = Bytes::from(all);
-    let (mut fields, mut snapshots) = (WireFieldReader::new(&all), Vec::new());
+    let decompressed =
+        zstd::bulk::decompress(rest, BYTES_MAX).map_err(|error| error.to_string())?;
+    let decompressed = Bytes::from(decompressed);
+    let (mut fields, mut snapshots) = (WireFieldReader::new(&decompressed), Vec::new());
     while !fields.is_empty() {
-        let node = fields.text().map_err(to_message)?;
-        snapshots.push((node, fields.bytes().map_err(to_message)?));
+        let step_id = fields.text().map_err(to_message)?;
+        snapshots.push((step_id, fields.bytes().map_err(to_message)?));
     }
     Ok(snapshots)
 }
@@ -258,15 +263,15 @@ mod tests {
 
     /// State snapshots of two operators.
     fn snapshots() -> Vec<(Text, Vec<u8>)> {
-        let one = [
+        let one_entry = [
             &[1, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0][..],
             &[1, 0, 0, 0, 7, 2, 0, 0, 0],
             b"ab",
         ];
-        let none = [1, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+        let empty = [1, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
         vec![
-            ("by-minute".into(), one.concat()),
-            ("later".into(), none.into()),
+            ("by-minute".into(), one_entry.concat()),
+            ("later".into(), empty.into()),
         ]
     }
 
@@ -279,16 +284,16 @@ mod tests {
         }
         let golden = Bytes::from(std::fs::read(path).unwrap());
         for compressed in [golden, encode(&snapshots()).unwrap()] {
-            let found = decode(&compressed).unwrap().into_iter();
-            let found: Vec<_> = found
-                .map(|(node, snapshot)| (node, snapshot.to_vec()))
+            let decoded = decode(&compressed).unwrap().into_iter();
+            let decoded: Vec<_> = decoded
+                .map(|(step_id, snapshot)| (step_id, snapshot.to_vec()))
                 .collect();
-            assert_eq!(found, snapshots());
+            assert_eq!(decoded, snapshots());
         }
         let buffer = Text::from_static("buf/w/1");
-        let moved =
+        let rebased =
             crate::state::rebase_snapshot(&snapshots()[0].1.clone().into(), &buffer, 9).unwrap();
-        assert!(moved.ends_with(b"ab") && moved[11] == 2, "{moved:?}");
+        assert!(rebased.ends_with(b"ab") && rebased[11] == 2, "{rebased:?}");
     }
 
     #[test]

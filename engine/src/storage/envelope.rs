@@ -93,18 +93,18 @@ pub(crate) struct MessageEnvelope {
 pub(crate) fn encode(
     message: &Message,
     replay: Option<&ReplayInfo>,
-    form: RowSchemaEncoding,
+    schema_encoding: RowSchemaEncoding,
     out: &mut Vec<u8>,
 ) {
     let flag = |present: bool, bit: u8| if present { bit } else { 0 };
     let replay_of = replay.and_then(|replay| replay.origin);
-    let first_ms = replay_of.and_then(|before| before.first_ms);
-    let detail = detail::flags(message, form);
-    let replayed = replay.map(|replay| &replay.target);
+    let first_ms = replay_of.and_then(|origin| origin.first_ms);
+    let detail_flags = detail::flags(message, schema_encoding);
+    let replay_target = replay.map(|replay| &replay.target);
     let outlet = message.outlet();
     out.push(match (replay_of, first_ms) {
         _ if outlet.is_some() => FORMAT,
-        _ if detail != 0 => FORMAT_TYPED_PARTS,
+        _ if detail_flags != 0 => FORMAT_TYPED_PARTS,
         (None, _) => FORMAT_BASIC,
         (Some(_), None) => 2,
         (Some(_), Some(_)) => 3,
@@ -118,7 +118,7 @@ pub(crate) fn encode(
             | flag(replay.is_some() || outlet.is_some(), HAS_TARGET)
             | flag(replay_of.is_some(), HAS_REPLAY_OF)
             | flag(first_ms.is_some(), HAS_FIRST_FAILURE)
-            | flag(detail != 0, HAS_DETAIL),
+            | flag(detail_flags != 0, HAS_DETAIL),
     );
     out.extend_from_slice(&message.ingest_time_ms.to_le_bytes());
     if let Some(time) = message.event_time_ms {
@@ -145,7 +145,7 @@ pub(crate) fn encode(
     if let Some(position) = &message.position {
         put_bytes(out, &position.to_bytes());
     }
-    match (replayed, outlet) {
+    match (replay_target, outlet) {
         (None, None) => {}
         (Some(target), None) => {
             let (kind, sinks) = target.parts();
@@ -163,8 +163,8 @@ pub(crate) fn encode(
     if let Some(replay_of) = replay_of {
         put_replay_of(replay_of, out);
     }
-    if detail != 0 {
-        detail::encode(message, detail, out);
+    if detail_flags != 0 {
+        detail::encode(message, detail_flags, out);
     }
 }
 
@@ -181,12 +181,12 @@ pub(crate) fn put_replay_of(replay_of: ReplayOf, out: &mut Vec<u8>) {
 /// written.
 pub(crate) fn read_replay_of(
     fields: &mut WireFieldReader<'_>,
-    has_first: bool,
+    has_first_failure: bool,
 ) -> Result<ReplayOf, WireError> {
     Ok(ReplayOf {
         seq: fields.u64()?,
         attempts: fields.u32()?,
-        first_ms: has_first.then(|| fields.i64()).transpose()?,
+        first_ms: has_first_failure.then(|| fields.i64()).transpose()?,
     })
 }
 
@@ -247,7 +247,7 @@ pub fn decode_buffered_message(record: &Bytes) -> Result<Message, WireError> {
 /// Decodes the on-disk form of a message. Strings and byte fields share memory with `bytes`.
 pub(crate) fn decode(
     bytes: &Bytes,
-    find: RowSchemaResolver<'_>,
+    resolve_schema: RowSchemaResolver<'_>,
 ) -> Result<MessageEnvelope, WireError> {
     let mut fields = WireFieldReader::new(bytes);
     let format = fields.u8()?;
@@ -280,13 +280,13 @@ pub(crate) fn decode(
     };
     let payload = fields.bytes()?.into();
     let pairs = fields.u16()?;
-    let metadata = detail::metadata(&mut fields, pairs.into(), MessageMetadata::default())?;
+    let metadata = detail::read_metadata(&mut fields, pairs.into(), MessageMetadata::default())?;
     let position = if flags & HAS_POSITION == 0 {
         None
     } else {
-        let at = fields.offset();
+        let offset = fields.offset();
         let position = Position::from_bytes(&fields.bytes()?);
-        Some(position.map_err(|_| WireError::Short { at })?)
+        Some(position.map_err(|_| WireError::Short { at: offset })?)
     };
     let (replay, outlet) = read_routing(&mut fields, format, flags)?;
     let message = Message {
@@ -306,7 +306,7 @@ pub(crate) fn decode(
     let mut message = if flags & HAS_DETAIL == 0 {
         message
     } else {
-        detail::decode(&mut fields, message, find)?
+        detail::decode(&mut fields, message, resolve_schema)?
     };
     fields.end()?;
     message.set_outlet(outlet);
@@ -327,10 +327,10 @@ fn read_routing(
         return Ok((None, outlet));
     };
     let has_replay_of = format >= 2 && flags & HAS_REPLAY_OF != 0;
-    let has_first = format >= 3 && flags & HAS_FIRST_FAILURE != 0;
-    let of = has_replay_of.then(|| read_replay_of(fields, has_first));
-    let of = of.transpose()?;
-    Ok((Some(ReplayInfo { target, origin: of }), outlet))
+    let has_first_failure = format >= 3 && flags & HAS_FIRST_FAILURE != 0;
+    let origin = has_replay_of.then(|| read_replay_of(fields, has_first_failure));
+    let origin = origin.transpose()?;
+    Ok((Some(ReplayInfo { target, origin }), outlet))
 }
 
 /// Reads the target sinks of a replayed message, and the step after which a message resumes.
@@ -339,7 +339,7 @@ fn decode_target(
     format: u8,
     outlet: &mut Option<StepOutput>,
 ) -> Result<Option<ReplayTarget>, WireError> {
-    let at = fields.offset();
+    let offset = fields.offset();
     let kind = fields.u8()?;
     let count = fields.u16()?;
     let names = (0..count)
@@ -360,7 +360,7 @@ fn decode_target(
         _ => Err(WireError::Unknown {
             what: "target",
             value: u64::from(kind),
-            at,
+            at: offset,
         }),
     }
 }
@@ -375,14 +375,14 @@ fn operation_number(operation: Operation) -> u8 {
     }
 }
 
-fn operation_from_number(number: u8, at: usize) -> Result<Operation, WireError> {
+fn operation_from_number(number: u8, offset: usize) -> Result<Operation, WireError> {
     Operation::ALL
         .into_iter()
         .find(|operation| operation_number(*operation) == number)
         .ok_or(WireError::Unknown {
             what: "operation",
             value: u64::from(number),
-            at,
+            at: offset,
         })
 }
 

@@ -13,7 +13,7 @@ pub(crate) fn latest(log: &Log, workflow: &str) -> u64 {
         .map_or(0, u64::from_le_bytes)
 }
 
-/// Version of the defaults for a workflow that is new to a log: those of new definitions.
+/// Marks a workflow that is new to a log as using the defaults of new definitions.
 pub(crate) const DEFAULTS: &[u8] = &[1];
 
 /// Returns whether a workflow first ran on this log before new definitions received defaults that

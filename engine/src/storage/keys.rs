@@ -89,11 +89,11 @@ pub(crate) fn graph_part(workflow: &str, from: u64, part: usize) -> String {
     format!("graph/{workflow}/{from:020}/{part:04}")
 }
 
-pub(crate) fn shapes(stream: &str) -> String {
+pub(crate) fn row_schemas(stream: &str) -> String {
     format!("shape/{stream}/")
 }
 
-pub(crate) fn shape(stream: &str, id: u64, part: usize) -> String {
+pub(crate) fn row_schema_part(stream: &str, id: u64, part: usize) -> String {
     format!("shape/{stream}/{id:016x}/{part:04}")
 }
 
@@ -113,11 +113,11 @@ pub(crate) fn cursor(workflow: &str, sink: &str) -> String {
     format!("cursor/{workflow}/{sink}")
 }
 
-pub(crate) fn closed(workflow: &str, sink: &str) -> String {
+pub(crate) fn sink_watermark(workflow: &str, sink: &str) -> String {
     format!("closed/{workflow}/{sink}")
 }
 
-pub(crate) fn all_closed(workflow: &str) -> String {
+pub(crate) fn sink_watermarks(workflow: &str) -> String {
     format!("closed/{workflow}/")
 }
 

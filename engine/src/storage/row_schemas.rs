@@ -49,7 +49,7 @@ impl BufferRowSchemas {
                 seen.push(schema);
             }
         }
-        let name = |schema: &RowSchema| keys::shape(&self.stream, schema.id(), 0);
+        let name = |schema: &RowSchema| keys::row_schema_part(&self.stream, schema.id(), 0);
         seen.retain(|schema| self.log.register(&name(schema)).is_none());
         seen
     }
@@ -59,7 +59,10 @@ impl BufferRowSchemas {
         // A schema holds only names, numbers and flags, so serialization cannot fail.
         let text = serde_json::to_vec(schema).unwrap_or_default();
         for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
-            batch.set(&keys::shape(&self.stream, schema.id(), part), bytes);
+            batch.set(
+                &keys::row_schema_part(&self.stream, schema.id(), part),
+                bytes,
+            );
         }
     }
 
@@ -70,9 +73,9 @@ impl BufferRowSchemas {
         move |id| {
             let mut last = last.borrow_mut();
             if last.as_ref().is_none_or(|(last_id, _)| *last_id != id) {
-                *last = self.find(id).map(|found| (id, found));
+                *last = self.find(id).map(|schema| (id, schema));
             }
-            last.as_ref().map(|(_, found)| found.clone())
+            last.as_ref().map(|(_, schema)| schema.clone())
         }
     }
 
@@ -84,21 +87,24 @@ impl BufferRowSchemas {
         }
         let mut text = Vec::new();
         for part in 0.. {
-            match self.log.register(&keys::shape(&self.stream, id, part)) {
+            match self
+                .log
+                .register(&keys::row_schema_part(&self.stream, id, part))
+            {
                 Some(bytes) => text.extend_from_slice(&bytes),
                 None => break,
             }
         }
-        let found =
+        let schema =
             CachedRowSchema::new(Arc::new(serde_json::from_slice::<RowSchema>(&text).ok()?));
-        cached.insert(id, found.clone());
-        Some(found)
+        cached.insert(id, schema.clone());
+        Some(schema)
     }
 }
 
 /// Adds to `batch` the removal of all schemas of a stream that holds no rows.
 pub(crate) fn remove_all(log: &Log, stream: &str, batch: &mut Batch) {
-    for (name, _) in log.registers(&keys::shapes(stream)) {
+    for (name, _) in log.registers(&keys::row_schemas(stream)) {
         batch.unset(&name);
     }
 }

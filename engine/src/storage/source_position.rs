@@ -11,7 +11,7 @@ pub(crate) fn put(batch: &mut Batch, key: &str, position: &Position) {
         return;
     }
     for (part, row) in position.rows() {
-        let name = register(key, &part);
+        let name = register_name(key, &part);
         match row {
             Some(row) => batch.set(&name, &row.to_bytes()),
             None => batch.unset(&name),
@@ -22,9 +22,9 @@ pub(crate) fn put(batch: &mut Batch, key: &str, position: &Position) {
 /// Reads the stored position, including all of its parts.
 pub(crate) fn read(log: &Log, key: &str) -> Result<Option<Position>, PositionError> {
     let mut position: Option<Position> = None;
-    let whole = log.register(key);
-    let parts = log.registers(&register(key, "/"));
-    let rows = whole
+    let unpartitioned = log.register(key);
+    let parts = log.registers(&register_name(key, "/"));
+    let rows = unpartitioned
         .into_iter()
         .chain(parts.into_iter().map(|(_, row)| row));
     for row in rows {
@@ -42,15 +42,15 @@ pub(crate) fn unmerge(
     source: &str,
     position: &Position,
 ) -> Option<(Option<Position>, Vec<String>)> {
-    let own = position.unnamed();
-    if own.as_ref() == Some(position) {
+    let unnamed = position.unnamed();
+    if unnamed.as_ref() == Some(position) {
         return None;
     }
-    let position = position.below(source).or(own);
-    let parts = log.registers(&register(key, "/")).into_iter();
-    let parts = parts.map(|(name, _)| name);
-    let parts = parts.chain(log.register(key).map(|_| key.to_owned()));
-    Some((position, parts.collect()))
+    let position = position.below(source).or(unnamed);
+    let obsolete = log.registers(&register_name(key, "/")).into_iter();
+    let obsolete = obsolete.map(|(name, _)| name);
+    let obsolete = obsolete.chain(log.register(key).map(|_| key.to_owned()));
+    Some((position, obsolete.collect()))
 }
 
 /// Returns the position after consecutive messages: the last one overall, and the last one of each
@@ -89,7 +89,7 @@ pub(crate) fn merge(current: &mut Option<Position>, later: &Position) {
     }
 }
 
-fn register(key: &str, part: &str) -> String {
+fn register_name(key: &str, part: &str) -> String {
     match part {
         "" => key.to_owned(),
         "/" => format!("{key}/"),

@@ -115,8 +115,8 @@ impl<'a> WireFieldReader<'a> {
     }
 
     pub(crate) fn text(&mut self) -> Result<Text, WireError> {
-        let at = self.offset;
-        Text::try_from(self.bytes()?).map_err(|_| WireError::NotText { at })
+        let offset = self.offset;
+        Text::try_from(self.bytes()?).map_err(|_| WireError::NotText { at: offset })
     }
 
     /// Returns the remaining bytes.
@@ -133,9 +133,9 @@ impl<'a> WireFieldReader<'a> {
     pub(crate) fn end(self) -> Result<(), WireError> {
         match self.bytes.len() - self.offset {
             0 => Ok(()),
-            left => Err(WireError::LeftOver {
+            trailing => Err(WireError::LeftOver {
                 at: self.offset,
-                left,
+                left: trailing,
             }),
         }
     }

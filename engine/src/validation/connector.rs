@@ -21,9 +21,9 @@ const ID_BYTES_MAX: usize = 100;
 
 /// Validates an ID, which is used in stream names, file names, labels and URLs.
 pub(super) fn check_id(id: &str, pointer: &str, report: &mut ValidationReport) {
-    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let has_valid_start = id.starts_with(|c: char| c.is_ascii_alphanumeric());
-    if id.len() > ID_BYTES_MAX || !has_valid_start || !id.chars().all(allowed) {
+    if id.len() > ID_BYTES_MAX || !has_valid_start || !id.chars().all(is_allowed) {
         let message = format!(
             "ID `{id}` is invalid; use up to {ID_BYTES_MAX} letters, digits, `-`, `_` or `.`, \
              starting with a letter or digit"
@@ -51,62 +51,69 @@ pub(super) fn sources(
     let kinds: Vec<_> = kinds
         .map(|entry| (entry.spec.kind, entry.is_built()))
         .collect();
-    let mut found = Vec::new();
+    let mut declared = Vec::new();
     for mut section in root
         .sections("sources", report)
         .into_iter()
         .flatten()
         .flatten()
     {
-        let common = ConnectorFields::read(&mut section, "source", &kinds, report);
-        let entry = common.as_ref().and_then(|common| {
+        let fields = ConnectorFields::read(&mut section, "source", &kinds, report);
+        let entry = fields.as_ref().and_then(|fields| {
             let mut entries = catalog.sources.iter();
-            entries.find(|entry| entry.is_built() && entry.spec.kind == common.kind)
+            entries.find(|entry| entry.is_built() && entry.spec.kind == fields.kind)
         });
         if entry.is_some_and(|entry| entry.push.is_some()) {
             warn_of_push_state(&mut section, report);
         }
-        let mut node = format(
+        let mut step_settings = read_format(
             &mut section,
             DECODE,
             |settings| hermod_formats::decoder(settings).map(drop),
             report,
         );
-        choice(
+        read_choice(
             &mut section,
             ON_OVERSIZED,
             OVERSIZED_OPTIONS,
-            &mut node,
+            &mut step_settings,
             report,
         );
         section.check_unread_keys(&keys::SOURCE, report);
-        let Some(mut common) = common else { continue };
+        let Some(mut fields) = fields else { continue };
         if let Some(entry) = entry {
-            remove_empty_secrets(&mut common.config, &entry.schema());
-            warn_of_embedded_references(&common.config, &section.at("config"), report);
+            remove_empty_secrets(&mut fields.config, &entry.schema());
+            warn_of_embedded_references(&fields.config, &section.pointer_to("config"), report);
         }
-        let config = Value::Object(common.config);
-        let opener =
-            entry.and_then(|entry| configured(entry.configure(&config), section.pointer(), report));
+        let config = Value::Object(fields.config);
+        let opener = entry.and_then(|entry| {
+            report_config_problems(entry.configure(&config), section.pointer(), report)
+        });
         if let Some(SourceOpener::Push {
             warning: Some(warning),
             ..
         }) = &opener
         {
-            report.warn(section.at("config"), warning.clone());
+            report.warn(section.pointer_to("config"), warning.clone());
         }
         let plan = entry.zip(opener).map(|(entry, opener)| SourcePlan {
-            id: Text::from(common.id),
+            id: Text::from(fields.id),
             node: Text::new(),
             kind: entry.spec.kind,
             rereadable: entry.spec.rereadable && entry.push.is_none(),
             opener,
         });
-        add(
-            &mut found, "source", common.id, &section, plan, node, report,
+        add_connector(
+            &mut declared,
+            "source",
+            fields.id,
+            &section,
+            plan,
+            step_settings,
+            report,
         );
     }
-    found
+    declared
 }
 
 /// Valid range of a sink's rate limit, in messages per second.
@@ -123,99 +130,108 @@ pub(super) fn sinks(
     let kinds: Vec<_> = kinds
         .map(|entry| (entry.spec.kind, entry.is_built()))
         .collect();
-    let mut found = Vec::new();
+    let mut declared = Vec::new();
     for mut section in root
         .sections("sinks", report)
         .into_iter()
         .flatten()
         .flatten()
     {
-        let common = ConnectorFields::read(&mut section, "sink", &kinds, report);
-        let entry = common.as_ref().and_then(|common| {
+        let fields = ConnectorFields::read(&mut section, "sink", &kinds, report);
+        let entry = fields.as_ref().and_then(|fields| {
             let mut entries = catalog.sinks.iter();
-            entries.find(|entry| entry.is_built() && entry.spec.kind == common.kind)
+            entries.find(|entry| entry.is_built() && entry.spec.kind == fields.kind)
         });
         let mut defaults = defaults.clone();
         if let Some(size) = entry.and_then(SinkEntry::batch) {
             (defaults.batch.messages, defaults.batch.bytes) = (size.messages, size.bytes);
         }
         let mut delivery = delivery(&mut section, &defaults, report);
-        let mut node = format(
+        let mut step_settings = read_format(
             &mut section,
             ENCODE,
             |settings| hermod_formats::encoder(settings).map(drop),
             report,
         );
-        choice(
+        read_choice(
             &mut section,
             ON_TABLE_EVENT,
             TABLE_EVENT_OPTIONS,
-            &mut node,
+            &mut step_settings,
             report,
         );
         if let Some(limit) = section.number(RATE_LIMIT, RATE_LIMIT_RANGE, report) {
-            node.insert(RATE_LIMIT.to_owned(), limit.into());
+            step_settings.insert(RATE_LIMIT.to_owned(), limit.into());
             // A batch never exceeds one second's worth of messages.
             let max = usize::try_from(limit).unwrap_or(usize::MAX);
             delivery.batch.messages = delivery.batch.messages.min(max);
         }
         if let Some(count) = section.number(LANES, lanes::COUNT_RANGE, report) {
-            node.insert(LANES.to_owned(), count.into());
+            step_settings.insert(LANES.to_owned(), count.into());
         }
         section.check_unread_keys(&keys::SINK, report);
-        let Some(mut common) = common else { continue };
+        let Some(mut fields) = fields else { continue };
         let factory = entry.and_then(|entry| {
-            let complete = reject_misplaced_keys(&mut common.config, entry, &section, report);
-            remove_empty_secrets(&mut common.config, &entry.schema());
-            warn_of_embedded_references(&common.config, &section.at("config"), report);
-            let config = Value::Object(common.config);
-            let factory = configured(entry.configure(&config), section.pointer(), report);
-            factory.filter(|_| complete)
+            let is_valid = reject_misplaced_keys(&mut fields.config, entry, &section, report);
+            remove_empty_secrets(&mut fields.config, &entry.schema());
+            warn_of_embedded_references(&fields.config, &section.pointer_to("config"), report);
+            let config = Value::Object(fields.config);
+            let factory =
+                report_config_problems(entry.configure(&config), section.pointer(), report);
+            factory.filter(|_| is_valid)
         });
         let plan = entry.zip(factory).map(|(entry, factory)| SinkPlan {
-            id: Text::from(common.id),
+            id: Text::from(fields.id),
             kind: entry.spec.kind,
             factory,
             delivery,
         });
-        add(&mut found, "sink", common.id, &section, plan, node, report);
+        add_connector(
+            &mut declared,
+            "sink",
+            fields.id,
+            &section,
+            plan,
+            step_settings,
+            report,
+        );
     }
-    found
+    declared
 }
 
 /// Parses a two-valued option into the step settings.
-fn choice(
+fn read_choice(
     section: &mut DocumentSection<'_>,
     key: &'static str,
     options: [&'static str; 2],
-    node: &mut Map<String, Value>,
+    step_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
 ) {
-    if let Some(word) = section.one_of(key, &options.map(|word| (word, word)), report) {
-        node.insert(key.to_owned(), word.into());
+    if let Some(option) = section.one_of(key, &options.map(|option| (option, option)), report) {
+        step_settings.insert(key.to_owned(), option.into());
     }
 }
 
 /// Parses the decoding or encoding options into step settings, which are empty if the options are
 /// invalid.
-fn format(
+fn read_format(
     section: &mut DocumentSection<'_>,
     key: &'static str,
     check: fn(&Map<String, Value>) -> Result<(), ConfigProblems>,
     report: &mut ValidationReport,
 ) -> Map<String, Value> {
-    let (at, mut node) = (section.at(key), Map::new());
+    let (pointer, mut step_settings) = (section.pointer_to(key), Map::new());
     match section.value(key) {
         None => {}
         Some(Value::Object(settings)) => match check(settings) {
             Ok(()) => {
-                node.insert(key.to_owned(), Value::Object(settings.clone()));
+                step_settings.insert(key.to_owned(), Value::Object(settings.clone()));
             }
-            Err(problems) => report.problems.add_below(&at, problems),
+            Err(problems) => report.problems.add_below(&pointer, problems),
         },
-        Some(_) => report.error(at, "must be an object of the form `{format: …}`"),
+        Some(_) => report.error(pointer, "must be an object of the form `{format: …}`"),
     }
-    node
+    step_settings
 }
 
 /// Warns about `state` on a push source. Go Hermod stores state for every source, but a push source
@@ -223,7 +239,7 @@ fn format(
 fn warn_of_push_state(section: &mut DocumentSection<'_>, report: &mut ValidationReport) {
     if section.value("state").is_some_and(|state| !is_empty(state)) {
         let message = "`state` is ignored because a push source has no position";
-        report.warn(section.at("state"), message);
+        report.warn(section.pointer_to("state"), message);
     }
 }
 
@@ -258,36 +274,36 @@ fn warn_of_embedded_references(
 fn remove_empty_secrets(config: &mut Map<String, Value>, schema: &Value) {
     let required = schema["required"].as_array();
     config.retain(|key, value| {
-        let secret = schema["properties"][key]["x-secret"] == true;
+        let is_secret = schema["properties"][key]["x-secret"] == true;
         let is_required = required.is_some_and(|names| names.iter().any(|name| name == key));
-        !(secret && !is_required && value.as_str() == Some(""))
+        !(is_secret && !is_required && value.as_str() == Some(""))
     });
 }
 
-fn add<T>(
-    found: &mut Vec<DeclaredConnector<T>>,
+fn add_connector<T>(
+    declared: &mut Vec<DeclaredConnector<T>>,
     role: &str,
     id: &str,
     section: &DocumentSection<'_>,
     plan: Option<T>,
-    node: Map<String, Value>,
+    step_settings: Map<String, Value>,
     report: &mut ValidationReport,
 ) {
-    if found.iter().any(|candidate| candidate.id == id) {
+    if declared.iter().any(|candidate| candidate.id == id) {
         report.error(
-            section.at("id"),
+            section.pointer_to("id"),
             format!("{role} `{id}` is defined more than once"),
         );
     }
-    found.push(DeclaredConnector {
+    declared.push(DeclaredConnector {
         id: id.to_owned(),
         pointer: section.pointer().to_owned(),
         plan,
-        step_settings: node,
+        step_settings,
     });
 }
 
-fn configured<T>(
+fn report_config_problems<T>(
     result: Result<T, ConfigProblems>,
     pointer: &str,
     report: &mut ValidationReport,
@@ -312,17 +328,17 @@ fn reject_misplaced_keys(
     report: &mut ValidationReport,
 ) -> bool {
     let schema = entry.schema();
-    let mut complete = true;
+    let mut is_valid = true;
     for (key, advice) in keys::MOVED_FROM_SINK {
         let is_connector_key = schema
             .pointer(&format!("/properties/{}", escape(key)))
             .is_some();
         if !is_connector_key && config.shift_remove(*key).is_some() {
-            report.error(format!("{}/{key}", section.at("config")), *advice);
-            complete = false;
+            report.error(format!("{}/{key}", section.pointer_to("config")), *advice);
+            is_valid = false;
         }
     }
-    complete
+    is_valid
 }
 
 /// Fields shared by sources and sinks.
@@ -343,17 +359,17 @@ impl<'a> ConnectorFields<'a> {
         let name = section.text("name", report);
         let id = section.text("id", report).or(name);
         match id {
-            Some(id) => check_id(id, &section.at("id"), report),
+            Some(id) => check_id(id, &section.pointer_to("id"), report),
             None => report.error(section.pointer(), "`id` is missing"),
         }
         if section.flag("active", report) == Some(false) {
             let message =
                 format!("`active` has no effect on a {role}; set it on the workflow instead");
-            report.warn(section.at("active"), message);
+            report.warn(section.pointer_to("active"), message);
         }
         let kind = section.required("type", report);
         if let Some(message) = kind.and_then(|kind| unavailable_reason(kind, role, kinds)) {
-            report.error(section.at("type"), message);
+            report.error(section.pointer_to("type"), message);
         }
         let config = section.map("config", report);
         Some(Self {
@@ -373,7 +389,9 @@ fn unavailable_reason(kind: &str, role: &str, kinds: &[(&str, bool)]) -> Option<
         )),
         None => {
             let suggestion = nearest(kind, kinds.iter().map(|(candidate, _)| *candidate))
-                .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
+                .map_or_else(String::new, |nearest_kind| {
+                    format!(" (did you mean `{nearest_kind}`?)")
+                });
             let built = kinds.iter().filter(|(_, is_built)| *is_built);
             let built: Vec<_> = built.map(|(candidate, _)| *candidate).collect();
             let built = built.join("`, `");

@@ -56,7 +56,7 @@ impl ValidatedWorkflow {
         catalog: &ConnectorCatalog,
     ) -> (Result<Self, ConfigProblems>, Vec<ConfigProblem>) {
         let mut report = ValidationReport::default();
-        let checked = match plan(bundle, catalog, &mut report) {
+        let checked = match build_plan(bundle, catalog, &mut report) {
             Some(plan) if report.problems.is_empty() => Ok(Self {
                 plan,
                 warnings: report.warnings,
@@ -68,7 +68,7 @@ impl ValidatedWorkflow {
 }
 
 /// Builds the plan, or adds the reasons it cannot be built to `report`.
-fn plan(
+fn build_plan(
     bundle: &Value,
     catalog: &ConnectorCatalog,
     report: &mut ValidationReport,
@@ -81,28 +81,28 @@ fn plan(
     }
     let schemas = schema::read_bundled(&mut root, report);
     let section = workflow.and_then(|value| DocumentSection::new(value, "/workflow", report));
-    let head = section.map(|mut section| workflow::read(&mut section, &schemas, report));
-    let defaults = head
+    let settings = section.map(|mut section| workflow::read(&mut section, &schemas, report));
+    let defaults = settings
         .as_ref()
-        .map_or_else(DeliveryPlan::default, |head| head.delivery.clone());
+        .map_or_else(DeliveryPlan::default, |settings| settings.delivery.clone());
     let sources = connector::sources(&mut root, catalog, report);
     let sinks = connector::sinks(&mut root, catalog, &defaults, report);
     root.check_unread_keys(&UnparsedKeys::NONE, report);
-    assemble(head?, &sources, sinks, report)
+    assemble(settings?, &sources, sinks, report)
 }
 
 fn assemble(
-    mut head: WorkflowSettings,
+    mut settings: WorkflowSettings,
     sources: &[DeclaredConnector<SourcePlan>],
     sinks: Vec<DeclaredConnector<SinkPlan>>,
     report: &mut ValidationReport,
 ) -> Option<WorkflowPlan> {
-    let mut draft = head.graph.take()?;
+    let mut draft = settings.graph.take()?;
     draft.find_unknown_keys(report);
     draft.apply_connector_settings("source", sources);
     draft.apply_connector_settings("sink", &sinks);
-    draft.apply_workflow_settings(&head.custom);
-    let setting = |key: &str| head.custom.get(key).and_then(Value::as_str);
+    draft.apply_workflow_settings(&settings.extra_settings);
+    let setting = |key: &str| settings.extra_settings.get(key).and_then(Value::as_str);
     let auxiliary = [
         (setting(DEAD_LETTER_SINK), DEAD_LETTER_POINTER),
         (setting(BUFFER_SINK), BUFFER_POINTER),
@@ -110,21 +110,22 @@ fn assemble(
     let auxiliary = auxiliary.map(|(id, pointer)| id.map(|id| (id, pointer)));
     let auxiliary: Vec<_> = auxiliary.into_iter().flatten().collect();
     let pointers = sinks.iter();
-    let pointers = pointers.map(|listed| (listed.id.clone(), listed.pointer.clone()));
+    let pointers = pointers.map(|declared| (declared.id.clone(), declared.pointer.clone()));
     let pointers: Vec<_> = pointers.collect();
     let mut used = used_sinks(&draft, sinks, &auxiliary, report);
     let lookups = lookup_source::lookup_sources(&draft, sources, report);
-    head.sharding
+    settings
+        .sharding
         .apply(&mut draft, &used.plans, &pointers, report);
     let source = used_source(&draft, sources, report);
     let graph = draft.check(&used.ids, report);
     if let Some(graph) = &graph {
-        check_stateful_operators(graph, &used.ids, head.buffer, report);
+        check_stateful_operators(graph, &used.ids, settings.buffer, report);
     }
     for plan in &used.plans {
-        head.require.check(plan, report);
+        settings.require.check(plan, report);
     }
-    let acknowledge = head.level(
+    let acknowledge = settings.level(
         source.as_ref().is_none_or(|source| source.rereadable),
         report,
     );
@@ -132,10 +133,10 @@ fn assemble(
     used.plans.extend(lookups);
     Some(WorkflowPlan {
         acknowledge,
-        id: head.id?,
-        name: head.name?,
-        active: head.active,
-        buffer: head.buffer,
+        id: settings.id?,
+        name: settings.name?,
+        active: settings.active,
+        buffer: settings.buffer,
         source: source?,
         sinks: used.plans,
         graph: graph?,
@@ -150,21 +151,21 @@ fn check_stateful_operators(
     buffer: BufferPlan,
     report: &mut ValidationReport,
 ) {
-    for node in &graph.nodes {
-        let Some(kind) = graph::stateful_kind(&node.kind) else {
+    for step in &graph.nodes {
+        let Some(kind) = graph::stateful_kind(&step.kind) else {
             continue;
         };
         if matches!(buffer, BufferPlan::Ring { .. }) {
             let message = format!(
                 "step `{}` has state that must survive a restart, but a `ring` buffer is in memory; use `file`",
-                node.id
+                step.id
             );
             report.error("/workflow/buffer/type", message);
         }
-        if sinks.iter().any(|sink| **sink == *node.id) {
+        if sinks.iter().any(|sink| **sink == *step.id) {
             let message = format!(
                 "`{}` is also the ID of a sink; give the `{kind}` step a different ID",
-                node.id
+                step.id
             );
             report.error("/workflow/nodes", message);
         }
@@ -180,19 +181,19 @@ fn used_source(
     check_references(draft, "source", sources, report);
     let references = references(draft, "source");
     let lookups = lookup_source::source_ids(draft);
-    for listed in sources {
-        if !references.contains(listed.id.as_str()) && !lookups.contains(&listed.id) {
-            let message = format!("source `{}` is not used by any step", listed.id);
-            report.warn(listed.pointer.as_str(), message);
+    for declared in sources {
+        if !references.contains(declared.id.as_str()) && !lookups.contains(&declared.id) {
+            let message = format!("source `{}` is not used by any step", declared.id);
+            report.warn(declared.pointer.as_str(), message);
         }
     }
-    let plans = draft.steps_of_kind("source").map(|(at, node)| {
-        let listed = sources.iter().find(|listed| listed.id == node.ref_id)?;
+    let plans = draft.steps_of_kind("source").map(|(index, step)| {
+        let declared = sources.iter().find(|declared| declared.id == step.ref_id)?;
         let plan = SourcePlan {
-            node: Text::from(node.id.as_str()),
-            ..listed.plan.clone()?
+            node: Text::from(step.id.as_str()),
+            ..declared.plan.clone()?
         };
-        Some((at, plan))
+        Some((index, plan))
     });
     let plans = plans.collect::<Option<Vec<_>>>()?;
     if plans.len() < 2 {
@@ -208,9 +209,12 @@ fn merge_sources(
 ) -> Option<SourcePlan> {
     let (mut members, mut pushed) = (Vec::new(), Vec::new());
     let mut paths = HashMap::new();
-    for (nth, (at, plan)) in plans.iter().enumerate() {
-        let pointer = format!("/workflow/nodes/{at}");
-        if plans[..nth].iter().any(|(_, before)| before.id == plan.id) {
+    for (ordinal, (index, plan)) in plans.iter().enumerate() {
+        let pointer = format!("/workflow/nodes/{index}");
+        if plans[..ordinal]
+            .iter()
+            .any(|(_, earlier)| earlier.id == plan.id)
+        {
             let message = format!(
                 "source `{}` is already used by another step; add more edges from that step instead",
                 plan.id
@@ -224,9 +228,9 @@ fn merge_sources(
                 let path = open()
                     .ok()
                     .map(|source| (*protocol, source.path().to_owned()));
-                let other = path.and_then(|path| paths.insert(path, &plan.id));
-                if let Some(other) = other {
-                    let message = format!("source `{}` has the same path as `{other}`", plan.id);
+                let owner = path.and_then(|path| paths.insert(path, &plan.id));
+                if let Some(owner) = owner {
+                    let message = format!("source `{}` has the same path as `{owner}`", plan.id);
                     report.error(pointer, message);
                 }
                 pushed.push((plan.node.clone(), plan.opener.clone()));
@@ -235,7 +239,7 @@ fn merge_sources(
         };
         members.push(MergedSourceMember {
             id: plan.id.clone(),
-            node: plan.node.clone(),
+            source_step: plan.node.clone(),
             factory: factory.clone(),
         });
     }
@@ -266,32 +270,33 @@ fn used_sinks(
 ) -> UsedSinks {
     check_references(draft, "sink", &sinks, report);
     let references = references(draft, "sink");
-    for (at, (id, pointer)) in auxiliary.iter().enumerate() {
-        if !sinks.iter().any(|listed| listed.id == *id) {
+    for (index, (id, pointer)) in auxiliary.iter().enumerate() {
+        if !sinks.iter().any(|declared| declared.id == *id) {
             report.error(*pointer, format!("sink `{id}` does not exist"));
-        } else if references.contains(id) || auxiliary[..at].iter().any(|(other, _)| other == id) {
+        } else if references.contains(id) || auxiliary[..index].iter().any(|(other, _)| other == id)
+        {
             let message =
                 format!("sink `{id}` is already in use; this setting requires a dedicated sink");
             report.error(*pointer, message);
         }
     }
-    let others = auxiliary.iter().map(|(id, _)| *id);
-    let in_use = references.iter().copied().chain(others).collect();
+    let auxiliary_ids = auxiliary.iter().map(|(id, _)| *id);
+    let in_use = references.iter().copied().chain(auxiliary_ids).collect();
     let sinks = group::bind(sinks, &in_use, report);
     let mut used = UsedSinks {
         ids: Vec::new(),
         plans: Vec::new(),
         auxiliary: Vec::new(),
     };
-    for listed in sinks {
-        if references.contains(listed.id.as_str()) {
-            used.ids.push(Text::from(listed.id));
-            used.plans.extend(listed.plan);
-        } else if auxiliary.iter().any(|(id, _)| *id == listed.id) {
-            used.auxiliary.extend(listed.plan);
+    for declared in sinks {
+        if references.contains(declared.id.as_str()) {
+            used.ids.push(Text::from(declared.id));
+            used.plans.extend(declared.plan);
+        } else if auxiliary.iter().any(|(id, _)| *id == declared.id) {
+            used.auxiliary.extend(declared.plan);
         } else {
-            let message = format!("sink `{}` is not used by any step", listed.id);
-            report.warn(listed.pointer, message);
+            let message = format!("sink `{}` is not used by any step", declared.id);
+            report.warn(declared.pointer, message);
         }
     }
     if used.ids.len() > SinkSet::MAX {
@@ -309,7 +314,7 @@ fn used_sinks(
 fn references<'a>(draft: &'a DraftGraph, kind: &'a str) -> HashSet<&'a str> {
     draft
         .steps_of_kind(kind)
-        .map(|(_, node)| node.ref_id.as_str())
+        .map(|(_, step)| step.ref_id.as_str())
         .collect()
 }
 
@@ -317,15 +322,18 @@ fn references<'a>(draft: &'a DraftGraph, kind: &'a str) -> HashSet<&'a str> {
 fn check_references<T>(
     draft: &DraftGraph,
     kind: &str,
-    listed: &[DeclaredConnector<T>],
+    declared: &[DeclaredConnector<T>],
     report: &mut ValidationReport,
 ) {
-    let defined: HashSet<&str> = listed.iter().map(|one| one.id.as_str()).collect();
-    for (at, node) in draft.steps_of_kind(kind) {
-        let reference = node.ref_id.as_str();
+    let defined: HashSet<&str> = declared
+        .iter()
+        .map(|connector| connector.id.as_str())
+        .collect();
+    for (index, step) in draft.steps_of_kind(kind) {
+        let reference = step.ref_id.as_str();
         if !reference.is_empty() && !defined.contains(reference) {
             let message = format!("{kind} `{reference}` does not exist");
-            report.error(format!("/workflow/nodes/{at}/ref_id"), message);
+            report.error(format!("/workflow/nodes/{index}/ref_id"), message);
         }
     }
 }

@@ -51,25 +51,25 @@ pub(super) fn delivery(
                     "must not be less than `interval` ({}ms)",
                     plan.retry.interval_ms
                 );
-                report.error(retry.at("interval_max"), message);
+                report.error(retry.pointer_to("interval_max"), message);
             }
             plan.retry.interval_ms_max = max;
         }
         retry.check_unread_keys(&UnparsedKeys::NONE, report);
     }
-    let outage = [
+    let outage_options = [
         ("wait", OnOutage::Wait),
         ("dead_letter", OnOutage::DeadLetter),
     ];
-    if let Some(on_outage) = section.one_of("on_outage", &outage, report) {
+    if let Some(on_outage) = section.one_of("on_outage", &outage_options, report) {
         plan.on_outage = on_outage;
     }
-    let slow = [("lag", OnSlowSink::Lag), ("block", OnSlowSink::Block)];
-    if let Some(on_slow_sink) = section.one_of("on_slow_sink", &slow, report) {
+    let slow_sink_options = [("lag", OnSlowSink::Lag), ("block", OnSlowSink::Block)];
+    if let Some(on_slow_sink) = section.one_of("on_slow_sink", &slow_sink_options, report) {
         if (on_slow_sink, defaults.on_slow_sink) == (OnSlowSink::Lag, OnSlowSink::Block) {
             let message =
                 "must be `block` with a ring buffer, because a slow sink cannot re-read from it";
-            report.error(section.at("on_slow_sink"), message);
+            report.error(section.pointer_to("on_slow_sink"), message);
         }
         plan.on_slow_sink = on_slow_sink;
     }

@@ -73,9 +73,9 @@ pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, Conf
     if message.ingest_time_ms == 0 {
         message.ingest_time_ms = clock::now_ms();
     }
-    let sketch = compile_preview(workflow)?;
+    let preview_graph = compile_preview(workflow)?;
     let mut recorder = DryRunRecorder {
-        sketch: &sketch,
+        preview_graph: &preview_graph,
         trace: DryRunTrace::default(),
         current_step: 0,
         events: 0,
@@ -84,7 +84,7 @@ pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, Conf
     };
     // Treat all terminal steps as one sink.
     let (sinks, mut out) = (SinkSet::all(1), EvaluationOutput::default());
-    let graph = &sketch.graph;
+    let graph = &preview_graph.graph;
     // No lookups are performed; their results come from the workflow's tests.
     let tests = workflow.get(TESTS).and_then(Value::as_array);
     let responses = tests.into_iter().flatten();
@@ -98,7 +98,7 @@ pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, Conf
 }
 
 struct DryRunRecorder<'a> {
-    sketch: &'a PreviewGraph,
+    preview_graph: &'a PreviewGraph,
     trace: DryRunTrace,
     /// Index of the step that is currently emitting.
     current_step: usize,
@@ -118,11 +118,11 @@ impl DryRunRecorder<'_> {
 }
 
 impl GraphObserver for DryRunRecorder<'_> {
-    fn on_input(&mut self, node: usize, message: &Message) {
+    fn on_input(&mut self, step: usize, message: &Message) {
         self.work_bytes += message.payload.size();
-        let info = &self.sketch.graph.steps()[node];
+        let info = &self.preview_graph.graph.steps()[step];
         if info.sink.is_some() {
-            let id = &self.sketch.references[node];
+            let id = &self.preview_graph.references[step];
             if !id.is_empty() && !self.trace.sinks.contains(id) {
                 self.trace.sinks.push(id.clone());
             }
@@ -135,7 +135,10 @@ impl GraphObserver for DryRunRecorder<'_> {
         self.trace.steps.push(DryRunStep {
             node: info.id.clone(),
             kind: info.kind,
-            pointer: format!("/workflow/nodes/{}", self.sketch.original_indexes[node]),
+            pointer: format!(
+                "/workflow/nodes/{}",
+                self.preview_graph.original_indexes[step]
+            ),
             input,
             outputs: Vec::new(),
             failure: None,
@@ -158,7 +161,7 @@ impl GraphObserver for DryRunRecorder<'_> {
     }
 
     fn on_edge(&mut self, edge: usize, _: usize, message: &Message) {
-        let edge = Some(self.sketch.graph.edges()[edge].clone());
+        let edge = Some(self.preview_graph.graph.edges()[edge].clone());
         let Some(last) = self.trace.steps[self.current_step].outputs.last_mut() else {
             return;
         };

@@ -30,20 +30,20 @@ pub(super) fn read(
 }
 
 /// Parses the `nodes` and `edges` of a workflow whose sources and sinks may not be defined yet.
-pub(super) fn read_sketch(
+pub(super) fn read_for_preview(
     section: &mut DocumentSection<'_>,
     report: &mut ValidationReport,
 ) -> Option<DraftGraph> {
-    read_with(section, node, report)
+    read_with(section, read_step, report)
 }
 
 fn read_with(
     section: &mut DocumentSection<'_>,
-    node: fn(&mut DocumentSection<'_>, &mut ValidationReport) -> Option<StepDocument>,
+    read_step: fn(&mut DocumentSection<'_>, &mut ValidationReport) -> Option<StepDocument>,
     report: &mut ValidationReport,
 ) -> Option<DraftGraph> {
-    let nodes = section.list("nodes", node, report);
-    let edges = section.list("edges", edge, report);
+    let nodes = section.list("nodes", read_step, report);
+    let edges = section.list("edges", read_edge, report);
     Some(DraftGraph(GraphWithoutNotes::new(nodes?, edges?, report)))
 }
 
@@ -53,11 +53,11 @@ impl DraftGraph {
     pub(super) fn apply_connector_settings<T>(
         &mut self,
         kind: &str,
-        listed: &[DeclaredConnector<T>],
+        declared: &[DeclaredConnector<T>],
     ) {
         let nodes = self.0.nodes.iter_mut().flatten();
         for node in nodes.filter(|node| node.kind == kind) {
-            let connector = listed.iter().find(|listed| listed.id == node.ref_id);
+            let connector = declared.iter().find(|declared| declared.id == node.ref_id);
             node.config.extend(
                 connector
                     .into_iter()
@@ -92,9 +92,9 @@ impl DraftGraph {
         kind: &'a str,
     ) -> impl Iterator<Item = (usize, &'a StepDocument)> {
         let nodes = self.0.nodes.iter().enumerate();
-        nodes.filter_map(move |(at, node)| {
+        nodes.filter_map(move |(index, node)| {
             let node = node.as_ref().filter(|node| node.kind == kind)?;
-            Some((self.0.original_index(at), node))
+            Some((self.0.original_index(index), node))
         })
     }
 
@@ -102,18 +102,18 @@ impl DraftGraph {
     /// ID, and the query.
     pub(super) fn lookup_queries(&self) -> impl Iterator<Item = (usize, String, LookupQuery)> {
         let nodes = self.0.nodes.iter().enumerate();
-        nodes.filter_map(|(at, node)| {
+        nodes.filter_map(|(index, node)| {
             let (source, query) = graph::lookup_query(node.as_ref()?)?;
-            Some((self.0.original_index(at), source, query))
+            Some((self.0.original_index(index), source, query))
         })
     }
 
     /// Records the unknown keys of all steps, whether or not the graph compiles.
     pub(super) fn find_unknown_keys(&self, report: &mut ValidationReport) {
-        for (at, node) in self.0.nodes.iter().enumerate() {
-            let pointer = format!("/workflow/nodes/{}", self.0.original_index(at));
-            let found = node.iter().flat_map(|node| node.unknown_keys(&pointer));
-            report.unknown_keys.extend(found);
+        for (index, node) in self.0.nodes.iter().enumerate() {
+            let pointer = format!("/workflow/nodes/{}", self.0.original_index(index));
+            let unknown = node.iter().flat_map(|node| node.unknown_keys(&pointer));
+            report.unknown_keys.extend(unknown);
         }
     }
 
@@ -140,18 +140,18 @@ impl DraftGraph {
     /// Compiles the graph, reporting every error.
     pub(super) fn compile(
         &self,
-        goal: GraphTarget<'_>,
+        target: GraphTarget<'_>,
         report: &mut ValidationReport,
     ) -> Option<(GraphDocument, CompiledGraph)> {
         let filtered = &self.0;
         let all_nodes: Option<Vec<_>> = filtered.nodes.iter().cloned().collect();
         let edges: Option<Vec<_>> = filtered.edges.iter().cloned().collect();
         let (Some(nodes), Some(edges)) = (all_nodes, edges) else {
-            filtered.report(&graph::check_steps(&filtered.nodes, goal), report);
+            filtered.report(&graph::check_steps(&filtered.nodes, target), report);
             return None;
         };
         let document = GraphDocument { nodes, edges };
-        match CompiledGraph::compile(&document, goal) {
+        match CompiledGraph::compile(&document, target) {
             Ok(compiled) => Some((document, compiled)),
             Err(problems) => {
                 filtered.report(&problems, report);
@@ -169,26 +169,29 @@ fn check_reachability(
     report: &mut ValidationReport,
 ) {
     let nodes = document.nodes.iter().zip(compiled.reachable());
-    for (index, (node, reached)) in nodes.enumerate() {
-        let at = format!("/workflow/nodes/{}", filtered.original_index(index));
+    for (index, (node, is_reachable)) in nodes.enumerate() {
+        let pointer = format!("/workflow/nodes/{}", filtered.original_index(index));
         let (id, kind) = (&node.id, node.kind.as_str());
-        match (reached, kind) {
+        match (is_reachable, kind) {
             (false, "sink") => {
                 let message =
                     format!("sink step `{id}` is unreachable, so it delivers nothing to its sink");
-                report.error(at, message);
+                report.error(pointer, message);
             }
-            (false, _) => report.warn(at, format!("step `{id}` is unreachable and has no effect")),
+            (false, _) => report.warn(
+                pointer,
+                format!("step `{id}` is unreachable and has no effect"),
+            ),
             (true, "source") if compiled.downstream_sinks(index).is_empty() => {
                 report.error(
-                    at,
+                    pointer,
                     "no sink can be reached from this step, so nothing is delivered",
                 );
             }
             (true, "source" | "sink") => {}
             (true, _) if compiled.downstream_sinks(index).is_empty() => {
                 report.warn(
-                    at,
+                    pointer,
                     format!("step `{id}` does not lead to a sink, so its messages are dropped"),
                 );
             }
@@ -202,7 +205,7 @@ fn step_with_reference(
     section: &mut DocumentSection<'_>,
     report: &mut ValidationReport,
 ) -> Option<StepDocument> {
-    let node = node(section, report);
+    let node = read_step(section, report);
     let mut text = |key| {
         section
             .value(key)
@@ -212,12 +215,15 @@ fn step_with_reference(
     if let (kind @ ("source" | "sink"), "") = (text("type"), text("ref_id")) {
         let message =
             format!("`ref_id` is missing; set it to the ID of the {kind} that this step refers to");
-        report.error(section.at("ref_id"), message);
+        report.error(section.pointer_to("ref_id"), message);
     }
     node
 }
 
-fn node(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<StepDocument> {
+fn read_step(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<StepDocument> {
     if section.value("type").and_then(Value::as_str) == Some(notes::KIND) {
         // Notes are dropped, so their content is not validated.
         let id = section.text("id", report).unwrap_or_default();
@@ -230,12 +236,12 @@ fn node(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Opt
     }
     let id = section.required("id", report);
     if let Some(id) = id {
-        check_label(id, &section.at("id"), report);
+        check_label(id, &section.pointer_to("id"), report);
     }
     let kind = section.required("type", report);
     let ref_id = section.text("ref_id", report).unwrap_or_default();
     let mut config = section.map("config", report);
-    let of_workflow = WORKFLOW_SETTINGS.map(|key| ("source", key, "at the workflow level"));
+    let workflow_level = WORKFLOW_SETTINGS.map(|key| ("source", key, "at the workflow level"));
     let misplaced = [
         ("source", DECODE, "next to the source's `config`"),
         ("source", ON_OVERSIZED, "next to the source's `config`"),
@@ -245,11 +251,11 @@ fn node(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Opt
         ("sink", LANES, "next to the sink's `config`"),
         ("sink", SHARD_KEY, "at the workflow level"),
     ];
-    for (step_kind, key, location) in misplaced.into_iter().chain(of_workflow) {
+    for (step_kind, key, location) in misplaced.into_iter().chain(workflow_level) {
         let config = config.as_mut().filter(|_| kind == Some(step_kind));
         if config.is_some_and(|config| config.shift_remove(key).is_some()) {
             let message = format!("belongs {location}, not in the step");
-            report.error(format!("{}/{key}", section.at("config")), message);
+            report.error(format!("{}/{key}", section.pointer_to("config")), message);
         }
     }
     section.check_unread_keys(&keys::NODE, report);
@@ -261,31 +267,34 @@ fn node(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Opt
     })
 }
 
-fn edge(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<EdgeDocument> {
+fn read_edge(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<EdgeDocument> {
     let id = section.text("id", report).unwrap_or_default();
-    check_label(id, &section.at("id"), report);
+    check_label(id, &section.pointer_to("id"), report);
     let source_id = section.required("source_id", report);
     let target_id = section.required("target_id", report);
-    let own_label = section.text("label", report).unwrap_or_default();
+    let edge_label = section.text("label", report).unwrap_or_default();
     let handle = section.text("source_handle", report).unwrap_or_default();
-    let mut in_config = "";
+    let mut config_label = "";
     if let Some(mut config) = section.section("config", report) {
-        in_config = config.text("label", report).unwrap_or_default();
+        config_label = config.text("label", report).unwrap_or_default();
         config.check_unread_keys(&keys::EDGE_CONFIG, report);
     }
-    if !own_label.is_empty() && !in_config.is_empty() && own_label != in_config {
-        let message = format!("conflicts with `label`, which is `{own_label}`");
-        report.error(format!("{}/label", section.at("config")), message);
+    if !edge_label.is_empty() && !config_label.is_empty() && edge_label != config_label {
+        let message = format!("conflicts with `label`, which is `{edge_label}`");
+        report.error(format!("{}/label", section.pointer_to("config")), message);
     }
     section.check_unread_keys(&keys::EDGE, report);
     Some(EdgeDocument {
         id: id.to_owned(),
         source_id: source_id?.to_owned(),
         target_id: target_id?.to_owned(),
-        label: if own_label.is_empty() {
-            in_config
+        label: if edge_label.is_empty() {
+            config_label
         } else {
-            own_label
+            edge_label
         }
         .to_owned(),
         source_handle: handle.to_owned(),

@@ -18,8 +18,12 @@ pub(super) fn bind(
 ) -> Vec<DeclaredConnector<SinkPlan>> {
     let mut owners: BTreeMap<Text, Text> = BTreeMap::new();
     let mut bound = Vec::new();
-    for listed in &sinks {
-        let Some(plan) = listed.plan.as_ref().filter(|_| used.contains(&*listed.id)) else {
+    for declared in &sinks {
+        let Some(plan) = declared
+            .plan
+            .as_ref()
+            .filter(|_| used.contains(&*declared.id))
+        else {
             continue;
         };
         let references = plan.factory.members();
@@ -34,7 +38,7 @@ pub(super) fn bind(
                 Some(member) => ineligible_reason(member, used, owners.get(&reference.id)),
             };
             if let Some(problem) = problem {
-                let pointer = format!("{}/config{}", listed.pointer, reference.pointer);
+                let pointer = format!("{}/config{}", declared.pointer, reference.pointer);
                 report.error(pointer, problem);
                 continue;
             }
@@ -45,13 +49,13 @@ pub(super) fn bind(
                 .extend(plan.map(|plan| SinkGroupMember::new(reference.id, plan.factory.clone())));
         }
         let group_factory = (members.len() == count).then(|| plan.factory.over(members));
-        bound.push((listed.id.clone(), group_factory.flatten()));
+        bound.push((declared.id.clone(), group_factory.flatten()));
     }
     let mut sinks = sinks;
     sinks.retain(|sink| !owners.contains_key(sink.id.as_str()));
     for (id, factory) in bound {
-        if let Some(listed) = sinks.iter_mut().find(|sink| sink.id == id) {
-            listed.plan = listed
+        if let Some(declared) = sinks.iter_mut().find(|sink| sink.id == id) {
+            declared.plan = declared
                 .plan
                 .take()
                 .zip(factory)

@@ -38,17 +38,17 @@ pub(super) fn read(
     report: &mut ValidationReport,
 ) -> ShardingSettings {
     let key = section.text(SHARD_KEY, report);
-    let meta = section.text(SHARD_KEY_META, report);
-    if key.is_some() && meta.is_some() {
+    let metadata_key = section.text(SHARD_KEY_META, report);
+    if key.is_some() && metadata_key.is_some() {
         let message = format!("conflicts with `{SHARD_KEY}`; set only one of them");
-        report.error(section.at(SHARD_KEY_META), message);
+        report.error(section.pointer_to(SHARD_KEY_META), message);
     }
-    let meta = meta.map(|name| format!("@metadata.{name}"));
-    let text = key.map(str::to_owned).or(meta);
+    let metadata_key = metadata_key.map(|name| format!("@metadata.{name}"));
+    let text = key.map(str::to_owned).or(metadata_key);
     let key = text.and_then(|text| match LaneKey::parse(&text) {
         Ok(key) => Some((text, key)),
         Err(message) => {
-            report.error(section.at(SHARD_KEY), message);
+            report.error(section.pointer_to(SHARD_KEY), message);
             None
         }
     });

@@ -19,9 +19,9 @@ pub(super) fn lookup_sources(
     report: &mut ValidationReport,
 ) -> Vec<SinkPlan> {
     let mut plans: Vec<SinkPlan> = Vec::new();
-    for (at, id, query) in draft.lookup_queries() {
-        let pointer = format!("/workflow/nodes/{at}/config");
-        let Some(listed) = sources.iter().find(|listed| listed.id == id) else {
+    for (index, id, query) in draft.lookup_queries() {
+        let pointer = format!("/workflow/nodes/{index}/config");
+        let Some(declared) = sources.iter().find(|declared| declared.id == id) else {
             report.error(
                 format!("{pointer}/source"),
                 format!("source `{id}` does not exist"),
@@ -29,7 +29,7 @@ pub(super) fn lookup_sources(
             continue;
         };
         // Errors in the source itself have already been reported.
-        let Some(plan) = &listed.plan else { continue };
+        let Some(plan) = &declared.plan else { continue };
         let SourceOpener::Pull(factory) = &plan.opener else {
             let message = format!("source `{id}` is a push source and does not support lookups");
             report.error(format!("{pointer}/source"), message);

@@ -26,36 +26,36 @@ impl GraphWithoutNotes {
         report: &mut ValidationReport,
     ) -> Self {
         let is_note = |node: &Option<StepDocument>| node.as_ref().is_some_and(|n| n.kind == KIND);
-        let ids = |notes: bool| -> HashSet<String> {
-            let matching = nodes.iter().filter(|node| is_note(node) == notes);
+        let ids = |want_notes: bool| -> HashSet<String> {
+            let matching = nodes.iter().filter(|node| is_note(node) == want_notes);
             matching.flatten().map(|node| node.id.clone()).collect()
         };
-        let (mut note_ids, others) = (ids(true), ids(false));
+        let (mut note_ids, step_ids) = (ids(true), ids(false));
         // If a step shares a note's ID, the edges belong to the step.
-        note_ids.retain(|id| !id.is_empty() && !others.contains(id));
+        note_ids.retain(|id| !id.is_empty() && !step_ids.contains(id));
         let mut graph = Self::default();
-        for (at, node) in nodes.into_iter().enumerate() {
+        for (index, node) in nodes.into_iter().enumerate() {
             if let Some(note) = node.as_ref().filter(|node| node.kind == KIND) {
                 let message = format!("note `{}` is only an annotation and is ignored", note.id);
-                report.warn(format!("/workflow/nodes/{at}"), message);
+                report.warn(format!("/workflow/nodes/{index}"), message);
                 continue;
             }
             graph.nodes.push(node);
-            graph.node_indexes.push(at);
+            graph.node_indexes.push(index);
         }
-        for (at, edge) in edges.into_iter().enumerate() {
-            let ends = edge.as_ref().map(|edge| [&edge.source_id, &edge.target_id]);
-            let note = ends
+        for (index, edge) in edges.into_iter().enumerate() {
+            let endpoints = edge.as_ref().map(|edge| [&edge.source_id, &edge.target_id]);
+            let note = endpoints
                 .into_iter()
                 .flatten()
                 .find(|end| note_ids.contains(*end));
             if let Some(note) = note {
                 let message = format!("this edge is attached to note `{note}` and is ignored");
-                report.warn(format!("/workflow/edges/{at}"), message);
+                report.warn(format!("/workflow/edges/{index}"), message);
                 continue;
             }
             graph.edges.push(edge);
-            graph.edge_indexes.push(at);
+            graph.edge_indexes.push(index);
         }
         graph
     }

@@ -26,14 +26,14 @@ pub(crate) struct PreviewGraph {
 pub(crate) fn compile_preview(workflow: &Value) -> Result<PreviewGraph, ConfigProblems> {
     let mut report = ValidationReport::default();
     match read(workflow, &mut report) {
-        Some(sketch) if report.problems.is_empty() => Ok(sketch),
+        Some(preview) if report.problems.is_empty() => Ok(preview),
         _ => Err(report.problems),
     }
 }
 
 fn read(workflow: &Value, report: &mut ValidationReport) -> Option<PreviewGraph> {
     let mut section = DocumentSection::new(workflow, "/workflow", report)?;
-    let mut draft = graph::read_sketch(&mut section, report)?;
+    let mut draft = graph::read_for_preview(&mut section, report)?;
     let (schemas, mut settings) = (schema::read_bundled(&mut section, report), Map::new());
     schema::read(&mut section, &schemas, &mut settings, report);
     draft.apply_workflow_settings(&settings);
@@ -42,7 +42,7 @@ fn read(workflow: &Value, report: &mut ValidationReport) -> Option<PreviewGraph>
     Some(PreviewGraph {
         graph,
         original_indexes: (0..nodes.len())
-            .map(|at| draft.original_index(at))
+            .map(|index| draft.original_index(index))
             .collect(),
         references: nodes.map(|node| node.ref_id.as_str().into()).collect(),
     })

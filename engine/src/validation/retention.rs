@@ -15,10 +15,10 @@ const DURATION_MS: std::ops::RangeInclusive<u64> = 60_000..=31_622_400_000;
 pub(super) fn read(
     section: &mut DocumentSection<'_>,
     buffer: &BufferPlan,
-    custom: &mut Map<String, Value>,
+    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
 ) {
-    let at = section.at(KEEP);
+    let pointer = section.pointer_to(KEEP);
     let Some(mut keep) = section.section(KEEP, report) else {
         return;
     };
@@ -31,16 +31,16 @@ pub(super) fn read(
         let size = size.filter(|size| *size > 0);
         if size.is_none() {
             report.error(
-                keep.at("bytes"),
+                keep.pointer_to("bytes"),
                 "must be a size such as `500MiB` or `10GiB`",
             );
         }
         size
     });
     keep.check_unread_keys(&UnparsedKeys::NONE, report);
-    if matches!(buffer, BufferPlan::Ring { .. }) || custom.contains_key(BUFFER_SINK) {
+    if matches!(buffer, BufferPlan::Ring { .. }) || extra_settings.contains_key(BUFFER_SINK) {
         let message = "retaining delivered messages requires a buffer of type `file`";
-        report.error(at, message);
+        report.error(pointer, message);
         return;
     }
     let plan = RetentionPlan {
@@ -48,5 +48,5 @@ pub(super) fn read(
         bytes: bytes.unwrap_or(RetentionPlan::DEFAULT.bytes),
     };
     let setting = json!({"for_ms": plan.duration_ms, "bytes": plan.bytes});
-    custom.insert(KEEP.to_owned(), setting);
+    extra_settings.insert(KEEP.to_owned(), setting);
 }

@@ -31,8 +31,8 @@ pub(super) fn read_bundled(
     let bundled = sections.flatten().filter_map(|mut section| {
         let name = section.required("name", report);
         let version = section.number("version", 1..=u64::MAX, report);
-        let kind = kind(&mut section, "type", report);
-        let definition = definition(&mut section, kind, report);
+        let kind = read_kind(&mut section, "type", report);
+        let definition = read_definition(&mut section, kind, report);
         section.check_unread_keys(&UnparsedKeys::NONE, report);
         Some(BundledSchema {
             name: name?.to_owned(),
@@ -43,7 +43,7 @@ pub(super) fn read_bundled(
     bundled.collect()
 }
 
-fn kind(
+fn read_kind(
     section: &mut DocumentSection<'_>,
     key: &'static str,
     report: &mut ValidationReport,
@@ -53,18 +53,18 @@ fn kind(
 }
 
 /// Parses a schema and its references.
-fn definition(
+fn read_definition(
     section: &mut DocumentSection<'_>,
     kind: Option<SchemaKind>,
     report: &mut ValidationReport,
 ) -> Option<SchemaDefinition> {
-    let text = text(section, report)?;
+    let text = read_text(section, report)?;
     let message = section.text("message", report);
     let references = section.value("references").map_or_else(Vec::new, |_| {
         let references = section.sections("references", report).into_iter().flatten();
         let references = references.flatten().filter_map(|mut reference| {
             let name = reference.required("name", report);
-            let text = self::text(&mut reference, report);
+            let text = self::read_text(&mut reference, report);
             reference.check_unread_keys(&UnparsedKeys::NONE, report);
             Some(ReferencedSchema::new(name?, text?))
         });
@@ -86,7 +86,7 @@ fn definition(
 }
 
 /// Reads the schema text. A JSON schema may also be given inline as a JSON value.
-fn text(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<String> {
+fn read_text(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<String> {
     match section.value("schema") {
         Some(value @ (Value::Object(_) | Value::Array(_) | Value::Bool(_))) => {
             Some(value.to_string())
@@ -98,37 +98,37 @@ fn text(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Opt
 /// Parses a workflow's schema settings into the form stored in its source step.
 pub(super) fn read(
     section: &mut DocumentSection<'_>,
-    listed: &[BundledSchema],
-    custom: &mut Map<String, Value>,
+    bundled_schemas: &[BundledSchema],
+    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
 ) {
     let options = SchemaDriftPolicy::ALL.map(|drift| (drift.as_str(), drift));
     let drift = section.one_of("schema_drift", &options, report);
-    let kind = kind(section, "schema_type", report);
+    let kind = read_kind(section, "schema_type", report);
     let message = section.text("schema_message", report);
     // Unset fields are exported as empty strings.
-    let given = section
+    let schema_value = section
         .value("schema")
-        .filter(|given| given.as_str() != Some(""));
-    let Some(given) = given else {
+        .filter(|schema_value| schema_value.as_str() != Some(""));
+    let Some(schema_value) = schema_value else {
         if kind.is_some() {
             let message = "has no effect without `schema`";
-            report.warn(section.at("schema_type"), message);
+            report.warn(section.pointer_to("schema_type"), message);
         }
         return;
     };
-    let at = section.at("schema");
-    let reference = given
+    let pointer = section.pointer_to("schema");
+    let reference = schema_value
         .as_str()
         .and_then(|text| text.trim().strip_prefix(REGISTRY_PREFIX));
-    let bundled = reference.map(|reference| find(reference, listed, &at, report));
+    let bundled = reference.map(|reference| find(reference, bundled_schemas, &pointer, report));
     let definition = match (bundled, kind) {
         // The error has already been reported.
         (Some(None), _) => return,
         (Some(Some(bundled)), _) => bundled.definition.clone(),
         (None, Some(kind)) => {
-            let text = given.as_str().map(str::to_owned);
-            SchemaDefinition::new(kind, text.unwrap_or_else(|| given.to_string()))
+            let text = schema_value.as_str().map(str::to_owned);
+            SchemaDefinition::new(kind, text.unwrap_or_else(|| schema_value.to_string()))
         }
         (None, None) => {
             let kinds = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
@@ -139,14 +139,14 @@ pub(super) fn read(
     };
     if let Some(kind) = kind.filter(|kind| *kind != definition.kind) {
         let message = format!("the schema is of type `{}`, not `{kind}`", definition.kind);
-        report.error(section.at("schema_type"), message);
+        report.error(section.pointer_to("schema_type"), message);
     }
     let definition = match message {
         Some(message) => definition.with_message(message),
         None => definition,
     };
     if let Err(error) = Schema::compile(&definition) {
-        report.error(at, error.message);
+        report.error(pointer, error.message);
         return;
     }
     let mut stored = json!(definition);
@@ -159,14 +159,14 @@ pub(super) fn read(
     if let Some(drift) = drift {
         stored["drift"] = drift.as_str().into();
     }
-    custom.insert(SCHEMA.to_owned(), stored);
+    extra_settings.insert(SCHEMA.to_owned(), stored);
 }
 
 /// Finds a schema by `NAME` or `NAME@VERSION`. Without a version, returns the latest.
 fn find<'a>(
     reference: &str,
-    listed: &'a [BundledSchema],
-    at: &str,
+    bundled_schemas: &'a [BundledSchema],
+    pointer: &str,
     report: &mut ValidationReport,
 ) -> Option<&'a BundledSchema> {
     let (name, pinned) = reference.rsplit_once('@').unwrap_or((reference, ""));
@@ -174,24 +174,26 @@ fn find<'a>(
     if !pinned.is_empty() && version.is_none() {
         let message =
             format!("`{pinned}` is not a version number; use the form `{REGISTRY_PREFIX}{name}@3`");
-        report.error(at, message);
+        report.error(pointer, message);
         return None;
     }
     let is_match = |bundled: &&BundledSchema| {
         bundled.name == name && (version.is_none() || bundled.version == version)
     };
-    let candidates = listed.iter().filter(is_match);
+    let candidates = bundled_schemas.iter().filter(is_match);
     let found = candidates.max_by_key(|bundled| bundled.version);
     if found.is_none() {
         let version_suffix =
             version.map_or_else(String::new, |version| format!(" with version {version}"));
-        let near = nearest(name, listed.iter().map(|bundled| &*bundled.name));
-        let hint = near.filter(|near| *near != name).map_or_else(
-            || "; register it, or include it in the bundle's `schemas`".to_owned(),
-            |near| format!("; did you mean `{near}`?"),
-        );
+        let suggestion = nearest(name, bundled_schemas.iter().map(|bundled| &*bundled.name));
+        let hint = suggestion
+            .filter(|suggestion| *suggestion != name)
+            .map_or_else(
+                || "; register it, or include it in the bundle's `schemas`".to_owned(),
+                |suggestion| format!("; did you mean `{suggestion}`?"),
+            );
         report.error(
-            at,
+            pointer,
             format!("schema `{name}`{version_suffix} does not exist{hint}"),
         );
     }

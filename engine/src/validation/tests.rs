@@ -342,7 +342,10 @@ fn step_warnings_point_at_their_config() {
         {"source_id": "f", "target_id": "m"},
         {"source_id": "m", "target_id": "n2"}]);
     let warnings = check(&bundle, &CATALOG).ok().unwrap().warnings;
-    let pointers: Vec<_> = warnings.iter().map(|one| one.pointer.as_str()).collect();
+    let pointers: Vec<_> = warnings
+        .iter()
+        .map(|warning| warning.pointer.as_str())
+        .collect();
     for expected in [
         "/workflow/nodes/2/config/field",
         "/workflow/nodes/3/config/fields/after.mail",
@@ -396,7 +399,7 @@ fn dropping_notes_preserves_error_pointers() {
     let pointers: Vec<_> = checked
         .warnings
         .iter()
-        .map(|w| w.pointer.as_str())
+        .map(|warning| warning.pointer.as_str())
         .collect();
     assert_eq!(
         pointers,
@@ -425,7 +428,11 @@ fn source_state_is_dropped_for_push_sources_and_rejected_for_pull_sources() {
     let mut push = bundle("webhook");
     push["sources"][0]["state"] = json!({"last_id": "7"});
     let warnings = check(&push, &CATALOG).ok().unwrap().warnings;
-    assert!(warnings.iter().any(|w| w.pointer == "/sources/0/state"));
+    assert!(
+        warnings
+            .iter()
+            .any(|warning| warning.pointer == "/sources/0/state")
+    );
     let mut pull = bundle("fake");
     pull["sources"][0]["state"] = json!({"last_id": "7"});
     assert!(problems(&pull).to_string().contains("/sources/0/state: "));

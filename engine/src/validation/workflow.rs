@@ -46,7 +46,7 @@ pub(super) struct WorkflowSettings {
     pub(super) require: SinkRequirements,
     pub(super) graph: Option<DraftGraph>,
     /// Extra settings, such as those for dead letters and a remote buffer.
-    pub(super) custom: Map<String, Value>,
+    pub(super) extra_settings: Map<String, Value>,
     pub(super) sharding: ShardingSettings,
     acknowledge: Option<AcknowledgmentLevel>,
 }
@@ -67,15 +67,15 @@ pub(super) fn read(
     let name = section.text("name", report);
     let id = section.text("id", report).or(name);
     if let Some(id) = id {
-        check_id(id, &section.at("id"), report);
+        check_id(id, &section.pointer_to("id"), report);
     } else {
         let message = "`id` is missing, and there is no `name` to use instead";
         report.error(section.pointer(), message);
     }
     let active = section.flag("active", report).unwrap_or(true);
-    let mut custom = Map::new();
-    let buffer = buffer(section, &mut custom, report);
-    let acknowledge = acknowledge(section, custom.contains_key(BUFFER_SINK), report);
+    let mut extra_settings = Map::new();
+    let buffer = read_buffer(section, &mut extra_settings, report);
+    let acknowledge = read_acknowledge(section, extra_settings.contains_key(BUFFER_SINK), report);
     let mut delivery = DeliveryPlan::default();
     if matches!(buffer, BufferPlan::Ring { .. }) {
         delivery.on_slow_sink = OnSlowSink::Block;
@@ -89,9 +89,9 @@ pub(super) fn read(
     );
     let require = SinkRequirements::read(section, report);
     let graph = graph::read(section, report);
-    dead_letters(section, &mut custom, report);
-    retention::read(section, &buffer, &mut custom, report);
-    schema::read(section, schemas, &mut custom, report);
+    read_dead_letter_settings(section, &mut extra_settings, report);
+    retention::read(section, &buffer, &mut extra_settings, report);
+    schema::read(section, schemas, &mut extra_settings, report);
     let sharding = lanes::read(section, report);
     section.check_unread_keys(&keys::WORKFLOW, report);
     WorkflowSettings {
@@ -102,29 +102,29 @@ pub(super) fn read(
         delivery,
         require,
         graph,
-        custom,
+        extra_settings,
         sharding,
         acknowledge,
     }
 }
 
-fn dead_letters(
+fn read_dead_letter_settings(
     section: &mut DocumentSection<'_>,
-    custom: &mut Map<String, Value>,
+    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
 ) {
     let sink = section.text(DEAD_LETTER_SINK, report);
     if let Some(sink) = sink.filter(|sink| !sink.is_empty()) {
-        custom.insert(DEAD_LETTER_SINK.to_owned(), sink.into());
+        extra_settings.insert(DEAD_LETTER_SINK.to_owned(), sink.into());
     }
     if section.flag(PRIORITIZE_DEAD_LETTERS, report) == Some(true) {
-        custom.insert(PRIORITIZE_DEAD_LETTERS.to_owned(), true.into());
+        extra_settings.insert(PRIORITIZE_DEAD_LETTERS.to_owned(), true.into());
     }
 }
 
 /// Parses the acknowledgment level. With a remote buffer, `replicated` takes the place of
 /// `durable`: a majority of its servers have the message, and they decide when to sync it.
-fn acknowledge(
+fn read_acknowledge(
     section: &mut DocumentSection<'_>,
     is_remote: bool,
     report: &mut ValidationReport,
@@ -154,7 +154,7 @@ fn acknowledge(
             return section.one_of("acknowledge", &options, report);
         }
     };
-    report.error(section.at("acknowledge"), message);
+    report.error(section.pointer_to("acknowledge"), message);
     None
 }
 
@@ -166,9 +166,9 @@ enum BufferKind {
     Remote,
 }
 
-fn buffer(
+fn read_buffer(
     section: &mut DocumentSection<'_>,
-    custom: &mut Map<String, Value>,
+    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
 ) -> BufferPlan {
     let Some(mut buffer) = section.section("buffer", report) else {
@@ -190,7 +190,7 @@ fn buffer(
         );
     }
     if kind == Some(BufferKind::Remote) {
-        remote_buffer(&mut buffer, custom, report);
+        read_remote_buffer(&mut buffer, extra_settings, report);
         return BufferPlan::FILE;
     }
     let BufferPlan::Ring {
@@ -220,16 +220,16 @@ fn buffer(
 }
 
 /// Parses the settings of a remote buffer.
-fn remote_buffer(
+fn read_remote_buffer(
     buffer: &mut DocumentSection<'_>,
-    custom: &mut Map<String, Value>,
+    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
 ) {
     if let Some(sink) = buffer.required("sink_id", report) {
-        custom.insert(BUFFER_SINK.to_owned(), sink.into());
+        extra_settings.insert(BUFFER_SINK.to_owned(), sink.into());
     }
-    if let Some(copies) = buffer.number("replicas", REPLICAS, report) {
-        custom.insert(BUFFER_COPIES.to_owned(), copies.into());
+    if let Some(replicas) = buffer.number("replicas", REPLICAS, report) {
+        extra_settings.insert(BUFFER_COPIES.to_owned(), replicas.into());
     }
     buffer.check_unread_keys(&UnparsedKeys::NONE, report);
 }
@@ -241,14 +241,14 @@ impl WorkflowSettings {
         rereadable: bool,
         report: &mut ValidationReport,
     ) -> AcknowledgmentLevel {
-        let ring = matches!(self.buffer, BufferPlan::Ring { .. });
-        let default = if rereadable || ring {
+        let is_ring = matches!(self.buffer, BufferPlan::Ring { .. });
+        let default = if rereadable || is_ring {
             AcknowledgmentLevel::Delivered
         } else {
             AcknowledgmentLevel::Durable
         };
         let level = self.acknowledge.unwrap_or(default);
-        if ring && level == AcknowledgmentLevel::Durable {
+        if is_ring && level == AcknowledgmentLevel::Durable {
             // I1: data that is only in memory is not durable.
             report.error(
                 "/workflow/buffer/type",
@@ -273,12 +273,12 @@ impl SinkRequirements {
             DeliveryGuarantee::Transactional,
         ];
         let repeats = repeats.map(|value| (repeats_name(value), value));
-        let read = Self {
+        let requirements = Self {
             confirms: require.one_of("confirms", &confirms, report),
             repeats: require.one_of("repeats", &repeats, report),
         };
         require.check_unread_keys(&UnparsedKeys::NONE, report);
-        read
+        requirements
     }
 
     /// Rejects a sink that does not meet the requirements.

@@ -156,18 +156,19 @@ fn parse_tests(
     report: &mut ValidationReport,
 ) -> Result<(Vec<WorkflowTestCase>, CompiledGraph, Vec<Text>), ConfigProblems> {
     let sinks: Vec<Text> = plan.written().map(|sink| sink.id.clone()).collect();
-    let at = section.at(TESTS);
-    let listed = section.sections(TESTS, report).unwrap_or_default();
-    if listed.len() > TESTS_MAX {
+    let pointer = section.pointer_to(TESTS);
+    let test_sections = section.sections(TESTS, report).unwrap_or_default();
+    if test_sections.len() > TESTS_MAX {
         let message = format!(
             "found {} tests, but a workflow can have at most {TESTS_MAX}",
-            listed.len()
+            test_sections.len()
         );
-        report.error(at, message);
+        report.error(pointer, message);
     }
     let graph = CompiledGraph::compile(&plan.graph, GraphTarget::Sinks(&sinks))?;
-    let listed = listed.into_iter().flatten();
-    let cases = listed.filter_map(|mut section| parse_test(&mut section, &sinks, &graph, report));
+    let test_sections = test_sections.into_iter().flatten();
+    let cases =
+        test_sections.filter_map(|mut section| parse_test(&mut section, &sinks, &graph, report));
     let cases: Vec<WorkflowTestCase> = cases.collect();
     Ok((cases, graph, sinks))
 }
@@ -182,11 +183,11 @@ fn parse_test(
     let name = section.required("name", report).map(str::to_owned);
     let single = section.section("message", report);
     let has_many = section.value("messages").is_some();
-    let many = has_many.then(|| section.sections("messages", report));
-    let many = many.flatten().unwrap_or_default();
+    let listed = has_many.then(|| section.sections("messages", report));
+    let listed = listed.flatten().unwrap_or_default();
     let inputs: Vec<_> = single
         .into_iter()
-        .chain(many.into_iter().flatten())
+        .chain(listed.into_iter().flatten())
         .collect();
     if inputs.is_empty() {
         report.error(
@@ -195,27 +196,30 @@ fn parse_test(
         );
         return None;
     }
-    let messages = inputs.into_iter().zip(1..).map(|(mut inputs, nth)| {
+    let messages = inputs.into_iter().zip(1..).map(|(mut inputs, number)| {
         let mut message = parse_message(&mut inputs, report)?;
         if message.id.is_empty() {
-            message.id = format!("test-{nth}").into();
+            message.id = format!("test-{number}").into();
         }
         Some(message)
     });
     let messages: Vec<_> = messages.collect();
     let dead_letter = section.text("dead_letter", report).map(str::to_owned);
-    let responses = section.map("answers", report).unwrap_or_default();
-    answers::check(&responses, &section.at("answers"), graph, report);
+    let stubs = section.map("answers", report).unwrap_or_default();
+    answers::check(&stubs, &section.pointer_to("answers"), graph, report);
     let mut expected = BTreeMap::new();
-    let at = section.at("expect");
+    let expect_pointer = section.pointer_to("expect");
     for (sink, payloads) in section.map("expect", report).unwrap_or_default() {
-        let at = format!("{at}/{}", crate::plan::escape(&sink));
-        if !sinks.iter().any(|known| **known == *sink) {
-            report.error(at, format!("unknown sink `{sink}`"));
+        let expect_pointer = format!("{expect_pointer}/{}", crate::plan::escape(&sink));
+        if !sinks.iter().any(|id| **id == *sink) {
+            report.error(expect_pointer, format!("unknown sink `{sink}`"));
             continue;
         }
         let Value::Array(payloads) = payloads else {
-            report.error(at, "must be an array of payloads; use `[]` to expect none");
+            report.error(
+                expect_pointer,
+                "must be an array of payloads; use `[]` to expect none",
+            );
             continue;
         };
         expected.insert(Text::from(sink), payloads);
@@ -230,7 +234,7 @@ fn parse_test(
         pointer,
         messages: messages.into_iter().collect::<Option<_>>()?,
         expected,
-        answers: responses,
+        answers: stubs,
         dead_letter,
     })
 }
@@ -249,7 +253,7 @@ fn parse_message(
     let metadata = section.map("metadata", report).unwrap_or_default();
     let time = time.map(|time| time.parse::<jiff::Timestamp>());
     if let Some(Err(error)) = &time {
-        report.error(section.at("time"), error.to_string());
+        report.error(section.pointer_to("time"), error.to_string());
     }
     section.check_unread_keys(&UnparsedKeys::NONE, report);
     if payload.is_none() && before.is_none() {
@@ -307,7 +311,11 @@ fn run(case: &WorkflowTestCase, graph: &CompiledGraph, sinks: &[Text]) -> Vec<St
         None if !reasons.is_empty() => {
             failures.push(format!("unexpected dead letter: {}", reasons.join("; ")));
         }
-        Some(part) if !reasons.iter().any(|reason| reason.contains(part.as_str())) => {
+        Some(fragment)
+            if !reasons
+                .iter()
+                .any(|reason| reason.contains(fragment.as_str())) =>
+        {
             failures.push(if reasons.is_empty() {
                 "expected a dead letter, but there was none".to_owned()
             } else {
@@ -319,9 +327,9 @@ fn run(case: &WorkflowTestCase, graph: &CompiledGraph, sinks: &[Text]) -> Vec<St
         }
         _ => {}
     }
-    for (at, sink) in sinks.iter().enumerate() {
+    for (index, sink) in sinks.iter().enumerate() {
         let expected = case.expected.get(sink).map_or(&[][..], Vec::as_slice);
-        let actual = out.by_sink.get(at).map_or(&[][..], Vec::as_slice);
+        let actual = out.by_sink.get(index).map_or(&[][..], Vec::as_slice);
         if actual.len() != expected.len() {
             let first = actual.first().map_or_else(String::new, |first| {
                 format!(", starting with `{}`", preview(&first.payload))
@@ -352,16 +360,16 @@ fn run(case: &WorkflowTestCase, graph: &CompiledGraph, sinks: &[Text]) -> Vec<St
 fn evaluate_test(
     case: &WorkflowTestCase,
     graph: &CompiledGraph,
-    sinks: usize,
+    sink_count: usize,
     out: &mut EvaluationOutput,
 ) -> Vec<String> {
     let operators = graph.stateful_operators();
-    let all = SinkSet::all(sinks + operators.len());
+    let all_sinks = SinkSet::all(sink_count + operators.len());
     let mut boundaries = InputBoundaries::default();
     for message in &case.messages {
         graph.enter(
             GraphInput::raw(message.clone()),
-            all,
+            all_sinks,
             out,
             &mut SilentObserver,
         );
@@ -374,17 +382,22 @@ fn evaluate_test(
         let inputs = out.by_sink.get_mut(*index).map(std::mem::take);
         let mut emitted = Vec::new();
         let ends = boundaries.ends_at(*index);
-        for (at, message) in inputs.unwrap_or_default().into_iter().enumerate() {
+        for (position, message) in inputs.unwrap_or_default().into_iter().enumerate() {
             if let Err(error) = simulator.process_part(message) {
                 rejections.push(error.reason);
             }
-            if ends.contains(&(at + 1)) {
+            if ends.contains(&(position + 1)) {
                 emitted.extend(simulator.end_input_message());
             }
         }
         emitted.extend(simulator.finish());
         for message in emitted {
-            graph.enter(GraphInput::decoded(message), all, out, &mut SilentObserver);
+            graph.enter(
+                GraphInput::decoded(message),
+                all_sinks,
+                out,
+                &mut SilentObserver,
+            );
             boundaries.record(out);
         }
     }

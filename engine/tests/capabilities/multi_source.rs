@@ -9,8 +9,12 @@ use crate::kit::{edge, node, push_source};
 struct PullWithWebhookFactory(ScriptedSource);
 
 impl SourceFactory for PullWithWebhookFactory {
-    fn open(&self, at: Option<Position>, cx: SourceContext) -> OpenFuture<'_, Box<dyn Source>> {
-        self.0.open(at, cx)
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> OpenFuture<'_, Box<dyn Source>> {
+        self.0.open(position, cx)
     }
 
     fn probe(&self) -> OpenFuture<'_, ()> {
@@ -78,7 +82,7 @@ async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
         tokio::spawn(async move { ingress.submit(messages).await.unwrap() })
     };
     let pushed = push(0, 5);
-    wait_until("it is ingested", || workflow.status().next == 125).await;
+    wait_until("the push is ingested", || workflow.status().next == 125).await;
     assert_eq!(sink.count(), 0, "the transaction is still open");
     source.push(source_batch(rest, position_at(250)));
     pushed.await.unwrap();
@@ -89,7 +93,7 @@ async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
     // Pushed messages are not part of a transaction, so the batch limit of 100 applies.
     sink.set_paused(true);
     let pushed = push(5, 350);
-    wait_until("it is ingested", || workflow.status().next == 605).await;
+    wait_until("the push is ingested", || workflow.status().next == 605).await;
     sink.set_paused(false);
     pushed.await.unwrap();
     assert!(batches()[1..].iter().all(|count| *count <= 100));

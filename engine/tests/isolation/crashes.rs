@@ -42,9 +42,9 @@ async fn i13_a_record_that_aborts_the_process_in_a_sink_is_quarantined_alone() {
     let crashes = (0..12).position(|_| child.output().unwrap().status.success());
     assert!(crashes.is_some_and(|crashes| crashes >= 4), "{crashes:?}");
 
-    let out = std::fs::read_to_string(dir.path().join("out")).unwrap();
+    let output = std::fs::read_to_string(dir.path().join("out")).unwrap();
     for id in (0..20).map(|id| id.to_string()) {
-        assert_eq!(out.lines().any(|line| line == id), id != POISON, "{id}");
+        assert_eq!(output.lines().any(|line| line == id), id != POISON, "{id}");
     }
     let log = open_log(&dir.path().join("log"));
     let dead_letters = DeadLetterQueue::open(&log, "w")

@@ -37,7 +37,7 @@ async fn i13_dead_letters_apply_backpressure_across_restarts_until_replayed() {
         let is_trimmed = || {
             log.streams()
                 .iter()
-                .all(|s| s.name == "dlq/w" || s.bytes == 0)
+                .all(|stream| stream.name == "dlq/w" || stream.bytes == 0)
         };
         wait_until("only the dead letter remains", is_trimmed).await;
     }
@@ -55,8 +55,8 @@ async fn i13_dead_letters_apply_backpressure_across_restarts_until_replayed() {
     );
 
     sink.set_responder(|_| WriteAction::Write);
-    let all: Vec<_> = (0..accepted as u64).collect();
-    workflow.replay(&all).await.unwrap();
+    let seqs: Vec<_> = (0..accepted as u64).collect();
+    workflow.replay(&seqs).await.unwrap();
     wait_until("all are delivered", || sink.count() == accepted).await;
     wait_until("space is available", || {
         workflow.status().source.trouble.is_none()
@@ -72,27 +72,28 @@ async fn i13_ring_buffer_dead_letters_stop_at_default_quota_and_can_be_replayed(
     let engine = engine(Some(&Log::open(options).unwrap()));
     let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
     let source = MemorySource::new((0..100).map(|id| message(id, 100_000)));
-    let mut bad = plan("bad", pull_source(&source), vec![sink_plan("out", &sink)]);
-    bad.buffer = RING;
-    bad.sinks[0].delivery.batch.messages = 1;
-    let bad = engine.start(bad).await.unwrap();
+    let mut over_quota = plan("bad", pull_source(&source), vec![sink_plan("out", &sink)]);
+    over_quota.buffer = RING;
+    over_quota.sinks[0].delivery.batch.messages = 1;
+    let over_quota = engine.start(over_quota).await.unwrap();
     let is_at_quota = || {
-        bad.status()
+        over_quota
+            .status()
             .reason
             .is_some_and(|reason| reason.contains("quota"))
     };
-    wait_until("it is at its quota", is_at_quota).await;
+    wait_until("the workflow reaches its quota", is_at_quota).await;
 
     let sinks = vec![sink_plan("out", &MemorySink::new())];
-    let mut good = plan("good", push_source(), sinks);
-    good.acknowledge = AcknowledgmentLevel::Durable;
-    let good = engine.start(good).await.unwrap();
-    push(&good, message(0, 100_000)).await.unwrap();
+    let mut healthy = plan("good", push_source(), sinks);
+    healthy.acknowledge = AcknowledgmentLevel::Durable;
+    let healthy = engine.start(healthy).await.unwrap();
+    push(&healthy, message(0, 100_000)).await.unwrap();
 
     sink.set_responder(|_| WriteAction::Write);
-    let dlq = bad.dead_letters().unwrap();
+    let dlq = over_quota.dead_letters().unwrap();
     while sink.count() < 100 {
-        bad.replay(&[dlq.bounds().0]).await.unwrap();
+        over_quota.replay(&[dlq.bounds().0]).await.unwrap();
     }
     assert_eq!(dlq.count(), 0);
 }

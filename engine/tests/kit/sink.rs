@@ -33,7 +33,7 @@ type FailureScript = VecDeque<ErrorKind>;
 pub(crate) struct MemorySink {
     pub(crate) state: Arc<MemorySinkState>,
     spec: ConnectorSpec,
-    terms: SinkCapabilities,
+    capabilities: SinkCapabilities,
 }
 
 pub(crate) struct MemorySinkState {
@@ -82,12 +82,12 @@ impl MemorySink {
         Self {
             state: Arc::new(state),
             spec,
-            terms: SinkCapabilities::new(),
+            capabilities: SinkCapabilities::new(),
         }
     }
 
-    pub(crate) fn with_terms(mut self, terms: SinkCapabilities) -> Self {
-        self.terms = terms;
+    pub(crate) fn with_capabilities(mut self, capabilities: SinkCapabilities) -> Self {
+        self.capabilities = capabilities;
         self
     }
 
@@ -207,7 +207,7 @@ impl Sink for OpenMemorySink {
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         if self.state.flush_fails.swap(false, Ordering::SeqCst) {
-            let message = "it has lost what it had taken";
+            let message = "the unflushed messages were lost";
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
         self.state.events.lock().unwrap().push("flush");
@@ -234,7 +234,7 @@ impl SinkFactory for MemorySink {
     }
 
     fn terms(&self) -> SinkCapabilities {
-        self.terms
+        self.capabilities
     }
 
     fn open(&self, _cx: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {
@@ -250,7 +250,7 @@ impl SinkFactory for MemorySink {
 
     fn read_back(&self) -> OpenFuture<'_, Option<Box<dyn ReadBack>>> {
         Box::pin(async {
-            if self.terms.appends {
+            if self.capabilities.appends {
                 return Ok(None);
             }
             let reader: Box<dyn ReadBack> = Box::new(MemorySinkReader(self.clone()));
@@ -298,8 +298,8 @@ impl ReadBack for MemorySinkReader {
         limit: usize,
     ) -> Result<Vec<ReadBackMessage>, ConnectorError> {
         let rows = self.0.rows().into_iter();
-        let found = rows.filter(|(id, _)| id.starts_with(prefix) && **id > *after);
-        Ok(found
+        let matching = rows.filter(|(id, _)| id.starts_with(prefix) && **id > *after);
+        Ok(matching
             .map(|(id, payload)| ReadBackMessage::new(id, payload))
             .take(limit)
             .collect())

@@ -34,7 +34,7 @@ pub(crate) struct MemorySource {
 #[derive(Default)]
 pub(crate) struct MemorySourceState {
     messages: Mutex<Vec<Message>>,
-    ends: AtomicBool,
+    is_finite: AtomicBool,
     arrived: Notify,
     /// Every acknowledged index, in order.
     pub(crate) acknowledged: Mutex<Vec<u64>>,
@@ -52,7 +52,7 @@ impl MemorySource {
 
     /// Makes the source end after its last message.
     pub(crate) fn finite(self) -> Self {
-        self.state.ends.store(true, Ordering::SeqCst);
+        self.state.is_finite.store(true, Ordering::SeqCst);
         self.state.arrived.notify_waiters();
         self
     }
@@ -113,14 +113,14 @@ impl Source for OpenMemorySource {
                 .collect();
             if !messages.is_empty() {
                 for (index, message) in messages.iter_mut().enumerate() {
-                    let at = IndexPosition((from + index) as u64 + 1);
-                    message.position = Some(Position::encode(self.generation, &at));
+                    let index_position = IndexPosition((from + index) as u64 + 1);
+                    message.position = Some(Position::encode(self.generation, &index_position));
                 }
                 self.next += messages.len() as u64;
                 let position = Position::encode(self.generation, &IndexPosition(self.next));
                 return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
             }
-            if self.state.ends.load(Ordering::SeqCst) {
+            if self.state.is_finite.load(Ordering::SeqCst) {
                 return Ok(ReadOutcome::End);
             }
             arrived.await;
@@ -128,13 +128,13 @@ impl Source for OpenMemorySource {
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        let at = position.decode::<IndexPosition>()?.0;
-        self.state.acknowledged.lock().unwrap().push(at);
+        let index = position.decode::<IndexPosition>()?.0;
+        self.state.acknowledged.lock().unwrap().push(index);
         self.state
             .events
             .lock()
             .unwrap()
-            .push(format!("acknowledge {at}"));
+            .push(format!("acknowledge {index}"));
         Ok(())
     }
 

@@ -11,11 +11,11 @@ use crate::kit::{edge, node};
 
 impl ModelGraph {
     pub(super) fn document(&self) -> GraphDocument {
-        let edges = self.edges.iter().map(|item| -> EdgeDocument {
+        let edges = self.edges.iter().map(|model_edge| -> EdgeDocument {
             edge(
-                &self.nodes[item.from].id,
-                &self.nodes[item.to].id,
-                item.branch,
+                &self.nodes[model_edge.from].id,
+                &self.nodes[model_edge.to].id,
+                model_edge.branch,
             )
         });
         GraphDocument {
@@ -28,29 +28,29 @@ impl ModelGraph {
         }
     }
 
-    fn step_document(&self, item: &ModelStep) -> StepDocument {
-        let found = routing_config(&item.kind).or_else(|| transform_config(&item.kind));
-        let (kind, mut config) = found.unwrap_or_else(|| self.endpoint_config(&item.kind));
-        match item.on_error {
+    fn step_document(&self, step: &ModelStep) -> StepDocument {
+        let known_config = routing_config(&step.kind).or_else(|| transform_config(&step.kind));
+        let (kind, mut config) = known_config.unwrap_or_else(|| self.endpoint_config(&step.kind));
+        match step.on_error {
             ErrorPolicy::Fail => {}
             ErrorPolicy::Continue => config["on_error"] = "continue".into(),
             ErrorPolicy::Drop => config["on_error"] = "drop".into(),
         }
-        let reference = match item.kind {
+        let reference = match step.kind {
             ModelStepKind::Source => "in",
-            ModelStepKind::Sink => &item.id,
+            ModelStepKind::Sink => &step.id,
             _ => "",
         };
-        node(&item.id, kind, reference, config)
+        node(&step.id, kind, reference, config)
     }
 
-    fn endpoint_config(&self, work: &ModelStepKind) -> (&'static str, Value) {
+    fn endpoint_config(&self, step_kind: &ModelStepKind) -> (&'static str, Value) {
         let by = |is_grouped: bool| if is_grouped { json!(["k"]) } else { json!([]) };
-        match work {
+        match step_kind {
             ModelStepKind::Source => ("source", json!({})),
             ModelStepKind::Aggregate {
                 is_grouped,
-                frame,
+                windowing,
                 time,
                 is_live,
             } => {
@@ -62,7 +62,7 @@ impl ModelGraph {
                         {"function": "sum", "field": "n", "to": "sum"},
                         {"function": "max", "field": "k", "to": "of.max"}]
                 });
-                match frame {
+                match windowing {
                     ModelWindowing::Windows { size, step } => {
                         config["size"] = format!("{size}ms").into();
                         config["step"] = format!("{step}ms").into();
@@ -73,9 +73,9 @@ impl ModelGraph {
             }
             ModelStepKind::Collect { merges: true } => ("collect", json!({"merge": true})),
             ModelStepKind::Collect { merges: false } => ("collect", json!({"field": "items"})),
-            ModelStepKind::Count { is_grouped, adds } => {
+            ModelStepKind::Count { is_grouped, is_sum } => {
                 let mut config = json!({"by": by(*is_grouped), "to": "c"});
-                if *adds {
+                if *is_sum {
                     config["field"] = "n".into();
                 }
                 ("count", config)
@@ -87,16 +87,16 @@ impl ModelGraph {
                 left,
                 right,
                 within,
-                kind: alone,
+                kind: join_kind,
             } => {
-                let alone = match alone {
+                let join_kind = match join_kind {
                     ModelJoinKind::Inner => "inner",
                     ModelJoinKind::Left => "left",
                     ModelJoinKind::Outer => "outer",
                 };
                 let config = json!({
                     "left": self.nodes[*left].id, "right": self.nodes[*right].id, "on": ["k"], "to": "joined",
-                    "within": format!("{within}ms"), "kind": alone, "time": "at", "wait": "300d", "idle": "0s"
+                    "within": format!("{within}ms"), "kind": join_kind, "time": "at", "wait": "300d", "idle": "0s"
                 });
                 ("join", config)
             }
@@ -107,10 +107,10 @@ impl ModelGraph {
 }
 
 /// Returns the type and configuration of a step that only routes messages.
-fn routing_config(work: &ModelStepKind) -> Option<(&'static str, Value)> {
-    Some(match work {
-        ModelStepKind::Filter(test) => ("filter", test.config()),
-        ModelStepKind::Condition(test) => ("condition", test.config()),
+fn routing_config(step_kind: &ModelStepKind) -> Option<(&'static str, Value)> {
+    Some(match step_kind {
+        ModelStepKind::Filter(predicate) => ("filter", predicate.config()),
+        ModelStepKind::Condition(predicate) => ("condition", predicate.config()),
         ModelStepKind::Switch(cases) => {
             let cases = cases
                 .iter()
@@ -136,8 +136,8 @@ fn routing_config(work: &ModelStepKind) -> Option<(&'static str, Value)> {
 }
 
 /// Returns the type and configuration of a step that transforms messages.
-fn transform_config(work: &ModelStepKind) -> Option<(&'static str, Value)> {
-    Some(match work {
+fn transform_config(step_kind: &ModelStepKind) -> Option<(&'static str, Value)> {
+    Some(match step_kind {
         ModelStepKind::Set(fields) => {
             let literal = |text: String| serde_json::from_str::<Value>(&text).expect("JSON");
             let fields = fields.iter();

@@ -45,7 +45,7 @@ impl ModelMessage {
 /// A message that has reached a terminal step: a sink or a stateful operator.
 #[derive(Clone, Debug)]
 pub(super) struct ExpectedArrival {
-    pub(super) item: ModelMessage,
+    pub(super) message: ModelMessage,
     /// Step that the message came from.
     pub(super) from: usize,
     /// Input that the message derives from: the source or stateful operator that emitted it, and
@@ -56,7 +56,7 @@ pub(super) struct ExpectedArrival {
 /// A message that is expected to be dead-lettered.
 #[derive(Clone, Debug)]
 pub(super) struct ExpectedDeadLetter {
-    pub(super) item: ModelMessage,
+    pub(super) message: ModelMessage,
     /// Terminal step that the message would have reached.
     pub(super) terminal: usize,
 }
@@ -83,11 +83,11 @@ impl ExpectedOutput {
 
 impl ModelGraph {
     /// Returns the terminal steps that are reachable from a step.
-    fn reachable_terminals(&self, at: usize) -> BTreeSet<usize> {
-        if self.nodes[at].kind.is_terminal() {
-            return BTreeSet::from([at]);
+    fn reachable_terminals(&self, step: usize) -> BTreeSet<usize> {
+        if self.nodes[step].kind.is_terminal() {
+            return BTreeSet::from([step]);
         }
-        let edges = self.edges.iter().filter(|edge| edge.from == at);
+        let edges = self.edges.iter().filter(|edge| edge.from == step);
         edges
             .flat_map(|edge| self.reachable_terminals(edge.to))
             .collect()
@@ -102,50 +102,54 @@ impl ModelGraph {
     /// Propagates a message from one of a step's output branches.
     pub(super) fn propagate(
         &self,
-        (at, branch): (usize, &str),
-        item: &ModelMessage,
+        (step, branch): (usize, &str),
+        message: &ModelMessage,
         origin: (usize, usize),
         expected: &mut ExpectedOutput,
     ) {
-        let mut queue = VecDeque::from([(at, branch.to_owned(), item.clone())]);
+        let mut queue = VecDeque::from([(step, branch.to_owned(), message.clone())]);
         let mut failed = BTreeSet::new();
         while let Some((from, branch, current)) = queue.pop_front() {
             let edges = self.edges.iter();
-            let mut inner = Vec::new();
+            let mut next_steps = Vec::new();
             for edge in edges.filter(|edge| edge.from == from && edge.branch == branch) {
                 if self.nodes[edge.to].kind.is_terminal() {
-                    let item = current.clone();
-                    expected.arrivals[edge.to].push(ExpectedArrival { item, from, origin });
+                    let message = current.clone();
+                    expected.arrivals[edge.to].push(ExpectedArrival {
+                        message,
+                        from,
+                        origin,
+                    });
                 } else {
-                    inner.push(edge.to);
+                    next_steps.push(edge.to);
                 }
             }
-            for at in inner {
-                if matches!(self.nodes[at].kind, ModelStepKind::Approve) {
-                    let dead_letter = |end| ExpectedDeadLetter {
-                        item: current.clone(),
-                        terminal: end,
+            for step in next_steps {
+                if matches!(self.nodes[step].kind, ModelStepKind::Approve) {
+                    let dead_letter = |terminal| ExpectedDeadLetter {
+                        message: current.clone(),
+                        terminal,
                     };
                     expected
                         .dead_letters
-                        .extend(self.reachable_terminals(at).into_iter().map(dead_letter));
-                    expected.awaiting_approval.push((at, current.clone()));
+                        .extend(self.reachable_terminals(step).into_iter().map(dead_letter));
+                    expected.awaiting_approval.push((step, current.clone()));
                     continue;
                 }
-                match stateless::apply(&self.nodes[at].kind, &current) {
+                match stateless::apply(&self.nodes[step].kind, &current) {
                     Some(outputs) => {
                         let outputs = outputs
                             .into_iter()
-                            .map(|(branch, item)| (at, branch.to_owned(), item));
+                            .map(|(branch, message)| (step, branch.to_owned(), message));
                         queue.extend(outputs);
                     }
-                    None if self.has_branch(at, "error") => {
-                        queue.push_back((at, "error".to_owned(), current.clone()));
+                    None if self.has_branch(step, "error") => {
+                        queue.push_back((step, "error".to_owned(), current.clone()));
                     }
-                    None => match self.nodes[at].on_error {
-                        ErrorPolicy::Fail => failed.extend(self.reachable_terminals(at)),
+                    None => match self.nodes[step].on_error {
+                        ErrorPolicy::Fail => failed.extend(self.reachable_terminals(step)),
                         ErrorPolicy::Continue => {
-                            queue.push_back((at, String::new(), current.clone()));
+                            queue.push_back((step, String::new(), current.clone()));
                         }
                         ErrorPolicy::Drop => {}
                     },
@@ -153,16 +157,16 @@ impl ModelGraph {
             }
         }
         // A single dead letter covers all outputs of a message that a sink missed.
-        let dead_letters = failed.into_iter().map(|end| ExpectedDeadLetter {
-            item: item.clone(),
-            terminal: end,
+        let dead_letters = failed.into_iter().map(|terminal| ExpectedDeadLetter {
+            message: message.clone(),
+            terminal,
         });
         expected.dead_letters.extend(dead_letters);
     }
 
-    fn has_branch(&self, at: usize, branch: &str) -> bool {
+    fn has_branch(&self, step: usize, branch: &str) -> bool {
         let mut edges = self.edges.iter();
-        edges.any(|edge| edge.from == at && edge.branch == branch)
+        edges.any(|edge| edge.from == step && edge.branch == branch)
     }
 
     /// Predicts the outcome for all messages of a source that has ended. Each message is paired
@@ -172,27 +176,29 @@ impl ModelGraph {
         messages: impl Iterator<Item = (&'a ModelMessage, &'a Self)>,
     ) -> ExpectedOutput {
         let mut expected = ExpectedOutput::new(self);
-        for (at, (item, graph)) in messages.enumerate() {
-            graph.propagate((0, ""), item, (0, at), &mut expected);
+        for (step, (message, graph)) in messages.enumerate() {
+            graph.propagate((0, ""), message, (0, step), &mut expected);
         }
-        for (at, node) in self.nodes.iter().enumerate() {
+        for (step, node) in self.nodes.iter().enumerate() {
             if !node.kind.is_stateful() {
                 continue;
             }
-            let inputs = std::mem::take(&mut expected.arrivals[at]);
+            let inputs = std::mem::take(&mut expected.arrivals[step]);
             let (outputs, rejected) = stateful::run(&node.kind, &node.id, inputs);
-            for (index, (branch, item)) in outputs.into_iter().enumerate() {
-                if branch == "late" && !self.has_branch(at, branch) {
-                    expected
-                        .dead_letters
-                        .push(ExpectedDeadLetter { item, terminal: at });
+            for (index, (branch, message)) in outputs.into_iter().enumerate() {
+                if branch == "late" && !self.has_branch(step, branch) {
+                    expected.dead_letters.push(ExpectedDeadLetter {
+                        message,
+                        terminal: step,
+                    });
                 } else {
-                    self.propagate((at, branch), &item, (at, index), &mut expected);
+                    self.propagate((step, branch), &message, (step, index), &mut expected);
                 }
             }
-            let rejected = rejected
-                .into_iter()
-                .map(|item| ExpectedDeadLetter { item, terminal: at });
+            let rejected = rejected.into_iter().map(|message| ExpectedDeadLetter {
+                message,
+                terminal: step,
+            });
             expected.dead_letters.extend(rejected);
         }
         expected
@@ -202,6 +208,6 @@ impl ModelGraph {
     pub(super) fn sinks(&self) -> impl Iterator<Item = (usize, &str)> {
         let nodes = self.nodes.iter().enumerate();
         let sinks = nodes.filter(|(_, node)| matches!(node.kind, ModelStepKind::Sink));
-        sinks.map(|(at, node)| (at, &*node.id))
+        sinks.map(|(index, node)| (index, &*node.id))
     }
 }

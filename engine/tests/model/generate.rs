@@ -40,8 +40,8 @@ pub(super) fn graph(rng: &mut StdRng) -> ModelGraph {
         time_fields: vec!["at"],
         rng,
     };
-    let inner = generator.rng.random_range(0..8);
-    for _ in 0..inner {
+    let inner_steps = generator.rng.random_range(0..8);
+    for _ in 0..inner_steps {
         generator.add_inner();
     }
     generator.add_sinks();
@@ -52,14 +52,14 @@ pub(super) fn graph(rng: &mut StdRng) -> ModelGraph {
 /// stateful operators are left alone, because a test cannot observe when those operators emit.
 pub(super) fn mutate_graph(graph: &ModelGraph, rng: &mut StdRng) -> ModelGraph {
     let mut changed = graph.clone();
-    let follows_stateful = |at: usize| {
-        let mut nodes = (0..at).filter(|node| graph.nodes[*node].kind.is_stateful());
-        nodes.any(|node| graph.leads_to(node, at))
+    let follows_stateful = |index: usize| {
+        let mut nodes = (0..index).filter(|node| graph.nodes[*node].kind.is_stateful());
+        nodes.any(|node| graph.leads_to(node, index))
     };
-    let nodes = (1..graph.nodes.len()).filter(|at| !graph.nodes[*at].kind.is_terminal());
-    let nodes: Vec<usize> = nodes.filter(|at| !follows_stateful(*at)).collect();
-    if let Some(at) = nodes.choose(rng) {
-        let branches = graph.nodes[*at].kind.branches();
+    let nodes = (1..graph.nodes.len()).filter(|index| !graph.nodes[*index].kind.is_terminal());
+    let nodes: Vec<usize> = nodes.filter(|index| !follows_stateful(*index)).collect();
+    if let Some(index) = nodes.choose(rng) {
+        let branches = graph.nodes[*index].kind.branches();
         let mut generator = GraphGenerator {
             graph: graph.clone(),
             orders: Vec::new(),
@@ -70,7 +70,7 @@ pub(super) fn mutate_graph(graph: &ModelGraph, rng: &mut StdRng) -> ModelGraph {
         // The step may have an error edge.
         let kind = kinds
             .find(|kind| kind.branches() == branches && !matches!(kind, ModelStepKind::Approve));
-        changed.nodes[*at].kind = kind.expect("a node");
+        changed.nodes[*index].kind = kind.expect("a compatible step is generated");
     }
     changed
 }
@@ -88,7 +88,7 @@ impl GraphGenerator<'_> {
     /// Returns the output branches of all steps generated so far.
     fn branches(&self) -> Vec<(usize, &'static str)> {
         let nodes = self.graph.nodes.iter().enumerate();
-        let branches = nodes.flat_map(|(at, node)| {
+        let branches = nodes.flat_map(|(index, node)| {
             let mut branches = node.kind.branches();
             match node.kind {
                 ModelStepKind::Source | ModelStepKind::Sink | ModelStepKind::Approve => {}
@@ -100,7 +100,7 @@ impl GraphGenerator<'_> {
                 _ if node.on_error == ErrorPolicy::Fail => branches.push("error"),
                 _ => {}
             }
-            branches.into_iter().map(move |branch| (at, branch))
+            branches.into_iter().map(move |branch| (index, branch))
         });
         branches.collect()
     }
@@ -111,10 +111,10 @@ impl GraphGenerator<'_> {
         let count = if self.rng.random_bool(0.3) { 2 } else { 1 };
         let mut chosen = Vec::new();
         for _ in 0..count {
-            let at = self.rng.random_range(0..branches.len());
-            let at = at.max(self.rng.random_range(0..branches.len()));
-            if !chosen.contains(&branches[at]) {
-                chosen.push(branches[at]);
+            let index = self.rng.random_range(0..branches.len());
+            let index = index.max(self.rng.random_range(0..branches.len()));
+            if !chosen.contains(&branches[index]) {
+                chosen.push(branches[index]);
             }
         }
         chosen
@@ -139,14 +139,14 @@ impl GraphGenerator<'_> {
 
     fn add_inner(&mut self) {
         let from = self.pick_inputs();
-        let orders: Vec<ArrivalOrder> = from.iter().map(|(at, _)| self.orders[*at]).collect();
+        let orders: Vec<ArrivalOrder> = from.iter().map(|(index, _)| self.orders[*index]).collect();
         let order = if orders.iter().all(|order| *order == orders[0]) {
             orders[0]
         } else {
             ArrivalOrder::Unordered
         };
         let time = self.time_fields[from[0].0];
-        let at = self.graph.nodes.len();
+        let index = self.graph.nodes.len();
         let kind = if self.rng.random_bool(0.3) {
             self.stateful_step(order, &from, time)
         } else {
@@ -163,12 +163,12 @@ impl GraphGenerator<'_> {
         });
         self.orders.push(match kind {
             ModelStepKind::Count { .. } | ModelStepKind::Deduplicate { .. } => {
-                ArrivalOrder::OutputOf(at)
+                ArrivalOrder::OutputOf(index)
             }
             _ if kind.is_stateful() => ArrivalOrder::Unordered,
             _ => order,
         });
-        self.add(format!("n{at}"), kind, on_error, &from);
+        self.add(format!("n{index}"), kind, on_error, &from);
     }
 
     /// Generates a stateful operator. Order-sensitive operators are only used where the input order
@@ -179,9 +179,9 @@ impl GraphGenerator<'_> {
         from: &[(usize, &'static str)],
         time: &'static str,
     ) -> ModelStepKind {
-        let (is_grouped, adds) = (self.rng.random_bool(0.7), self.rng.random_bool(0.5));
+        let (is_grouped, is_sum) = (self.rng.random_bool(0.7), self.rng.random_bool(0.5));
         match self.rng.random_range(0..6) {
-            0 if order != ArrivalOrder::Unordered => ModelStepKind::Count { is_grouped, adds },
+            0 if order != ArrivalOrder::Unordered => ModelStepKind::Count { is_grouped, is_sum },
             1 if order != ArrivalOrder::Unordered => ModelStepKind::Deduplicate { is_grouped },
             2 if self.rng.random_bool(0.5) => ModelStepKind::Collect {
                 merges: self.rng.random_bool(0.5),
@@ -201,7 +201,7 @@ impl GraphGenerator<'_> {
             },
             _ => ModelStepKind::Aggregate {
                 is_grouped,
-                frame: self.windowing(),
+                windowing: self.windowing(),
                 time,
                 is_live: order != ArrivalOrder::Unordered
                     && time == "at"
@@ -310,14 +310,16 @@ impl GraphGenerator<'_> {
 pub(super) fn end_early(graph: &ModelGraph, messages: &mut [ModelMessage], rng: &mut StdRng) {
     // Which messages are late for a closed session would depend on their order.
     let is_order_dependent = |node: &ModelStep| match node.kind {
-        ModelStepKind::Aggregate { frame, is_live, .. } => {
-            matches!(frame, ModelWindowing::Sessions { .. }) && !is_live
-        }
+        ModelStepKind::Aggregate {
+            windowing, is_live, ..
+        } => matches!(windowing, ModelWindowing::Sessions { .. }) && !is_live,
         _ => false,
     };
     if rng.random_bool(0.4) && !graph.nodes.iter().any(is_order_dependent) {
         let first = rng.random_range(0..messages.len());
-        messages[first..].iter_mut().for_each(|item| item.round = 1);
+        messages[first..]
+            .iter_mut()
+            .for_each(|message| message.round = 1);
     }
 }
 
@@ -345,8 +347,8 @@ fn payload(index: i64, rng: &mut StdRng) -> ModelJson {
     let mut fields = Vec::new();
     let field = |name: &str, value: ModelJson| (name.to_owned(), value);
     if rng.random_bool(0.9) {
-        let at = NOON + index * MESSAGE_INTERVAL_MS;
-        fields.push(field("at", ModelJson::number(at)));
+        let position = NOON + index * MESSAGE_INTERVAL_MS;
+        fields.push(field("at", ModelJson::number(position)));
     }
     if rng.random_bool(0.9) {
         fields.push(field("k", group(rng)));
@@ -388,8 +390,8 @@ fn payload(index: i64, rng: &mut StdRng) -> ModelJson {
         }
     }
     // Shuffles the keys so that their order cannot be reconstructed by sorting.
-    for at in (1..fields.len()).rev() {
-        fields.swap(at, rng.random_range(0..=at));
+    for position in (1..fields.len()).rev() {
+        fields.swap(position, rng.random_range(0..=position));
     }
     ModelJson::Object(fields)
 }

@@ -70,7 +70,7 @@ pub(super) enum ModelStepKind {
     Approve,
     Aggregate {
         is_grouped: bool,
-        frame: ModelWindowing,
+        windowing: ModelWindowing,
         time: &'static str,
         /// Whether windows close while messages are still arriving.
         is_live: bool,
@@ -78,7 +78,7 @@ pub(super) enum ModelStepKind {
     /// Counts messages, or sums `n`.
     Count {
         is_grouped: bool,
-        adds: bool,
+        is_sum: bool,
     },
     /// Deduplicates by `k` or by message ID.
     Deduplicate {

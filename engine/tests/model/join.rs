@@ -17,22 +17,24 @@ pub(super) fn join(
 ) -> (BranchOutputs, Vec<ModelMessage>) {
     let mut rows = [Vec::new(), Vec::new()];
     let (mut outputs, mut rejected) = (Vec::new(), Vec::new());
-    for ExpectedArrival { item, from, .. } in inputs {
-        match event_time(&item, "at").zip(group_key(&item, true)) {
-            Some((at, _)) if at <= *watermark => outputs.push(("late", item)),
-            Some(time_and_key) => rows[usize::from(from != left)].push((time_and_key, item, false)),
-            None => rejected.push(item),
+    for ExpectedArrival { message, from, .. } in inputs {
+        match event_time(&message, "at").zip(group_key(&message, true)) {
+            Some((time, _)) if time <= *watermark => outputs.push(("late", message)),
+            Some(time_and_key) => {
+                rows[usize::from(from != left)].push((time_and_key, message, false));
+            }
+            None => rejected.push(message),
         }
     }
-    let last = rows.iter().flatten().map(|((at, _), _, _)| *at).max();
-    *watermark = last.unwrap_or(i64::MIN).max(*watermark);
+    let latest = rows.iter().flatten().map(|((time, _), _, _)| *time).max();
+    *watermark = latest.unwrap_or(i64::MIN).max(*watermark);
     let [mut lefts, mut rights] = rows;
-    for ((at, group), left_row, left_matched) in &mut lefts {
-        for ((other_at, other_group), other, right_matched) in &mut rights {
-            if group == other_group && (*at - *other_at).abs() <= within {
+    for ((time, group), left_row, left_matched) in &mut lefts {
+        for ((right_time, right_group), right_row, right_matched) in &mut rights {
+            if group == right_group && (*time - *right_time).abs() <= within {
                 (*left_matched, *right_matched) = (true, true);
-                let id = format!("{}/{}", left_row.id, other.id);
-                let json = other.json.clone().unwrap_or(ModelJson::Null);
+                let id = format!("{}/{}", left_row.id, right_row.id);
+                let json = right_row.json.clone().unwrap_or(ModelJson::Null);
                 outputs.push((
                     "",
                     ModelMessage {
@@ -46,21 +48,21 @@ pub(super) fn join(
     let lefts = lefts
         .into_iter()
         .filter(|row| !row.2 && kind != ModelJoinKind::Inner);
-    outputs.extend(lefts.map(|(_, item, _)| ("", joined(item, ModelJson::Null))));
+    outputs.extend(lefts.map(|(_, message, _)| ("", joined(message, ModelJson::Null))));
     let rights = rights
         .into_iter()
         .filter(|row| !row.2 && kind == ModelJoinKind::Outer);
-    outputs.extend(rights.map(|(_, mut item, _)| {
-        let json = item.json.replace(ModelJson::Object(Vec::new()));
-        ("", joined(item, json.unwrap_or(ModelJson::Null)))
+    outputs.extend(rights.map(|(_, mut message, _)| {
+        let json = message.json.replace(ModelJson::Object(Vec::new()));
+        ("", joined(message, json.unwrap_or(ModelJson::Null)))
     }));
     (outputs, rejected)
 }
 
-fn joined(mut item: ModelMessage, other: ModelJson) -> ModelMessage {
-    item.is_changed = true;
-    if let Some(json) = &mut item.json {
-        json.set("joined", other);
+fn joined(mut message: ModelMessage, right: ModelJson) -> ModelMessage {
+    message.is_changed = true;
+    if let Some(json) = &mut message.json {
+        json.set("joined", right);
     }
-    item
+    message
 }

@@ -31,8 +31,8 @@ impl ModelJson {
         let Self::Object(fields) = self else {
             return None;
         };
-        let found = &fields.iter().find(|(existing, _)| existing == name)?.1;
-        rest.map_or(Some(found), |rest| found.get(rest))
+        let child = &fields.iter().find(|(existing, _)| existing == name)?.1;
+        rest.map_or(Some(child), |rest| child.get(rest))
     }
 
     /// Sets a field in place, or appends it if it is missing. Returns `false` if a non-object value
@@ -45,12 +45,12 @@ impl ModelJson {
         let Self::Object(fields) = self else {
             return false;
         };
-        let at = fields.iter().position(|(existing, _)| existing == name);
-        let at = at.unwrap_or_else(|| {
+        let index = fields.iter().position(|(existing, _)| existing == name);
+        let index = index.unwrap_or_else(|| {
             fields.push((name.to_owned(), Self::Null));
             fields.len() - 1
         });
-        let slot = &mut fields[at].1;
+        let slot = &mut fields[index].1;
         let Some(rest) = rest else {
             *slot = value;
             return true;
@@ -69,8 +69,8 @@ impl ModelJson {
             let inner = fields.iter_mut().find(|(existing, _)| existing == name)?;
             return inner.1.remove(rest);
         }
-        let at = fields.iter().position(|(existing, _)| existing == path)?;
-        Some(fields.remove(at).1)
+        let index = fields.iter().position(|(existing, _)| existing == path)?;
+        Some(fields.remove(index).1)
     }
 
     /// Deep-merges another value into this one.
@@ -100,8 +100,8 @@ impl ModelJson {
         match self {
             Self::Array(items) => {
                 out.push('[');
-                for (at, item) in items.iter().enumerate() {
-                    out.push_str(if at > 0 { "," } else { "" });
+                for (index, item) in items.iter().enumerate() {
+                    out.push_str(if index > 0 { "," } else { "" });
                     out.push_str(space(rng));
                     item.write_randomized(rng, out);
                 }
@@ -109,8 +109,8 @@ impl ModelJson {
             }
             Self::Object(fields) => {
                 out.push('{');
-                for (at, (name, value)) in fields.iter().enumerate() {
-                    out.push_str(if at > 0 { "," } else { "" });
+                for (index, (name, value)) in fields.iter().enumerate() {
+                    out.push_str(if index > 0 { "," } else { "" });
                     out.push_str(space(rng));
                     out.push_str(&Self::text(name.as_str()).to_string());
                     out.push(':');
@@ -149,14 +149,14 @@ impl Display for ModelJson {
                 f.write_char('"')
             }
             Self::Array(items) => {
-                for (at, item) in items.iter().enumerate() {
-                    write!(f, "{}{item}", if at > 0 { ',' } else { '[' })?;
+                for (index, item) in items.iter().enumerate() {
+                    write!(f, "{}{item}", if index > 0 { ',' } else { '[' })?;
                 }
                 f.write_str(if items.is_empty() { "[]" } else { "]" })
             }
             Self::Object(fields) => {
-                for (at, (name, value)) in fields.iter().enumerate() {
-                    let prefix = if at > 0 { ',' } else { '{' };
+                for (index, (name, value)) in fields.iter().enumerate() {
+                    let prefix = if index > 0 { ',' } else { '{' };
                     write!(f, "{prefix}{}:{value}", Self::Text(name.clone()))?;
                 }
                 f.write_str(if fields.is_empty() { "{}" } else { "}" })

@@ -58,7 +58,7 @@ struct SimulatedCluster {
     current: u64,
     epoch: Cell<u64>,
     /// First epoch of the current node's ownership.
-    since: u64,
+    owner_since_epoch: u64,
 }
 
 impl SimulatedCluster {
@@ -67,7 +67,7 @@ impl SimulatedCluster {
             store: MemoryCheckpointStore::default(),
             current: 0,
             epoch: Cell::new(0),
-            since: 1,
+            owner_since_epoch: 1,
         }
     }
 }
@@ -86,10 +86,10 @@ pub(super) enum ShutdownMode {
 impl ModelScenario {
     pub(super) fn new(graph: ModelGraph, messages: Vec<ModelMessage>, rng: &mut StdRng) -> Self {
         // In a failover scenario, some messages are held back and arrive later.
-        let nodes = rng.random_bool(0.3).then(SimulatedCluster::new);
-        let divisor = if nodes.is_some() { 4 } else { 1 };
-        let first = round_messages(&messages, 0).count() / divisor;
-        let source = MemorySource::new(round_messages(&messages, 0).take(first));
+        let cluster = rng.random_bool(0.3).then(SimulatedCluster::new);
+        let divisor = if cluster.is_some() { 4 } else { 1 };
+        let initial_count = round_messages(&messages, 0).count() / divisor;
+        let source = MemorySource::new(round_messages(&messages, 0).take(initial_count));
         source
             .state
             .batch_size
@@ -113,12 +113,12 @@ impl ModelScenario {
         });
         let mut plan = plan("w", pull_source(&source), plans.collect());
         plan.graph = graph.document();
-        if nodes.is_none() && rng.random_bool(0.5) {
+        if cluster.is_none() && rng.random_bool(0.5) {
             plan.acknowledge = AcknowledgmentLevel::Durable;
         }
         for (sink, behavior) in sinks.iter().zip(&behaviors) {
-            let mut nodes = plan.graph.nodes.iter_mut();
-            if let Some(node) = nodes.find(|node| node.id == *sink && behavior.lanes > 1) {
+            let mut cluster = plan.graph.nodes.iter_mut();
+            if let Some(node) = cluster.find(|node| node.id == *sink && behavior.lanes > 1) {
                 node.config
                     .insert("lanes".to_owned(), behavior.lanes.into());
                 node.config.insert("shard_key".to_owned(), "key".into());
@@ -133,7 +133,7 @@ impl ModelScenario {
             plan,
             source,
             opened: 0,
-            cluster: nodes,
+            cluster,
             orphaned_dead_letters: Vec::new(),
         }
     }
@@ -145,17 +145,17 @@ impl ModelScenario {
 
     /// Adds up to the given number of first-round messages to the source.
     fn feed_source(&self, max_messages: usize) {
-        let seen = self.source.count();
+        let already_added = self.source.count();
         self.source.add(
             round_messages(&self.messages, 0)
-                .skip(seen)
+                .skip(already_added)
                 .take(max_messages),
         );
     }
 
     /// Opens the log of the node that runs the workflow.
     fn log(&self, dir: &Path) -> Log {
-        let current = self.cluster.as_ref().map_or(0, |nodes| nodes.current);
+        let current = self.cluster.as_ref().map_or(0, |cluster| cluster.current);
         open_log(&dir.join(current.to_string()))
     }
 
@@ -166,9 +166,9 @@ impl ModelScenario {
             let dlq = list_all(&dlq).map_err(|error| error.to_string())?;
             self.orphaned_dead_letters.extend(dlq);
         }
-        if let Some(nodes) = &mut self.cluster {
-            nodes.current += 1;
-            nodes.since = nodes.epoch.get() + 1;
+        if let Some(cluster) = &mut self.cluster {
+            cluster.current += 1;
+            cluster.owner_since_epoch = cluster.epoch.get() + 1;
         }
         Ok(())
     }
@@ -177,21 +177,21 @@ impl ModelScenario {
         let plan = self.plan.clone();
         let started = match &self.cluster {
             None => engine.start(plan).await,
-            Some(nodes) => {
-                let epoch = nodes.epoch.get() + 1;
-                nodes.epoch.set(epoch);
-                let ownership = nodes.store.ownership(epoch, nodes.since);
+            Some(cluster) => {
+                let epoch = cluster.epoch.get() + 1;
+                cluster.epoch.set(epoch);
+                let ownership = cluster.store.ownership(epoch, cluster.owner_since_epoch);
                 engine.start_owned(plan, ownership).await
             }
         };
-        started.map_err(|error| format!("it does not start: {error}"))
+        started.map_err(|error| format!("the workflow failed to start: {error}"))
     }
 
     async fn run_to_completion(&self, engine: &Engine) -> Result<(), String> {
         let workflow = self.start(engine).await?;
         match wait_for_end(&workflow).await? {
             WorkflowOutcome::Completed => Ok(()),
-            other => Err(format!("it ends as {other:?}")),
+            other => Err(format!("the workflow ended as {other:?}")),
         }
     }
 
@@ -209,25 +209,25 @@ impl ModelScenario {
     /// Records that the current graph applies from the position at which the source was opened.
     fn record_graph_version(&mut self) {
         let events = self.source.events().into_iter();
-        let opened = events.filter_map(|event| event.strip_prefix("open ")?.parse().ok());
-        let opened: Vec<usize> = opened.collect();
-        let seen = self.opened;
-        self.opened = opened.len();
-        if let Some(first) = opened.get(seen) {
+        let open_positions = events.filter_map(|event| event.strip_prefix("open ")?.parse().ok());
+        let open_positions: Vec<usize> = open_positions.collect();
+        let previous_opens = self.opened;
+        self.opened = open_positions.len();
+        if let Some(first) = open_positions.get(previous_opens) {
             self.graphs.push((*first, self.graph.clone()));
         }
     }
 
     /// Returns the model's prediction for all messages.
     pub(super) fn predict(&self) -> ExpectedOutput {
-        let graph_for = |at: usize| {
+        let graph_for = |index: usize| {
             let mut graphs = self.graphs.iter().rev();
-            let found = graphs.find(|(first, _)| *first <= at);
-            found.map_or(&self.graph, |(_, graph)| graph)
+            let version = graphs.find(|(first, _)| *first <= index);
+            version.map_or(&self.graph, |(_, graph)| graph)
         };
         let messages = self.messages.iter().enumerate();
         self.graph
-            .predict(messages.map(|(at, item)| (item, graph_for(at))))
+            .predict(messages.map(|(index, message)| (message, graph_for(index))))
     }
 
     /// Runs the workflow for a while, stops it, and optionally fails over to another node.
@@ -246,7 +246,7 @@ impl ModelScenario {
         let targets = self.targets.iter();
         targets.for_each(|target| target.set_may_hang(may_hang));
         let runtime = runtime();
-        let ended = runtime.block_on(with_ticking_clock(async {
+        let result = runtime.block_on(with_ticking_clock(async {
             let workflow = self.start(&engine(Some(&log))).await?;
             if self.can_fail_over() {
                 // Long enough for one or more savepoints.
@@ -278,7 +278,7 @@ impl ModelScenario {
         }
         log.close().map_err(|error| error.to_string())?;
         self.record_graph_version();
-        ended
+        result
     }
 
     /// Runs the workflow to completion and checks its output, then replays the dead letters and
@@ -292,13 +292,13 @@ impl ModelScenario {
         runtime.block_on(with_ticking_clock(self.run_to_completion(&engine)))?;
         self.record_graph_version();
         self.source.add(round_messages(&self.messages, 1));
-        if self.messages.iter().any(|item| item.round == 1) {
+        if self.messages.iter().any(|message| message.round == 1) {
             runtime.block_on(with_ticking_clock(self.run_to_completion(&engine)))?;
             self.record_graph_version();
         }
         let expected = self.predict();
         let comparison = ModelComparison {
-            world: self,
+            scenario: self,
             expected: &expected,
             has_crashed: may_repeat,
         };
@@ -327,19 +327,25 @@ impl ModelScenario {
 /// Returns all dead letters, listing them page by page.
 fn list_all(dlq: &DeadLetterQueue) -> Result<Vec<DeadLetter>, DeadLetterError> {
     let (mut from, end) = dlq.bounds();
-    let mut all = Vec::new();
+    let mut dead_letters = Vec::new();
     while from < end {
-        all.extend(dlq.list(from, 1000)?);
-        from = all.last().map_or(end, |dead_letter| dead_letter.seq + 1);
+        dead_letters.extend(dlq.list(from, 1000)?);
+        from = dead_letters
+            .last()
+            .map_or(end, |dead_letter| dead_letter.seq + 1);
     }
-    Ok(all)
+    Ok(dead_letters)
 }
 
 /// Returns the messages that the source emits before its first (`round` 0) or second (`round` 1)
 /// end.
 fn round_messages(messages: &[ModelMessage], round: usize) -> impl Iterator<Item = Message> {
-    let messages = messages.iter().filter(move |item| item.round == round);
-    messages.map(|item| Message::new(item.id.clone(), item.text.clone()).with_key(item.key.clone()))
+    let messages = messages
+        .iter()
+        .filter(move |message| message.round == round);
+    messages.map(|message| {
+        Message::new(message.id.clone(), message.text.clone()).with_key(message.key.clone())
+    })
 }
 
 fn random_behavior(rng: &mut StdRng) -> SinkBehavior {
@@ -370,8 +376,8 @@ async fn with_ticking_clock<T>(future: impl Future<Output = T>) -> T {
         }
     };
     tokio::select! {
-        done = future => done,
-        () = ticks => unreachable!("time has no end"),
+        output = future => output,
+        () = ticks => unreachable!("the ticking loop never ends"),
     }
 }
 
@@ -381,7 +387,7 @@ fn runtime() -> tokio::runtime::Runtime {
         .enable_all()
         .start_paused(true)
         .build()
-        .expect("runtime")
+        .expect("the runtime builds")
 }
 
 async fn wait_for_end(workflow: &Workflow) -> Result<WorkflowOutcome, String> {
@@ -392,7 +398,7 @@ async fn wait_for_end(workflow: &Workflow) -> Result<WorkflowOutcome, String> {
         }
     };
     tokio::select! {
-        ended = workflow.ended() => Ok(ended),
-        () = timeout => Err(format!("it never ends: {:?}", workflow.status())),
+        outcome = workflow.ended() => Ok(outcome),
+        () = timeout => Err(format!("the workflow never ended: {:?}", workflow.status())),
     }
 }

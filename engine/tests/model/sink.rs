@@ -35,10 +35,10 @@ pub(super) struct SinkBehavior {
 impl SinkBehavior {
     /// Returns whether the sink permanently rejects a message.
     pub(super) fn rejects(&self, id: &str) -> bool {
-        let sum = id.bytes().fold(7_u64, |sum, byte| {
-            sum.wrapping_mul(31).wrapping_add(byte.into())
+        let hash = id.bytes().fold(7_u64, |hash, byte| {
+            hash.wrapping_mul(31).wrapping_add(byte.into())
         });
-        self.reject_one_in > 0 && sum % self.reject_one_in == 0
+        self.reject_one_in > 0 && hash % self.reject_one_in == 0
     }
 }
 
@@ -59,7 +59,7 @@ struct FaultyTargetState {
     faults_left: Mutex<u32>,
     received: Mutex<Vec<ReceivedRecord>>,
     /// Whether writes may hang forever.
-    hangs: AtomicBool,
+    may_hang: AtomicBool,
     /// Whether rejections are turned off.
     accepts_all: AtomicBool,
     /// Whether a response was lost, which causes duplicates.
@@ -73,14 +73,14 @@ impl FaultyTarget {
             rng: Mutex::new(rng),
             faults_left: Mutex::new(behavior.faults),
             received: Mutex::default(),
-            hangs: AtomicBool::default(),
+            may_hang: AtomicBool::default(),
             accepts_all: AtomicBool::default(),
             lost_response: AtomicBool::default(),
         }))
     }
 
-    pub(super) fn set_may_hang(&self, hangs: bool) {
-        self.0.hangs.store(hangs, Ordering::SeqCst);
+    pub(super) fn set_may_hang(&self, may_hang: bool) {
+        self.0.may_hang.store(may_hang, Ordering::SeqCst);
     }
 
     pub(super) fn stop_rejecting(&self) {
@@ -124,7 +124,7 @@ impl FaultyTargetState {
             1 => WriteFault::Error(ErrorKind::Unavailable),
             2 => WriteFault::Error(ErrorKind::Throttled),
             3 => WriteFault::LostResponse,
-            4 if self.hangs.load(Ordering::SeqCst) => WriteFault::Hang,
+            4 if self.may_hang.load(Ordering::SeqCst) => WriteFault::Hang,
             _ => WriteFault::PartialWrite,
         }
     }
@@ -213,18 +213,18 @@ impl SinkFactory for FaultyTarget {
     }
 
     fn terms(&self) -> SinkCapabilities {
-        let terms = SinkCapabilities::new();
+        let capabilities = SinkCapabilities::new();
         if self.0.behavior.lanes > 1 {
-            terms.with_parallel_lanes()
+            capabilities.with_parallel_lanes()
         } else {
-            terms
+            capabilities
         }
     }
 
     fn open(&self, _: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {
         Box::pin(async {
-            let open: Box<dyn Sink> = Box::new(OpenFaultyTarget(self.0.clone()));
-            Ok(open)
+            let sink: Box<dyn Sink> = Box::new(OpenFaultyTarget(self.0.clone()));
+            Ok(sink)
         })
     }
 

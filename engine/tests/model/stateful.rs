@@ -18,67 +18,67 @@ pub(super) type BranchOutputs = Vec<(&'static str, ModelMessage)>;
 /// Returns the messages that an operator has emitted and rejected by the time its source ends.
 pub(super) fn run(
     kind: &ModelStepKind,
-    node: &str,
+    step_id: &str,
     inputs: Vec<ExpectedArrival>,
 ) -> (BranchOutputs, Vec<ModelMessage>) {
     match kind {
         ModelStepKind::Aggregate {
             is_grouped,
-            frame,
+            windowing,
             time,
             ..
         } => {
             let items =
-                |inputs: Vec<ExpectedArrival>| inputs.into_iter().map(|arrival| arrival.item);
+                |inputs: Vec<ExpectedArrival>| inputs.into_iter().map(|arrival| arrival.message);
             let mut watermark = i64::MIN;
             in_rounds(inputs, |inputs| {
-                let windows = (*frame, &mut watermark);
-                windows::aggregate((node, *is_grouped, time), windows, items(inputs))
+                let windows = (*windowing, &mut watermark);
+                windows::aggregate((step_id, *is_grouped, time), windows, items(inputs))
             })
         }
-        ModelStepKind::Count { is_grouped, adds } => {
+        ModelStepKind::Count { is_grouped, is_sum } => {
             let mut sums = BTreeMap::new();
-            map_each(inputs, |mut item| {
+            map_each(inputs, |mut message| {
                 let sum = sums
-                    .entry(group_key(&item, *is_grouped)?)
+                    .entry(group_key(&message, *is_grouped)?)
                     .or_insert(ExactDecimal::default());
-                let increment = if *adds {
-                    ExactDecimal::parse(item.json.as_ref()?.get("n"))
+                let increment = if *is_sum {
+                    ExactDecimal::parse(message.json.as_ref()?.get("n"))
                         .ok()?
                         .unwrap_or_default()
                 } else {
                     ExactDecimal { units: 1, scale: 0 }
                 };
                 let next = sum.plus(increment);
-                item.json.as_mut()?.set("c", next.json()).then_some(())?;
+                message.json.as_mut()?.set("c", next.json()).then_some(())?;
                 *sum = next;
-                item.is_changed = true;
-                Some(("", item))
+                message.is_changed = true;
+                Some(("", message))
             })
         }
         ModelStepKind::Deduplicate { is_grouped } => {
             let mut seen = BTreeSet::new();
-            map_each(inputs, |item| {
+            map_each(inputs, |message| {
                 let key = if *is_grouped {
-                    group_key(&item, true)?
+                    group_key(&message, true)?
                 } else {
-                    item.id.clone()
+                    message.id.clone()
                 };
-                Some((if seen.insert(key) { "" } else { "duplicate" }, item))
+                Some((if seen.insert(key) { "" } else { "duplicate" }, message))
             })
         }
         ModelStepKind::Collect { merges } => collect(*merges, &inputs),
         ModelStepKind::Join {
             left,
             within,
-            kind: alone,
+            kind: join_kind,
             ..
         } => {
             let mut watermark = i64::MIN;
-            let join = |inputs| join::join(*left, (*within, *alone), &mut watermark, inputs);
+            let join = |inputs| join::join(*left, (*within, *join_kind), &mut watermark, inputs);
             in_rounds(inputs, join)
         }
-        _ => map_each(inputs, |item| Some(("", item))),
+        _ => map_each(inputs, |message| Some(("", message))),
     }
 }
 
@@ -87,7 +87,9 @@ fn in_rounds(
     inputs: Vec<ExpectedArrival>,
     mut operator: impl FnMut(Vec<ExpectedArrival>) -> (BranchOutputs, Vec<ModelMessage>),
 ) -> (BranchOutputs, Vec<ModelMessage>) {
-    let (first, second) = inputs.into_iter().partition(|entry| entry.item.round == 0);
+    let (first, second) = inputs
+        .into_iter()
+        .partition(|entry| entry.message.round == 0);
     let (mut outputs, mut rejected) = operator(first);
     let (more_outputs, more_rejected) = operator(second);
     outputs.extend(more_outputs);
@@ -100,8 +102,8 @@ fn collect(merges: bool, inputs: &[ExpectedArrival]) -> (BranchOutputs, Vec<Mode
     let (mut outputs, mut rejected) = (Vec::new(), Vec::new());
     for arrivals in inputs.chunk_by(|entry, next| entry.origin == next.origin) {
         let (mut first, mut parts) = (None, Vec::new());
-        for ExpectedArrival { item, .. } in arrivals {
-            let mut rest = item.json.clone();
+        for ExpectedArrival { message, .. } in arrivals {
+            let mut rest = message.json.clone();
             let part = match &mut rest {
                 Some(json) if merges => {
                     Some(std::mem::replace(json, ModelJson::Object(Vec::new())))
@@ -112,13 +114,13 @@ fn collect(merges: bool, inputs: &[ExpectedArrival]) -> (BranchOutputs, Vec<Mode
             };
             match part {
                 Some(part) => {
-                    parts.push((list_position(&item.id), part));
-                    first.get_or_insert((item, rest));
+                    parts.push((list_position(&message.id), part));
+                    first.get_or_insert((message, rest));
                 }
-                None => rejected.push(item.clone()),
+                None => rejected.push(message.clone()),
             }
         }
-        let Some((item, Some(mut json))) = first else {
+        let Some((message, Some(mut json))) = first else {
             continue;
         };
         if parts.iter().all(|((list, _), _)| *list == parts[0].0.0) {
@@ -130,7 +132,7 @@ fn collect(merges: bool, inputs: &[ExpectedArrival]) -> (BranchOutputs, Vec<Mode
         } else {
             json.set("items", ModelJson::Array(parts.collect()));
         }
-        outputs.push(("", item.with_json(json)));
+        outputs.push(("", message.with_json(json)));
     }
     (outputs, rejected)
 }
@@ -148,22 +150,23 @@ fn map_each(
     mut operator: impl FnMut(ModelMessage) -> Option<(&'static str, ModelMessage)>,
 ) -> (BranchOutputs, Vec<ModelMessage>) {
     let (mut outputs, mut rejected) = (Vec::new(), Vec::new());
-    for ExpectedArrival { item, .. } in inputs {
-        match operator(item.clone()) {
+    for ExpectedArrival { message, .. } in inputs {
+        match operator(message.clone()) {
             Some(entry) => outputs.push(entry),
-            None => rejected.push(item),
+            None => rejected.push(message),
         }
     }
     (outputs, rejected)
 }
 
 /// Returns a message's group key.
-pub(super) fn group_key(item: &ModelMessage, is_grouped: bool) -> Option<String> {
+pub(super) fn group_key(message: &ModelMessage, is_grouped: bool) -> Option<String> {
     if !is_grouped {
         return Some(String::new());
     }
     Some(
-        item.json
+        message
+            .json
             .as_ref()?
             .get("k")
             .unwrap_or(&ModelJson::Null)
@@ -171,8 +174,8 @@ pub(super) fn group_key(item: &ModelMessage, is_grouped: bool) -> Option<String>
     )
 }
 
-pub(super) fn event_time(item: &ModelMessage, path: &str) -> Option<i64> {
-    match item.json.as_ref()?.get(path)? {
+pub(super) fn event_time(message: &ModelMessage, path: &str) -> Option<i64> {
+    match message.json.as_ref()?.get(path)? {
         ModelJson::Number(number) => number.parse().ok(),
         ModelJson::Text(text) => Some(text.parse::<Timestamp>().ok()?.as_millisecond()),
         _ => None,

@@ -9,10 +9,10 @@ use super::{
 /// Returns a step's output messages with their branches, or `None` if the step fails.
 pub(super) fn apply(
     kind: &ModelStepKind,
-    item: &ModelMessage,
+    message: &ModelMessage,
 ) -> Option<Vec<(&'static str, ModelMessage)>> {
-    let json = item.json.as_ref()?;
-    let emit_on = |branch| vec![(branch, item.clone())];
+    let json = message.json.as_ref()?;
+    let emit_on = |branch| vec![(branch, message.clone())];
     Some(match kind {
         ModelStepKind::Filter(predicate) if predicate.evaluate(json)? => emit_on(""),
         ModelStepKind::Filter(_) => vec![],
@@ -23,8 +23,8 @@ pub(super) fn apply(
         }),
         ModelStepKind::Switch(cases) => {
             let mut cases = cases.iter();
-            let found = cases.find(|case| json.get("k") == Some(&ModelJson::text(**case)));
-            emit_on(found.unwrap_or(&"default"))
+            let matched = cases.find(|case| json.get("k") == Some(&ModelJson::text(**case)));
+            emit_on(matched.unwrap_or(&"default"))
         }
         // VRL programs require an object.
         ModelStepKind::Router(_, true) if !matches!(json, ModelJson::Object(_)) => return None,
@@ -41,18 +41,18 @@ pub(super) fn apply(
         {
             vec![]
         }
-        ModelStepKind::Foreach { keep_rest } => foreach(item, json, *keep_rest)?,
+        ModelStepKind::Foreach { keep_rest } => foreach(message, json, *keep_rest)?,
         _ => {
             let mut json = json.clone();
             transform(kind, &mut json)?;
-            vec![("", item.with_json(json))]
+            vec![("", message.with_json(json))]
         }
     })
 }
 
 /// Emits one message per element.
 fn foreach(
-    item: &ModelMessage,
+    message: &ModelMessage,
     json: &ModelJson,
     keep_rest: bool,
 ) -> Option<Vec<(&'static str, ModelMessage)>> {
@@ -61,12 +61,12 @@ fn foreach(
         Some(ModelJson::Array(items)) => items.iter().enumerate(),
         Some(_) => return None,
     };
-    let outputs = items.map(|(at, element)| {
+    let outputs = items.map(|(index, element)| {
         let mut document = json.clone();
         document.set("items", element.clone());
-        let id = format!("{}/{at}", item.id);
-        let item = item.with_json(if keep_rest { document } else { element.clone() });
-        ("", ModelMessage { id, ..item })
+        let id = format!("{}/{index}", message.id);
+        let message = message.with_json(if keep_rest { document } else { element.clone() });
+        ("", ModelMessage { id, ..message })
     });
     Some(outputs.collect())
 }
@@ -124,7 +124,7 @@ fn transform(kind: &ModelStepKind, json: &mut ModelJson) -> Option<()> {
                 json.set(field, ModelJson::text(value.to_string()));
             }
         }
-        other => unreachable!("{other:?} changes nothing"),
+        other => unreachable!("{other:?} is not a transform"),
     }
     Some(())
 }
@@ -157,9 +157,9 @@ impl ModelPredicate {
                     return (*threshold < 1 || *threshold > 1233).then_some(*threshold < 1);
                 }
                 Some(value @ (ModelJson::Number(_) | ModelJson::Text(_))) => {
-                    let found = to_number(value).map(|found| found.to_string());
-                    found.is_some_and(|found| {
-                        found
+                    let number = to_number(value).map(|number| number.to_string());
+                    number.is_some_and(|number| {
+                        number
                             .parse()
                             .is_ok_and(|parsed: f64| parsed > *threshold as f64)
                     })

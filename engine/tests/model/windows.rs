@@ -14,7 +14,7 @@ use super::{
 
 /// The fields of a message that windows aggregate.
 struct WindowRow {
-    at: i64,
+    time_ms: i64,
     group: String,
     key: ModelJson,
     sum: Option<ExactDecimal>,
@@ -22,8 +22,8 @@ struct WindowRow {
 }
 
 impl WindowRow {
-    fn from_message(item: &ModelMessage, is_grouped: bool, path: &str) -> Option<Self> {
-        let json = item.json.as_ref()?;
+    fn from_message(message: &ModelMessage, is_grouped: bool, path: &str) -> Option<Self> {
+        let json = message.json.as_ref()?;
         let key = json.get("k").cloned().unwrap_or(ModelJson::Null);
         let is_comparable = matches!(
             key,
@@ -31,8 +31,8 @@ impl WindowRow {
         );
         is_comparable.then_some(())?;
         Some(Self {
-            at: event_time(item, path)?,
-            group: group_key(item, is_grouped)?,
+            time_ms: event_time(message, path)?,
+            group: group_key(message, is_grouped)?,
             sum: ExactDecimal::parse(json.get("n")).ok()?,
             max: (key != ModelJson::Null).then(|| key.clone()),
             key,
@@ -40,20 +40,20 @@ impl WindowRow {
     }
 
     /// Returns the start and end of each window that the row belongs to.
-    fn windows(&self, windowing: ModelWindowing, all: &[(i64, String)]) -> Vec<(i64, i64)> {
+    fn windows(&self, windowing: ModelWindowing, all_events: &[(i64, String)]) -> Vec<(i64, i64)> {
         match windowing {
             ModelWindowing::Windows { size, step } => {
-                let last = self.at.div_euclid(step) * step;
-                let starts = (0..=size / step).map(|back| last - back * step);
-                let starts = starts.filter(|start| start + size > self.at);
+                let last = self.time_ms.div_euclid(step) * step;
+                let starts = (0..=size / step).map(|steps_back| last - steps_back * step);
+                let starts = starts.filter(|start| start + size > self.time_ms);
                 starts.map(|start| (start, start + size)).collect()
             }
             ModelWindowing::Sessions { gap } => {
-                let (mut start, mut end) = (self.at, self.at);
-                let others = all.iter().filter(|(_, group)| *group == self.group);
-                let others = others.map(|(at, _)| *at);
-                while let Some(neighbor) = others.clone().find(|at| {
-                    (start - gap..=end + gap).contains(at) && !(start..=end).contains(at)
+                let (mut start, mut end) = (self.time_ms, self.time_ms);
+                let others = all_events.iter().filter(|(_, group)| *group == self.group);
+                let others = others.map(|(time, _)| *time);
+                while let Some(neighbor) = others.clone().find(|time| {
+                    (start - gap..=end + gap).contains(time) && !(start..=end).contains(time)
                 }) {
                     (start, end) = (start.min(neighbor), end.max(neighbor));
                 }
@@ -65,41 +65,47 @@ impl WindowRow {
 
 /// Emits all windows, except those that end at or before the watermark, which were emitted earlier.
 pub(super) fn aggregate(
-    (node, is_grouped, path): (&str, bool, &str),
+    (step_id, is_grouped, path): (&str, bool, &str),
     (windowing, watermark): (ModelWindowing, &mut i64),
-    items: impl Iterator<Item = ModelMessage>,
+    messages: impl Iterator<Item = ModelMessage>,
 ) -> (BranchOutputs, Vec<ModelMessage>) {
     let (mut rows, mut rejected) = (Vec::new(), Vec::new());
-    for item in items {
-        match WindowRow::from_message(&item, is_grouped, path) {
-            Some(row) => rows.push((row, item)),
-            None => rejected.push(item),
+    for message in messages {
+        match WindowRow::from_message(&message, is_grouped, path) {
+            Some(row) => rows.push((row, message)),
+            None => rejected.push(message),
         }
     }
     let (mut open, mut late, mut round) = (Vec::new(), Vec::new(), 0);
-    let all: Vec<_> = rows
+    let entries: Vec<_> = rows
         .iter()
-        .map(|(row, _)| (row.at, row.group.clone()))
+        .map(|(row, _)| (row.time_ms, row.group.clone()))
         .collect();
-    for (row, item) in rows {
-        let windows = row.windows(windowing, &all);
-        round = item.round;
+    for (row, message) in rows {
+        let windows = row.windows(windowing, &entries);
+        round = message.round;
         if !windows.is_empty() && windows.iter().all(|(_, end)| *end <= *watermark) {
-            late.push(("late", item));
+            late.push(("late", message));
         } else {
             open.push((row, windows));
         }
     }
     let mut windows: BTreeMap<_, Vec<&WindowRow>> = BTreeMap::new();
-    for (row, all) in &open {
-        for window in all.iter().filter(|(_, end)| *end > *watermark) {
+    for (row, entries) in &open {
+        for window in entries.iter().filter(|(_, end)| *end > *watermark) {
             windows.entry((*window, &*row.group)).or_default().push(row);
         }
     }
-    let last = windows.keys().map(|((_, end), _)| *end).max();
-    *watermark = last.unwrap_or(i64::MIN).max(*watermark);
+    let latest_end = windows.keys().map(|((_, end), _)| *end).max();
+    *watermark = latest_end.unwrap_or(i64::MIN).max(*watermark);
     let outputs = windows.into_iter().map(|(((start, end), group), rows)| {
-        let time = |ms| ModelJson::text(Timestamp::from_millisecond(ms).expect("time").to_string());
+        let time = |ms| {
+            ModelJson::text(
+                Timestamp::from_millisecond(ms)
+                    .expect("the timestamp is in range")
+                    .to_string(),
+            )
+        };
         let sums = rows.iter().filter_map(|row| row.sum);
         let sum = sums
             .reduce(ExactDecimal::plus)
@@ -120,15 +126,15 @@ pub(super) fn aggregate(
         } else {
             "all".to_owned()
         };
-        let item = ModelMessage {
-            id: format!("w/{node}/{name}/{start}"),
+        let message = ModelMessage {
+            id: format!("w/{step_id}/{name}/{start}"),
             key: group.to_owned(),
             text: String::new(),
             json: Some(json),
             is_changed: true,
             round,
         };
-        ("", item)
+        ("", message)
     });
     (late.into_iter().chain(outputs).collect(), rejected)
 }
@@ -137,8 +143,8 @@ pub(super) fn aggregate(
 fn is_less(left: &ModelJson, right: &ModelJson) -> bool {
     match (left, right) {
         (ModelJson::Number(left), ModelJson::Number(right)) => {
-            let size = |text: &str| text.parse::<f64>().expect("number");
-            size(left) < size(right)
+            let numeric_value = |text: &str| text.parse::<f64>().expect("the number is valid");
+            numeric_value(left) < numeric_value(right)
         }
         (ModelJson::Text(left), ModelJson::Text(right)) => left < right,
         (left, _) => matches!(left, ModelJson::Number(_)),

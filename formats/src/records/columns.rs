@@ -57,14 +57,14 @@ impl CsvColumns {
         record: &[u8],
         open_quote: Option<usize>,
         detected: &DetectedFormat,
-        guarded: bool,
+        unescape_formulas: bool,
     ) -> Self {
         let fields = csv::fields_with_open_quote(record, detected.dialect(), open_quote);
         let mut names: Vec<String> = fields
             .iter()
             .map(|field| {
                 let name = String::from_utf8_lossy(&field.text);
-                let name = if guarded {
+                let name = if unescape_formulas {
                     formula::strip(&name)
                 } else {
                     &name
@@ -78,7 +78,7 @@ impl CsvColumns {
         }
         Self {
             has_unnamed_tail: detected.unnamed,
-            unescape_formulas: guarded,
+            unescape_formulas,
             ..Self::from_names(names.into_iter())
         }
     }
@@ -148,14 +148,14 @@ impl CsvColumns {
             }
             found = index + 1;
             json.push(if json.is_empty() { b'{' } else { b',' });
-            let form = (null_if_empty, self.unescape_formulas);
+            let flags = (null_if_empty, self.unescape_formulas);
             is_damaged |= !match key {
-                Some(key) => push_member(&mut json, key, &field, form),
+                Some(key) => push_member(&mut json, key, &field, flags),
                 None => push_member(
                     &mut json,
                     &ColumnKey::new(default_column_name(index)),
                     &field,
-                    form,
+                    flags,
                 ),
             };
         }
@@ -164,10 +164,10 @@ impl CsvColumns {
             expected: self.keys.len(),
             found,
         };
-        let differs = !self.numbered && mismatch.expected != mismatch.found;
+        let is_mismatch = !self.numbered && mismatch.expected != mismatch.found;
         JsonRow {
             json,
-            mismatch: differs.then_some(mismatch),
+            mismatch: is_mismatch.then_some(mismatch),
             is_blank,
             is_damaged,
         }
@@ -195,7 +195,7 @@ fn push_member(
     object: &mut Vec<u8>,
     key: &ColumnKey,
     field: &CsvField<'_>,
-    (null_if_empty, guarded): (bool, bool),
+    (null_if_empty, unescape_formulas): (bool, bool),
 ) -> bool {
     let Ok(text) = str::from_utf8(&field.text) else {
         push_string(object, &format!("{}_base64", key.name));
@@ -207,14 +207,21 @@ fn push_member(
     if text.is_empty() && null_if_empty && !field.quoted {
         object.extend_from_slice(b"null");
     } else {
-        push_string(object, if guarded { formula::strip(text) } else { text });
+        push_string(
+            object,
+            if unescape_formulas {
+                formula::strip(text)
+            } else {
+                text
+            },
+        );
     }
     true
 }
 
 fn push_string(object: &mut Vec<u8>, text: &str) {
-    let plain = |byte: u8| byte >= 0x20 && byte != b'"' && byte != b'\\';
-    if text.bytes().all(plain) {
+    let needs_no_escape = |byte: u8| byte >= 0x20 && byte != b'"' && byte != b'\\';
+    if text.bytes().all(needs_no_escape) {
         object.push(b'"');
         object.extend_from_slice(text.as_bytes());
         object.push(b'"');

@@ -111,11 +111,11 @@ impl CsvScanner {
     /// Scans `bytes` to the end of the next record and returns the number of bytes consumed,
     /// including the line break. If the record does not end, consumes all bytes and returns `None`.
     pub fn end(&mut self, bytes: &[u8]) -> Option<usize> {
-        let begin = self.scanned;
+        let start = self.scanned;
         loop {
-            let done = self.scanned - begin;
-            match self.find(&bytes[done..])? {
-                ScanEvent::End(length) => return Some(done + length),
+            let consumed = self.scanned - start;
+            match self.find(&bytes[consumed..])? {
+                ScanEvent::End(length) => return Some(consumed + length),
                 ScanEvent::Doubt(_) => {}
             }
         }
@@ -139,34 +139,34 @@ impl CsvScanner {
             line_end,
             ..
         } = self.dialect;
-        let mut at = 0;
-        while at < bytes.len() {
-            let rest = &bytes[at..];
+        let mut offset = 0;
+        while offset < bytes.len() {
+            let rest = &bytes[offset..];
             match self.state {
                 ScanState::Quoted => {
                     let Some(length) = self.scan_quoted(rest) else {
                         break;
                     };
-                    at += length;
+                    offset += length;
                 }
                 ScanState::Closing => {
                     let next = rest[0];
-                    at += 1;
+                    offset += 1;
                     self.state = ScanState::Plain;
                     if Some(next) == quote {
                         self.state = ScanState::Quoted;
                     } else if next == separator {
                         self.state = ScanState::Start;
                     } else if next == line_end {
-                        return Some(self.finish_record(at));
+                        return Some(self.finish_record(offset));
                     } else if self.quote.is_multiline && next != b'\r' {
-                        self.scanned += at;
+                        self.scanned += offset;
                         return Some(ScanEvent::Doubt(self.quote));
                     }
                 }
                 ScanState::Start if Some(rest[0]) == quote => {
-                    self.open_quote(at);
-                    at += 1;
+                    self.open_quote(offset);
+                    offset += 1;
                 }
                 ScanState::Start | ScanState::Plain => {
                     let special = match quote {
@@ -174,13 +174,13 @@ impl CsvScanner {
                         None => memchr(line_end, rest),
                     };
                     let before = &rest[..special.unwrap_or(rest.len())];
-                    let begins = match before {
+                    let starts_field = match before {
                         [] => false,
                         // The previous chunk ended with the delimiter.
                         [b' '] if self.dialect.spaced && self.state == ScanState::Start => true,
                         _ => self.dialect.begins_field(before),
                     };
-                    self.state = if begins {
+                    self.state = if starts_field {
                         ScanState::Start
                     } else {
                         ScanState::Plain
@@ -188,14 +188,14 @@ impl CsvScanner {
                     let Some(length) = special else {
                         break;
                     };
-                    at += length;
-                    if bytes[at] == line_end {
-                        return Some(self.finish_record(at + 1));
+                    offset += length;
+                    if bytes[offset] == line_end {
+                        return Some(self.finish_record(offset + 1));
                     }
-                    if begins {
-                        self.open_quote(at);
+                    if starts_field {
+                        self.open_quote(offset);
                     }
-                    at += 1;
+                    offset += 1;
                 }
             }
         }
@@ -208,10 +208,10 @@ impl CsvScanner {
         ScanEvent::End(length)
     }
 
-    fn open_quote(&mut self, at: usize) {
+    fn open_quote(&mut self, offset: usize) {
         self.state = ScanState::Quoted;
         self.quote = QuotedSpan {
-            open: self.scanned + at,
+            open: self.scanned + offset,
             is_multiline: false,
         };
     }
@@ -220,17 +220,17 @@ impl CsvScanner {
     /// did not change.
     fn scan_quoted(&mut self, rest: &[u8]) -> Option<usize> {
         let quote = self.dialect.quote?;
-        let at = if self.quote.is_multiline {
+        let offset = if self.quote.is_multiline {
             memchr(quote, rest)?
         } else {
             memchr2(quote, self.dialect.line_end, rest)?
         };
-        if rest[at] == quote {
+        if rest[offset] == quote {
             self.state = ScanState::Closing;
         } else {
             self.quote.is_multiline = true;
         }
-        Some(at + 1)
+        Some(offset + 1)
     }
 }
 
@@ -281,26 +281,26 @@ pub fn fields_with_open_quote(
     let Some(open) = open_quote else {
         return fields(record, dialect);
     };
-    let mut all = fields(&record[..open], dialect);
+    let mut parsed = fields(&record[..open], dialect);
     // Drop the empty field that ends at the quote.
-    all.pop();
-    let plain = CsvDialect {
+    parsed.pop();
+    let unquoted = CsvDialect {
         quote: None,
         ..dialect
     };
-    all.extend(CsvFields::of(&record[open..], plain));
-    all
+    parsed.extend(CsvFields::of(&record[open..], unquoted));
+    parsed
 }
 
 /// Returns whether two records have the same field values, ignoring quoting, line breaks and byte
 /// order marks.
-pub fn fields_equal(one: &[u8], other: &[u8], delimiter: u8) -> bool {
+pub fn fields_equal(a: &[u8], b: &[u8], delimiter: u8) -> bool {
     let texts = |record| {
         fields(strip_bom(record), delimiter)
             .into_iter()
             .map(|field| field.text)
     };
-    texts(one).eq(texts(other))
+    texts(a).eq(texts(b))
 }
 
 /// Strips a leading UTF-8 byte order mark.
@@ -316,10 +316,10 @@ pub fn without_line_break(record: &[u8]) -> &[u8] {
 
 /// Returns the first field and its encoded length in bytes.
 fn parse_field(bytes: &[u8], dialect: CsvDialect) -> (CsvField<'_>, usize) {
-    let until = |bytes: &[u8]| memchr(dialect.separator, bytes).unwrap_or(bytes.len());
+    let field_end = |bytes: &[u8]| memchr(dialect.separator, bytes).unwrap_or(bytes.len());
     let quote = dialect.quote.filter(|quote| bytes.first() == Some(quote));
     let Some(quote) = quote else {
-        let end = until(bytes);
+        let end = field_end(bytes);
         let field = CsvField {
             text: Cow::Borrowed(&bytes[..end]),
             quoted: false,
@@ -328,19 +328,19 @@ fn parse_field(bytes: &[u8], dialect: CsvDialect) -> (CsvField<'_>, usize) {
     };
     let inner = &bytes[1..];
     let mut text = Cow::Borrowed(&inner[..0]);
-    let mut at = 0;
+    let mut offset = 0;
     loop {
-        let piece = memchr(quote, &inner[at..]);
-        let end = piece.map_or(inner.len(), |length| at + length);
-        append(&mut text, &inner[at..end]);
+        let quote_offset = memchr(quote, &inner[offset..]);
+        let end = quote_offset.map_or(inner.len(), |length| offset + length);
+        append(&mut text, &inner[offset..end]);
         if inner.get(end + 1) == Some(&quote) {
             append(&mut text, &inner[end..=end]);
-            at = end + 2;
+            offset = end + 2;
             continue;
         }
         // The delimiter usually follows the closing quote directly.
         let after = inner.get(end + 1..).unwrap_or_default();
-        let tail = until(after);
+        let tail = field_end(after);
         append(&mut text, &after[..tail]);
         let used = (end + 2).min(bytes.len()) + tail;
         return (CsvField { text, quoted: true }, used);
@@ -357,8 +357,8 @@ fn append<'a>(text: &mut Cow<'a, [u8]>, piece: &'a [u8]) {
 
 /// Appends a field, quoting it if necessary. An empty string is quoted to distinguish it from null.
 pub fn push_text(record: &mut Vec<u8>, text: &[u8], delimiter: u8) {
-    let special = |byte: &u8| matches!(byte, b'"' | b'\n' | b'\r') || *byte == delimiter;
-    if !text.is_empty() && !text.iter().any(special) {
+    let needs_quoting = |byte: &u8| matches!(byte, b'"' | b'\n' | b'\r') || *byte == delimiter;
+    if !text.is_empty() && !text.iter().any(needs_quoting) {
         record.extend_from_slice(text);
         return;
     }

@@ -19,7 +19,7 @@ pub struct ParsedRecord {
 /// Buffered text and the current read position in it.
 pub(super) struct RecordCursor {
     text: Vec<u8>,
-    at: usize,
+    offset: usize,
     line: usize,
     pub(super) parser: RecordParser,
 }
@@ -28,7 +28,7 @@ impl RecordCursor {
     pub(super) fn new(text: Vec<u8>, line: usize, parser: RecordParser) -> Self {
         Self {
             text,
-            at: 0,
+            offset: 0,
             line,
             parser,
         }
@@ -41,21 +41,21 @@ impl RecordCursor {
 
     /// Returns the unread bytes.
     pub(super) fn unread(&self) -> &[u8] {
-        &self.text[self.at..]
+        &self.text[self.offset..]
     }
 
     /// Discards the bytes already read and returns the buffer so that more text can be appended.
     pub(super) fn buffer_mut(&mut self) -> &mut Vec<u8> {
-        self.text.drain(..self.at);
-        self.at = 0;
+        self.text.drain(..self.offset);
+        self.offset = 0;
         &mut self.text
     }
 
     fn advance(&mut self, length: usize) {
-        let end = self.parser.manner.line_end.byte();
-        let passed = &self.text[self.at..self.at + length];
-        self.line += memchr::memchr_iter(end, passed).count();
-        self.at += length;
+        let terminator = self.parser.manner.line_end.byte();
+        let consumed = &self.text[self.offset..self.offset + length];
+        self.line += memchr::memchr_iter(terminator, consumed).count();
+        self.offset += length;
         self.parser.splitter.reset();
     }
 
@@ -90,15 +90,15 @@ impl RecordCursor {
     }
 
     /// Returns the next record, or `None` at the end of the input or if the record is incomplete.
-    /// `after` describes the lookahead available for detecting an unterminated quote; `None` waits
+    /// `lookahead` describes the lookahead available for detecting an unterminated quote; `None` waits
     /// for more input instead.
-    pub(super) fn next(&mut self, after: Option<QuoteLookahead>) -> Option<ParsedRecord> {
-        let at_eof = after == Some(QuoteLookahead::All);
+    pub(super) fn next(&mut self, lookahead: Option<QuoteLookahead>) -> Option<ParsedRecord> {
+        let at_eof = lookahead == Some(QuoteLookahead::All);
         loop {
             if !self.skip_to_record(at_eof) {
                 return None;
             }
-            let unread = &self.text[self.at..];
+            let unread = &self.text[self.offset..];
             if unread.is_empty() {
                 return None;
             }
@@ -107,7 +107,7 @@ impl RecordCursor {
             let splitter = &mut parser.splitter;
             let mut span = splitter.next(unread, width);
             if span.is_none() {
-                span = splitter.row_with_open_quote(unread, width, after?);
+                span = splitter.row_with_open_quote(unread, width, lookahead?);
             }
             let (span, is_open) = match span {
                 Some(span) => {

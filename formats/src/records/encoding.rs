@@ -59,16 +59,16 @@ const SIGNATURES: [(usize, &[u8], &str); 19] = [
 /// Returns the encoding of `bytes` if it is unambiguous.
 pub fn detect_unambiguous(bytes: &[u8]) -> Option<&'static Encoding> {
     match detect(bytes) {
-        EncodingVerdict::Is(found) => Some(found),
+        EncodingVerdict::Is(encoding) => Some(encoding),
         _ => None,
     }
 }
 
 /// Detects the encoding of an input that starts with `bytes`.
 pub fn detect(bytes: &[u8]) -> EncodingVerdict {
-    for (at, signature, name) in SIGNATURES {
+    for (offset, signature, name) in SIGNATURES {
         if bytes
-            .get(at..)
+            .get(offset..)
             .is_some_and(|bytes| bytes.starts_with(signature))
         {
             return EncodingVerdict::Other(name);
@@ -84,7 +84,7 @@ pub fn detect(bytes: &[u8]) -> EncodingVerdict {
         return EncodingVerdict::Is(UTF_8);
     }
     match detect_utf16(bytes) {
-        Some(wide) => EncodingVerdict::Is(wide),
+        Some(utf16) => EncodingVerdict::Is(utf16),
         None if is_binary(bytes) => EncodingVerdict::Binary,
         None => detect_byte_encoding(bytes),
     }
@@ -101,24 +101,24 @@ fn is_binary(bytes: &[u8]) -> bool {
 /// Detects UTF-16 without a byte order mark. In ASCII characters every second byte is zero, which
 /// is rare in other characters. Text in other scripts still has ASCII delimiters and line breaks.
 fn detect_utf16(bytes: &[u8]) -> Option<&'static Encoding> {
-    let zeros = |from: usize| {
+    let zeros = |start: usize| {
         bytes
             .iter()
-            .skip(from)
+            .skip(start)
             .step_by(2)
             .filter(|&&b| b == 0)
             .count()
     };
-    let (half, even, odd) = (bytes.len() / 2, zeros(0), zeros(1));
-    let (encoding, ascii, others) = if odd > even {
+    let (code_units, even, odd) = (bytes.len() / 2, zeros(0), zeros(1));
+    let (encoding, ascii_zeros, other_zeros) = if odd > even {
         (UTF_16LE, odd, even)
     } else {
         (UTF_16BE, even, odd)
     };
-    let is_ascii = others == 0 && 2 * ascii > half;
-    let is_wide =
-        half >= 2 && (is_ascii || (50 * ascii > half && is_non_ascii_utf16(bytes, encoding)));
-    is_wide.then_some(encoding)
+    let is_ascii = other_zeros == 0 && 2 * ascii_zeros > code_units;
+    let is_utf16 = code_units >= 2
+        && (is_ascii || (50 * ascii_zeros > code_units && is_non_ascii_utf16(bytes, encoding)));
+    is_utf16.then_some(encoding)
 }
 
 /// Returns whether the bytes are plausible non-ASCII text in UTF-16 but not in UTF-8.
@@ -127,15 +127,15 @@ fn is_non_ascii_utf16(bytes: &[u8], encoding: &'static Encoding) -> bool {
         return false;
     }
     // Most pairs of ASCII characters decode as Chinese characters in UTF-16.
-    let is_letter = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
+    let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
     let pairs = bytes.chunks_exact(2);
-    let ascii = pairs.filter(|pair| pair.iter().all(|&byte| is_letter(byte)));
+    let ascii = pairs.filter(|pair| pair.iter().all(|&byte| is_printable(byte)));
     if 4 * ascii.count() > bytes.len() {
         return false;
     }
     // The last character may be truncated.
-    let whole = bytes.len() / 2 * 2;
-    let text = [whole, whole.saturating_sub(2)]
+    let even_len = bytes.len() / 2 * 2;
+    let text = [even_len, even_len.saturating_sub(2)]
         .into_iter()
         .find_map(|length| {
             encoding.decode_without_bom_handling_and_without_replacement(&bytes[..length])
@@ -150,32 +150,34 @@ fn is_non_ascii_utf16(bytes: &[u8], encoding: &'static Encoding) -> bool {
 /// Detects a byte-oriented encoding by counting valid and invalid UTF-8 sequences. A single
 /// sequence is not conclusive.
 fn detect_byte_encoding(bytes: &[u8]) -> EncodingVerdict {
-    let (mut valid, mut invalid, mut first) = (0, 0, None);
-    let mut at = 0;
+    let (mut valid, mut invalid, mut first_invalid) = (0, 0, None);
+    let mut offset = 0;
     loop {
-        let (text, error) = match from_utf8(&bytes[at..]) {
-            Ok(text) => (text.len(), None),
+        let (valid_len, error) = match from_utf8(&bytes[offset..]) {
+            Ok(valid_len) => (valid_len.len(), None),
             Err(error) => (error.valid_up_to(), Some(error)),
         };
-        let chars = bytes[at..at + text].iter().filter(|&&byte| byte >= 0xc0);
-        valid += chars.count();
-        at += text;
+        let lead_bytes = bytes[offset..offset + valid_len]
+            .iter()
+            .filter(|&&byte| byte >= 0xc0);
+        valid += lead_bytes.count();
+        offset += valid_len;
         // No error length means that the input ends in the middle of a character.
         let Some(length) = error.and_then(|error| error.error_len()) else {
             break;
         };
-        first.get_or_insert(at);
+        first_invalid.get_or_insert(offset);
         invalid += 1;
-        at += length;
+        offset += length;
     }
-    match first {
+    match first_invalid {
         None => EncodingVerdict::Is(UTF_8),
         // A few corrupt bytes do not indicate a different encoding.
         Some(_) if valid > 4 * invalid => EncodingVerdict::Is(UTF_8),
-        Some(at) if valid > 0 => EncodingVerdict::Mixed(at),
-        Some(at) => match guess(bytes) {
+        Some(offset) if valid > 0 => EncodingVerdict::Mixed(offset),
+        Some(offset) => match guess(bytes) {
             guess if guess == WINDOWS_1252 => EncodingVerdict::Is(guess),
-            guess => EncodingVerdict::Looks(guess, at),
+            guess => EncodingVerdict::Looks(guess, offset),
         },
     }
 }
@@ -230,8 +232,11 @@ fn has_western_words(bytes: &[u8]) -> bool {
             || matches!(byte, 0xc0..=0xd6 | 0xd8..=0xf6 | 0xf8..)
             || b"\x8a\x8c\x8e\x92\x9a\x9c\x9e\x9f".contains(&byte)
     };
-    bytes.windows(3).all(|word| {
-        word[1].is_ascii() || is_letter(word[1]) || !is_letter(word[0]) || !is_letter(word[2])
+    bytes.windows(3).all(|window| {
+        window[1].is_ascii()
+            || is_letter(window[1])
+            || !is_letter(window[0])
+            || !is_letter(window[2])
     })
 }
 

@@ -22,7 +22,7 @@ pub fn layout(
     end_byte: u8,
     at_eof: bool,
 ) -> Result<Option<JsonLayout>, RecordFormatError> {
-    let begin = match text.trim_ascii_start().first() {
+    let candidate = match text.trim_ascii_start().first() {
         None => return Ok(at_eof.then_some(JsonLayout::Lines)),
         Some(b'{') => JsonLayout::Values,
         Some(b'[') => JsonLayout::Array,
@@ -36,19 +36,24 @@ pub fn layout(
         Some(length) => values.split_at(length),
         None if at_eof => (values, &values[..0]),
         // A closed array cannot continue on another line.
-        None => return Ok(is_array_of_objects(values).then_some(begin)),
+        None => return Ok(is_array_of_objects(values).then_some(candidate)),
     };
     if is_json(first) {
         let is_array = rest.trim_ascii_start().is_empty() && is_array_of_objects(first);
-        return Ok(Some(if is_array { begin } else { JsonLayout::Lines }));
+        return Ok(Some(if is_array {
+            candidate
+        } else {
+            JsonLayout::Lines
+        }));
     }
-    let Some(invalid) = InvalidJsonValue::find(values, begin) else {
-        return Ok(Some(begin));
+    let Some(invalid) = InvalidJsonValue::find(values, candidate) else {
+        return Ok(Some(candidate));
     };
     // An invalid line is delivered unchanged, unless its value continues on the next line.
-    let next = &rest[..line_end(rest, end_byte).unwrap_or(rest.len())];
-    let continues = is_unterminated(first) && (begin == JsonLayout::Array || !is_json(next));
-    if invalid.begin < first.len() && !continues {
+    let next_line = &rest[..line_end(rest, end_byte).unwrap_or(rest.len())];
+    let continues =
+        is_unterminated(first) && (candidate == JsonLayout::Array || !is_json(next_line));
+    if invalid.start < first.len() && !continues {
         return Ok(Some(JsonLayout::Lines));
     }
     Err(invalid.to_error(text, leading_bytes, end_byte))
@@ -85,8 +90,8 @@ pub fn is_array_of_objects(text: &[u8]) -> bool {
 /// Returns whether a line starts a value without ending it.
 fn is_unterminated(line: &[u8]) -> bool {
     let inner = line.get(1..).unwrap_or_default().trim_ascii_start();
-    let begins = matches!(inner.first(), None | Some(b'"' | b'{' | b'['));
-    begins
+    let starts_value = matches!(inner.first(), None | Some(b'"' | b'{' | b'['));
+    starts_value
         && JsonScanner::new(JsonLayout::Values, false)
             .next(line)
             .is_none()
@@ -95,7 +100,7 @@ fn is_unterminated(line: &[u8]) -> bool {
 /// The location and cause of a JSON syntax error.
 struct InvalidJsonValue {
     /// Offset at which the value starts.
-    begin: usize,
+    start: usize,
     error: serde_json::Error,
 }
 
@@ -103,11 +108,11 @@ impl InvalidJsonValue {
     /// Finds the first invalid value in `text`, which may be truncated.
     fn find(text: &[u8], layout: JsonLayout) -> Option<Self> {
         let is_array = layout == JsonLayout::Array;
-        let mut begin = usize::from(is_array);
+        let mut start = usize::from(is_array);
         loop {
-            let rest = text.get(begin..)?;
-            begin += rest.len() - rest.trim_ascii_start().len();
-            let rest = text.get(begin..)?;
+            let rest = text.get(start..)?;
+            start += rest.len() - rest.trim_ascii_start().len();
+            let rest = text.get(start..)?;
             if is_array && rest.first() == Some(&b']') {
                 return None;
             }
@@ -116,23 +121,23 @@ impl InvalidJsonValue {
                 Ok(_) => {}
                 Err(error) if error.classify() == Category::Eof => return None,
                 Err(error) => {
-                    return Some(Self { begin, error });
+                    return Some(Self { start, error });
                 }
             }
-            begin += values.byte_offset();
-            let rest = text.get(begin..)?;
-            let space = rest.len() - rest.trim_ascii_start().len();
+            start += values.byte_offset();
+            let rest = text.get(start..)?;
+            let whitespace = rest.len() - rest.trim_ascii_start().len();
             // Values outside an array may also be followed by a comma.
-            begin += space + usize::from(rest.get(space) == Some(&b','));
+            start += whitespace + usize::from(rest.get(whitespace) == Some(&b','));
         }
     }
 
     fn to_error(&self, text: &[u8], leading_bytes: usize, end_byte: u8) -> RecordFormatError {
         let lines_before =
-            memchr::memchr_iter(end_byte, &text[..leading_bytes + self.begin]).count();
+            memchr::memchr_iter(end_byte, &text[..leading_bytes + self.start]).count();
         let number = lines_before + self.error.line();
         let mut lines = text.split(|&byte| byte == end_byte);
-        let begin: usize = lines
+        let line_start: usize = lines
             .by_ref()
             .take(number - 1)
             .map(|line| line.len() + 1)
@@ -140,11 +145,12 @@ impl InvalidJsonValue {
         let line = lines.next().unwrap_or_default();
         let excerpt = String::from_utf8_lossy(line.trim_ascii());
         let excerpt: String = excerpt.chars().take(60).collect();
-        let ahead = line.len().min(self.error.column().saturating_sub(1));
-        let before = text[..begin + ahead].trim_ascii_end();
-        let is_end = line[ahead..].starts_with(b"}") || line[ahead..].starts_with(b"]");
+        let column = line.len().min(self.error.column().saturating_sub(1));
+        let before = text[..line_start + column].trim_ascii_end();
+        let is_closing_bracket =
+            line[column..].starts_with(b"}") || line[column..].starts_with(b"]");
         let error = self.error.to_string();
-        let cause = if is_end && before.ends_with(b",") {
+        let cause = if is_closing_bracket && before.ends_with(b",") {
             "trailing comma"
         } else {
             error.split(" at line ").next().unwrap_or_default()
@@ -168,7 +174,7 @@ pub struct JsonScanner {
 /// A value whose end has not been found yet.
 #[derive(Clone, Copy)]
 struct PartialJsonValue {
-    begin: usize,
+    start: usize,
     depth: usize,
     in_string: bool,
 }
@@ -187,31 +193,31 @@ impl JsonScanner {
     /// Returns the span of the next complete value, including any bytes that precede it.
     pub fn next(&mut self, unread: &[u8]) -> Option<RecordSpan> {
         while let Some(&byte) = unread.get(self.scanned) {
-            let at = self.scanned;
+            let offset = self.scanned;
             self.scanned += 1;
             let Some(mut value) = self.value else {
-                self.scan_between_values(at, byte);
+                self.scan_between_values(offset, byte);
                 continue;
             };
             if value.in_string {
-                let found = memchr2(b'"', b'\\', &unread[at..]);
-                let Some(length) = found else {
+                let special = memchr2(b'"', b'\\', &unread[offset..]);
+                let Some(length) = special else {
                     self.scanned = unread.len();
                     return None;
                 };
-                if unread[at + length] == b'\\' {
-                    if unread.len() < at + length + 2 {
-                        self.scanned = at + length;
+                if unread[offset + length] == b'\\' {
+                    if unread.len() < offset + length + 2 {
+                        self.scanned = offset + length;
                         return None;
                     }
-                    self.scanned = at + length + 2;
+                    self.scanned = offset + length + 2;
                     continue;
                 }
-                self.scanned = at + length + 1;
+                self.scanned = offset + length + 1;
                 value.in_string = false;
                 self.value = Some(value);
                 if value.depth == 0 {
-                    return Some(RecordSpan::of(value.begin..self.scanned));
+                    return Some(RecordSpan::of(value.start..self.scanned));
                 }
                 continue;
             }
@@ -220,13 +226,13 @@ impl JsonScanner {
                 b'{' | b'[' if value.depth > 0 => value.depth += 1,
                 b'}' | b']' if value.depth > 1 => value.depth -= 1,
                 b'}' | b']' if value.depth == 1 => {
-                    return Some(RecordSpan::of(value.begin..at + 1));
+                    return Some(RecordSpan::of(value.start..offset + 1));
                 }
                 // A number or literal ends where the next token starts.
                 _ if value.depth == 0
                     && (byte.is_ascii_whitespace() || b",]}[{\"".contains(&byte)) =>
                 {
-                    return Some(RecordSpan::of(value.begin..at));
+                    return Some(RecordSpan::of(value.start..offset));
                 }
                 _ => {}
             }
@@ -237,13 +243,13 @@ impl JsonScanner {
 
     /// Returns the remainder at the end of the file and whether it ends inside a value.
     pub fn rest(&self, unread: &[u8]) -> (RecordSpan, bool) {
-        let begin = self.value.map_or(unread.len(), |value| value.begin);
+        let start = self.value.map_or(unread.len(), |value| value.start);
         let is_open = self
             .value
             .is_some_and(|value| value.depth > 0 || value.in_string);
         let span = RecordSpan {
             length: unread.len(),
-            ..RecordSpan::of(begin..unread.len())
+            ..RecordSpan::of(start..unread.len())
         };
         (span, is_open)
     }
@@ -258,7 +264,7 @@ impl JsonScanner {
         let length = self.scanned;
         self.scanned = 0;
         if let Some(value) = &mut self.value {
-            value.begin = 0;
+            value.start = 0;
         }
         (length, false)
     }
@@ -269,7 +275,7 @@ impl JsonScanner {
         self.value = None;
     }
 
-    fn scan_between_values(&mut self, at: usize, byte: u8) {
+    fn scan_between_values(&mut self, offset: usize, byte: u8) {
         match byte {
             b',' | b'\x1e' => {}
             _ if byte.is_ascii_whitespace() => {}
@@ -277,7 +283,7 @@ impl JsonScanner {
             b']' if self.is_array && self.inside => self.inside = false,
             _ => {
                 self.value = Some(PartialJsonValue {
-                    begin: at,
+                    start: offset,
                     depth: usize::from(matches!(byte, b'{' | b'[')),
                     in_string: byte == b'"',
                 });

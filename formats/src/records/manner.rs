@@ -68,11 +68,11 @@ impl DetectedFormat {
 
     /// Returns this format with the given position recorded in it.
     #[must_use]
-    pub fn at(self, place: u64) -> Self {
+    pub fn at(self, position: u64) -> Self {
         Self {
             unpacked: match self.compression {
                 Compression::None => 0,
-                _ => place,
+                _ => position,
             },
             ..self
         }
@@ -121,7 +121,7 @@ impl DetectedFormat {
         match self.encoding {
             // UTF-16 was already converted before it was split into records.
             None => Cow::Borrowed(record),
-            Some(wide) if wide == UTF_16LE || wide == UTF_16BE => Cow::Borrowed(record),
+            Some(utf16) if utf16 == UTF_16LE || utf16 == UTF_16BE => Cow::Borrowed(record),
             Some(encoding) => encoding::to_utf8(record, encoding),
         }
     }

@@ -27,7 +27,7 @@ pub struct StreamingRecordReader {
     /// Whether the last chunk has been received.
     input_ended: bool,
     /// `None` until the format has been detected.
-    open: Option<OpenRecordStream>,
+    stream: Option<OpenRecordStream>,
 }
 
 /// The state of an input whose format has been detected.
@@ -49,15 +49,15 @@ impl StreamingRecordReader {
             input: Vec::new(),
             consumed: 0,
             input_ended: false,
-            open: None,
+            stream: None,
         }
     }
 
     /// Appends the next chunk.
-    pub fn push(&mut self, piece: &[u8]) {
+    pub fn push(&mut self, chunk: &[u8]) {
         self.input.drain(..self.consumed);
         self.consumed = 0;
-        self.input.extend_from_slice(piece);
+        self.input.extend_from_slice(chunk);
     }
 
     /// Marks the end of the input.
@@ -67,7 +67,7 @@ impl StreamingRecordReader {
 
     /// Returns whether numbers use a decimal comma, if known.
     pub fn decimal_comma(&self) -> Option<bool> {
-        self.open.as_ref()?.cursor.parser.manner.decimal_comma
+        self.stream.as_ref()?.cursor.parser.manner.decimal_comma
     }
 
     /// Returns the next record, or `None` if more input is needed or the input is exhausted.
@@ -79,41 +79,43 @@ impl StreamingRecordReader {
         &mut self,
         record_bytes_max: usize,
     ) -> Result<Option<ParsedRecord>, RecordFormatError> {
-        if self.open.is_none() {
-            self.open = self.detect_format()?;
+        if self.stream.is_none() {
+            self.stream = self.detect_format()?;
         }
         loop {
-            let Some(open) = &mut self.open else {
+            let Some(stream) = &mut self.stream else {
                 return Ok(None);
             };
-            let after = open.at_eof.then_some(QuoteLookahead::All);
-            if let Some(found) = open.cursor.next(after) {
-                return Ok(Some(found));
+            let lookahead = stream.at_eof.then_some(QuoteLookahead::All);
+            if let Some(record) = stream.cursor.next(lookahead) {
+                return Ok(Some(record));
             }
-            if open.at_eof {
+            if stream.at_eof {
                 return Ok(None);
             }
-            if open.cursor.unread().len() > record_bytes_max {
+            if stream.cursor.unread().len() > record_bytes_max {
                 // The record may contain an unterminated quote.
-                if let Some(found) = open.cursor.next(Some(QuoteLookahead::Some)) {
-                    return Ok(Some(found));
+                if let Some(record) = stream.cursor.next(Some(QuoteLookahead::Some)) {
+                    return Ok(Some(record));
                 }
                 let message = format!("record exceeds the limit of {record_bytes_max} bytes");
                 return Err(RecordFormatError::other(
-                    Some(open.cursor.line() as u32),
+                    Some(stream.cursor.line() as u32),
                     message,
                 ));
             }
             let compressed = &self.input[self.consumed..];
-            let used = open
+            let used = stream
                 .decompress(compressed)
                 .map_err(|error| decompression_error(&error))?;
             match used {
                 Some(used) => self.consumed += used,
                 None if self.input_ended => {
                     // Truncated compressed data must not yield a partial record.
-                    open.finish().map_err(|error| decompression_error(&error))?;
-                    open.at_eof = true;
+                    stream
+                        .finish()
+                        .map_err(|error| decompression_error(&error))?;
+                    stream.at_eof = true;
                 }
                 None => return Ok(None),
             }
@@ -132,18 +134,18 @@ impl StreamingRecordReader {
         let (mut text, mut sheet) = (Vec::new(), None);
         if is_workbook {
             let workbook_bytes = io::Cursor::new(std::mem::take(&mut self.input));
-            let mut read = workbook::read(workbook_bytes, self.sheet.as_deref())
+            let mut workbook_sheet = workbook::read(workbook_bytes, self.sheet.as_deref())
                 .map_err(|error| RecordFormatError::other(None, format!("the input {error}")))?;
-            text = std::mem::take(&mut read.text);
-            sheet = Some(read);
+            text = std::mem::take(&mut workbook_sheet.text);
+            sheet = Some(workbook_sheet);
         } else if let Some(decompressor) = &mut decompressor {
             while (text.len() as u64) < SAMPLE_BYTES {
-                let before = text.len();
+                let previous_len = text.len();
                 let compressed = &self.input[self.consumed..];
                 let used = decompressor.decompress_chunk(compressed, &mut text);
                 let used = used.map_err(|error| decompression_error(&error))?;
                 self.consumed += used;
-                if used == 0 && text.len() == before {
+                if used == 0 && text.len() == previous_len {
                     break;
                 }
             }
@@ -159,16 +161,16 @@ impl StreamingRecordReader {
         };
         let detected = detect_format(&sample, &self.options)?.unwrap_or_default();
         let parser = RecordParser::begin(detected, self.options.clone());
-        let wide = parser.manner.encoding;
-        let wide = wide.filter(|found| [UTF_16LE, UTF_16BE].contains(found));
-        let mut open = OpenRecordStream {
+        let utf16 = parser.manner.encoding;
+        let utf16 = utf16.filter(|encoding| [UTF_16LE, UTF_16BE].contains(encoding));
+        let mut stream = OpenRecordStream {
             decompressor,
-            decoder: wide.map(Encoding::new_decoder_without_bom_handling),
+            decoder: utf16.map(Encoding::new_decoder_without_bom_handling),
             cursor: RecordCursor::new(Vec::new(), 1, parser),
             at_eof: is_workbook,
         };
-        open.append_text(&sample.bytes);
-        Ok(Some(open))
+        stream.append_text(&sample.bytes);
+        Ok(Some(stream))
     }
 }
 
@@ -198,11 +200,11 @@ impl OpenRecordStream {
             text.extend_from_slice(bytes);
             return;
         };
-        let begin = text.len();
+        let start = text.len();
         let max_len = decoder.max_utf8_buffer_length(bytes.len());
-        text.resize(begin + max_len.unwrap_or_default(), 0);
-        let (_, _, written, _) = decoder.decode_to_utf8(bytes, &mut text[begin..], false);
-        text.truncate(begin + written);
+        text.resize(start + max_len.unwrap_or_default(), 0);
+        let (_, _, written, _) = decoder.decode_to_utf8(bytes, &mut text[start..], false);
+        text.truncate(start + written);
     }
 }
 
@@ -222,23 +224,23 @@ mod tests {
     fn records(
         text: &[u8],
         format: RecordFormat,
-        piece: usize,
+        chunk: usize,
     ) -> Result<Vec<String>, RecordFormatError> {
-        let mut pieces = StreamingRecordReader::new(RecordOptions::unset(format), None);
-        let mut rest = text.chunks(piece.max(1));
+        let mut reader = StreamingRecordReader::new(RecordOptions::unset(format), None);
+        let mut chunks = text.chunks(chunk.max(1));
         let mut records = Vec::new();
         let mut is_end = false;
         loop {
-            while let Some(found) = pieces.next(1 << 20)? {
-                records.push(String::from_utf8_lossy(&found.made.payload).into_owned());
+            while let Some(record) = reader.next(1 << 20)? {
+                records.push(String::from_utf8_lossy(&record.made.payload).into_owned());
             }
             if is_end {
                 return Ok(records);
             }
-            if let Some(piece) = rest.next() {
-                pieces.push(piece);
+            if let Some(chunk) = chunks.next() {
+                reader.push(chunk);
             } else {
-                pieces.end();
+                reader.end();
                 is_end = true;
             }
         }
@@ -263,16 +265,16 @@ mod tests {
     #[test]
     fn records_are_independent_of_chunk_size() {
         let table = table();
-        let wide: Vec<u8> = String::from_utf8(table.clone())
+        let utf16: Vec<u8> = String::from_utf8(table.clone())
             .unwrap()
             .encode_utf16()
             .flat_map(u16::to_le_bytes)
             .collect();
-        let wide = [&[0xff, 0xfe][..], &wide].concat();
+        let utf16 = [&[0xff, 0xfe][..], &utf16].concat();
         let zstd = zstd::encode_all(&*table, 1).unwrap();
-        for text in [table.clone(), gzip(&table), zstd, wide] {
-            for piece in [7, 5000, 100_000, usize::MAX] {
-                let records = records(&text, RecordFormat::Csv, piece).unwrap();
+        for text in [table.clone(), gzip(&table), zstd, utf16] {
+            for chunk_size in [7, 5000, 100_000, usize::MAX] {
+                let records = records(&text, RecordFormat::Csv, chunk_size).unwrap();
                 assert_eq!(records.len(), 8000);
                 assert_eq!(
                     records[7999],
@@ -292,12 +294,12 @@ mod tests {
 
     #[test]
     fn oversized_record_error_reports_line() {
-        let mut pieces =
+        let mut reader =
             StreamingRecordReader::new(RecordOptions::unset(RecordFormat::Ndjson), None);
-        pieces.push(b"{\"a\":1}\n");
-        pieces.push(&vec![b'x'; 70_000]);
-        assert!(pieces.next(1000).unwrap().is_some());
-        let error = pieces.next(1000).err().unwrap();
+        reader.push(b"{\"a\":1}\n");
+        reader.push(&vec![b'x'; 70_000]);
+        assert!(reader.next(1000).unwrap().is_some());
+        let error = reader.next(1000).err().unwrap();
         assert!(error.brief().starts_with("line 2: "), "{}", error.brief());
     }
 

@@ -55,10 +55,10 @@ impl RecordParser {
     pub fn begin(detected: DetectedFormat, options: RecordOptions) -> Self {
         let detected = detected.with_overrides(&options);
         let kind = TextRecordKind::of(options.format, &detected);
-        let is_named = matches!(kind, TextRecordKind::Row(_)) && !options.has_header;
+        let has_configured_columns = matches!(kind, TextRecordKind::Row(_)) && !options.has_header;
         Self {
             splitter: RecordSplitter::new(kind, detected.line_end.byte(), false),
-            columns: is_named.then(|| CsvColumns::configured(&options)),
+            columns: has_configured_columns.then(|| CsvColumns::configured(&options)),
             above: detected.above,
             options,
             manner: detected,
@@ -93,15 +93,15 @@ impl RecordParser {
             }
             if preamble_lines == 0 {
                 self.splitter.reset();
-                let is_enough = is_end || unread.len() > record_bytes_max;
-                let after = if is_end {
+                let must_decide = is_end || unread.len() > record_bytes_max;
+                let lookahead = if is_end {
                     QuoteLookahead::All
                 } else {
                     QuoteLookahead::Some
                 };
                 let mut span = self.splitter.next(unread, None);
-                if span.is_none() && is_enough {
-                    let row = self.splitter.row_with_open_quote(unread, None, after);
+                if span.is_none() && must_decide {
+                    let row = self.splitter.row_with_open_quote(unread, None, lookahead);
                     span = Some(row.unwrap_or_else(|| self.splitter.rest(unread).0));
                 }
                 if let Some(span) = span {

@@ -61,7 +61,7 @@ pub enum TextRecordKind {
 }
 
 impl TextRecordKind {
-    /// Returns the record kind for `format`, given the detected `detected`.
+    /// Returns the record kind for the configured and the detected format.
     pub fn of(format: RecordFormat, detected: &DetectedFormat) -> Self {
         match format {
             _ if detected.compression == Compression::Workbook => Self::Row(detected.dialect()),
@@ -79,7 +79,7 @@ pub struct RecordSplitter {
     line_end: u8,
     kind: SplitterState,
     // The last result, cached until the splitter is reset.
-    found: Option<RecordSpan>,
+    cached_span: Option<RecordSpan>,
 }
 
 enum SplitterState {
@@ -109,28 +109,28 @@ impl RecordSplitter {
         Self {
             line_end,
             kind,
-            found: None,
+            cached_span: None,
         }
     }
 
     /// Returns the first complete record in `unread`, which must start at the same position until
     /// [`RecordSplitter::reset`] is called. `width` is the number of fields per row, if known.
     pub fn next(&mut self, unread: &[u8], width: Option<usize>) -> Option<RecordSpan> {
-        if self.found.is_none() {
-            self.found = match &mut self.kind {
+        if self.cached_span.is_none() {
+            self.cached_span = match &mut self.kind {
                 SplitterState::Lines { scanned } => {
-                    let fresh = unread.get(*scanned..).unwrap_or_default();
-                    let length = line_end(fresh, self.line_end).map(|length| *scanned + length);
+                    let unscanned = unread.get(*scanned..).unwrap_or_default();
+                    let length = line_end(unscanned, self.line_end).map(|length| *scanned + length);
                     *scanned = unread.len();
                     length.map(|length| RecordSpan::line(unread, length))
                 }
                 SplitterState::Rows { dialect, scanner } => {
                     next_row(scanner, *dialect, unread, width)
                 }
-                SplitterState::Json(values) => values.next(unread),
+                SplitterState::Json(json_scanner) => json_scanner.next(unread),
             };
         }
-        self.found.clone()
+        self.cached_span.clone()
     }
 
     /// Returns the row with an unterminated quote, if one can be identified. `unread` must not
@@ -139,14 +139,14 @@ impl RecordSplitter {
         &mut self,
         unread: &[u8],
         width: Option<usize>,
-        after: QuoteLookahead,
+        lookahead: QuoteLookahead,
     ) -> Option<RecordSpan> {
         let SplitterState::Rows { dialect, scanner } = &self.kind else {
             return None;
         };
         let quoted = scanner.within()?;
-        self.found = unterminated_row(quoted, *dialect, unread, width, after);
-        self.found.clone()
+        self.cached_span = unterminated_row(quoted, *dialect, unread, width, lookahead);
+        self.cached_span.clone()
     }
 
     /// Returns the remainder at the end of the file and whether it ends inside a value.
@@ -159,7 +159,7 @@ impl RecordSplitter {
             ),
             SplitterState::Lines { .. } => (RecordSpan::line(unread, unread.len()), false),
         };
-        self.found = Some(rest.clone());
+        self.cached_span = Some(rest.clone());
         (rest, is_open)
     }
 
@@ -175,7 +175,7 @@ impl RecordSplitter {
 
     /// Resets the splitter for the next record.
     pub fn reset(&mut self) {
-        self.found = None;
+        self.cached_span = None;
         match &mut self.kind {
             SplitterState::Lines { scanned } => *scanned = 0,
             SplitterState::Rows { dialect, scanner } => *scanner = CsvScanner::new(*dialect),
@@ -185,8 +185,8 @@ impl RecordSplitter {
 }
 
 /// Returns the length of the first line, line break included.
-pub fn line_end(bytes: &[u8], end: u8) -> Option<usize> {
-    memchr::memchr(end, bytes).map(|at| at + 1)
+pub fn line_end(bytes: &[u8], terminator: u8) -> Option<usize> {
+    memchr::memchr(terminator, bytes).map(|offset| offset + 1)
 }
 
 fn next_row(
@@ -196,22 +196,22 @@ fn next_row(
     width: Option<usize>,
 ) -> Option<RecordSpan> {
     loop {
-        let before = *scanner;
-        let begin = before.scanned();
-        let fresh = unread.get(begin..).unwrap_or_default();
-        match scanner.find(fresh)? {
-            ScanEvent::End(length) => return Some(RecordSpan::line(unread, begin + length)),
+        let saved = *scanner;
+        let start = saved.scanned();
+        let unscanned = unread.get(start..).unwrap_or_default();
+        match scanner.find(unscanned)? {
+            ScanEvent::End(length) => return Some(RecordSpan::line(unread, start + length)),
             ScanEvent::Doubt(quoted) => {
-                let at = scanner.scanned();
-                let Some(length) = line_end(&unread[at..], dialect.line_end) else {
+                let offset = scanner.scanned();
+                let Some(length) = line_end(&unread[offset..], dialect.line_end) else {
                     // The rest of the line decides.
-                    *scanner = before;
+                    *scanner = saved;
                     return None;
                 };
                 let row = unterminated_row(
                     quoted,
                     dialect,
-                    &unread[..at + length],
+                    &unread[..offset + length],
                     width,
                     QuoteLookahead::Some,
                 );
@@ -247,21 +247,21 @@ fn unterminated_row(
     dialect: CsvDialect,
     unread: &[u8],
     width: Option<usize>,
-    after: QuoteLookahead,
+    lookahead: QuoteLookahead,
 ) -> Option<RecordSpan> {
     let open = quoted.open;
     let length = match line_end(&unread[open..], dialect.line_end) {
         Some(length) => open + length,
-        None if after == QuoteLookahead::All => unread.len(),
+        None if lookahead == QuoteLookahead::All => unread.len(),
         None => return None,
     };
-    let own = csv::fields_with_open_quote(&unread[..length], dialect, Some(open)).len();
-    let width = width.unwrap_or(own);
+    let field_count = csv::fields_with_open_quote(&unread[..length], dialect, Some(open)).len();
+    let width = width.unwrap_or(field_count);
     let (mut rows, mut lines, mut rest) = (0, 0, &unread[length..]);
     while !rest.is_empty() && lines < LINES_AFTER_QUOTE {
         let end = match line_end(rest, dialect.line_end) {
             Some(end) => end,
-            None if after == QuoteLookahead::All => rest.len(),
+            None if lookahead == QuoteLookahead::All => rest.len(),
             None => break,
         };
         let line = without_line_break(&rest[..end]);
@@ -271,7 +271,7 @@ fn unterminated_row(
             rows += usize::from(CsvFields::of(line, dialect).count() == width);
         }
     }
-    let is_open = match after {
+    let is_open = match lookahead {
         QuoteLookahead::All => lines == 0 || 2 * rows > lines,
         QuoteLookahead::Some => 2 * rows > lines,
         QuoteLookahead::Growing => width > 1 && rows == lines && rows >= ROWS_WHILE_GROWING,

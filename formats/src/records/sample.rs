@@ -151,11 +151,12 @@ pub fn detect_format(
     };
     let text = encoding::to_utf8(&sample.bytes, encoding);
     let text = text.strip_prefix(UTF8_BOM).unwrap_or(&text);
-    let is_closed = || options.format == RecordFormat::Ndjson && json::is_array_of_objects(text);
+    let is_closed_array =
+        || options.format == RecordFormat::Ndjson && json::is_array_of_objects(text);
     let Some(line_end) = options
         .line_end
         .or_else(|| detect_line_end(text, sample.is_all, options))
-        .or_else(|| is_closed().then_some(LineEnd::Lf))
+        .or_else(|| is_closed_array().then_some(LineEnd::Lf))
     else {
         return Ok(None);
     };
@@ -165,7 +166,7 @@ pub fn detect_format(
         line_end,
         ..DetectedFormat::default()
     };
-    let byte = line_end.byte();
+    let end_byte = line_end.byte();
     match options.format {
         _ if is_workbook => {}
         RecordFormat::Csv => table::check(text, options)?,
@@ -173,13 +174,13 @@ pub fn detect_format(
         RecordFormat::Ndjson => {
             let layout = match options.json_layout {
                 Some(layout) => Some(layout),
-                None => json::layout(text, byte, sample.is_all)?,
+                None => json::layout(text, end_byte, sample.is_all)?,
             };
             detected.layout = layout.unwrap_or_default();
             return Ok(layout.map(|_| detected));
         }
     }
-    let table = table::detect(text, byte, sample.is_all, options)?;
+    let table = table::detect(text, end_byte, sample.is_all, options)?;
     Ok(table.map(|table| DetectedFormat {
         separator: (table.separator != b',').then_some(char::from(table.separator)),
         spaced: table.spaced,
@@ -203,16 +204,16 @@ pub fn encoding(
     if let Some(encoding) = options.encoding_of(bytes) {
         return Ok(Some(encoding));
     }
-    let ambiguous = |at: usize, message: String, word: String| {
-        let ends = |byte| memchr::memchr_iter(byte, &bytes[..at]).count() as u32;
+    let ambiguous = |offset: usize, message: String, word: String| {
+        let count_before = |byte| memchr::memchr_iter(byte, &bytes[..offset]).count() as u32;
         // Count CRLF as one line break.
-        let line = ends(b'\n').max(ends(b'\r')) + 1;
+        let line = count_before(b'\n').max(count_before(b'\r')) + 1;
         Err(RecordFormatError::new("encoding", line, message).about(word))
     };
     match encoding::detect(bytes) {
         // Raw lines are not necessarily text, so their bytes pass through unchanged.
-        EncodingVerdict::Is(found)
-            if options.format == RecordFormat::Raw && found.is_single_byte() =>
+        EncodingVerdict::Is(detected)
+            if options.format == RecordFormat::Raw && detected.is_single_byte() =>
         {
             Ok(Some(UTF_8))
         }
@@ -221,15 +222,19 @@ pub fn encoding(
         {
             Ok(Some(UTF_8))
         }
-        EncodingVerdict::Is(found) => Ok(Some(found)),
-        EncodingVerdict::Looks(guess, at) => {
-            let word = word_at(bytes, at);
+        EncodingVerdict::Is(detected) => Ok(Some(detected)),
+        EncodingVerdict::Looks(guess, offset) => {
+            let word = word_at(bytes, offset);
             let name = guess.name().to_lowercase();
-            ambiguous(at, format!("invalid UTF-8, possibly `{name}`"), word)
+            ambiguous(offset, format!("invalid UTF-8, possibly `{name}`"), word)
         }
-        EncodingVerdict::Mixed(at) => {
-            let word = word_at(bytes, at);
-            ambiguous(at, "invalid UTF-8 mixed with valid UTF-8".to_owned(), word)
+        EncodingVerdict::Mixed(offset) => {
+            let word = word_at(bytes, offset);
+            ambiguous(
+                offset,
+                "invalid UTF-8 mixed with valid UTF-8".to_owned(),
+                word,
+            )
         }
         EncodingVerdict::Binary if options.format == RecordFormat::Raw => Ok(Some(UTF_8)),
         EncodingVerdict::Binary => {
@@ -246,17 +251,23 @@ pub fn encoding(
     }
 }
 
-/// Returns the word around offset `at` for an error message, with non-ASCII bytes escaped.
-fn word_at(bytes: &[u8], at: usize) -> String {
-    let is_inner = |byte: &&u8| byte.is_ascii_alphanumeric() || !byte.is_ascii();
-    let before = bytes[..at]
+/// Returns the word around offset `offset` for an error message, with non-ASCII bytes escaped.
+fn word_at(bytes: &[u8], offset: usize) -> String {
+    let is_word_byte = |byte: &&u8| byte.is_ascii_alphanumeric() || !byte.is_ascii();
+    let before = bytes[..offset]
         .iter()
         .rev()
         .take(20)
-        .take_while(is_inner)
+        .take_while(is_word_byte)
         .count();
-    let after = bytes[at..].iter().take(20).take_while(is_inner).count();
-    bytes[at - before..at + after].escape_ascii().to_string()
+    let after = bytes[offset..]
+        .iter()
+        .take(20)
+        .take_while(is_word_byte)
+        .count();
+    bytes[offset - before..offset + after]
+        .escape_ascii()
+        .to_string()
 }
 
 /// Detects the line terminator: CR if there is no LF and at least one CR before the last byte.
@@ -264,11 +275,11 @@ fn detect_line_end(text: &[u8], is_all: bool, options: &RecordOptions) -> Option
     if text.contains(&b'\n') {
         return Some(LineEnd::Lf);
     }
-    let first = text.iter().position(|&byte| byte == b'\r');
-    let has_more = first.is_some_and(|at| at + 1 < text.len());
+    let first_cr = text.iter().position(|&byte| byte == b'\r');
+    let has_more = first_cr.is_some_and(|offset| offset + 1 < text.len());
     // Progress bars overwrite a line with CR many times before ending it.
-    let is_counted = is_all || options.format != RecordFormat::Raw;
-    if has_more && is_counted {
+    let trusts_cr = is_all || options.format != RecordFormat::Raw;
+    if has_more && trusts_cr {
         return Some(LineEnd::Cr);
     }
     (is_all).then_some(LineEnd::Lf)
@@ -277,8 +288,9 @@ fn detect_line_end(text: &[u8], is_all: bool, options: &RecordOptions) -> Option
 impl DetectedFormat {
     /// Describes each detected property, with the setting that overrides it.
     pub fn findings(&self, options: &RecordOptions, sample: &InputSample) -> Vec<String> {
-        let mut found = Vec::new();
-        let mut describe = |what: &str, key: &str| found.push(format!("{what} (`{key}`)"));
+        let mut findings = Vec::new();
+        let mut describe =
+            |description: &str, key: &str| findings.push(format!("{description} (`{key}`)"));
         match (self.compression, &sample.sheet) {
             (Compression::None, _) => {}
             (Compression::Gzip, _) => describe("gzip", "compression"),
@@ -311,7 +323,7 @@ impl DetectedFormat {
                 JsonLayout::Array => describe("an array of values", "json_layout"),
             }
         }
-        found
+        findings
     }
 
     fn describe_table(
@@ -351,7 +363,7 @@ impl DetectedFormat {
             .unwrap_or(&text)
             .trim_ascii_start();
         let first = text.split(|&byte| byte == self.line_end.byte()).next();
-        let read = serde_json::from_slice::<IgnoredAny>(first.unwrap_or_default());
-        read.map_or_else(|error| error.classify() == Category::Eof, |_| true)
+        let parsed = serde_json::from_slice::<IgnoredAny>(first.unwrap_or_default());
+        parsed.map_or_else(|error| error.classify() == Category::Eof, |_| true)
     }
 }

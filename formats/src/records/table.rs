@@ -48,7 +48,7 @@ pub fn check(text: &[u8], options: &RecordOptions) -> Result<(), RecordFormatErr
         return Ok(());
     }
     let text = text.trim_ascii_start();
-    let begins = |tag: &str| {
+    let starts_with = |tag: &str| {
         let first = text.get(..tag.len());
         first.is_some_and(|first| first.eq_ignore_ascii_case(tag.as_bytes()))
     };
@@ -56,12 +56,12 @@ pub fn check(text: &[u8], options: &RecordOptions) -> Result<(), RecordFormatErr
     // open it.
     if ["<!doctype", "<html", "<table", "<?xml", "<workbook"]
         .into_iter()
-        .any(begins)
+        .any(starts_with)
     {
         let message = "the input is HTML or XML, not CSV; save it as CSV or as a workbook";
         return Err(RecordFormatError::other(None, message));
     }
-    if options.has_header && (begins("{\"") || begins("[{")) {
+    if options.has_header && (starts_with("{\"") || starts_with("[{")) {
         let message = format!(
             "the input looks like JSON; set `format: {}`, or set `delimiter` if it is CSV",
             options.names.json
@@ -95,13 +95,13 @@ pub fn detect(
     at_eof: bool,
     options: &RecordOptions,
 ) -> Result<Option<CsvLayout>, RecordFormatError> {
-    let first = line_end(text, end_byte).or(at_eof.then_some(text.len()));
-    let Some(first) = first else {
+    let first_line_len = line_end(text, end_byte).or(at_eof.then_some(text.len()));
+    let Some(first_line_len) = first_line_len else {
         return Ok(None);
     };
-    let declared = declared_separator(&text[..first]);
-    let (text, above) = match declared {
-        Some(_) => (&text[first..], 1),
+    let declared = declared_separator(&text[..first_line_len]);
+    let (text, skipped_lines) = match declared {
+        Some(_) => (&text[first_line_len..], 1),
         None => (text, 0),
     };
     let quote = options.quote.unwrap_or_else(|| detect_quote(text));
@@ -113,43 +113,49 @@ pub fn detect(
         quote: quote.byte(),
         line_end: end_byte,
     };
-    let read_grid = |separator| {
+    let read_candidate = |separator| {
         let spaced = fixed.map_or_else(|| is_spaced(text, separator, end_byte), |fixed| fixed.1);
         DelimiterCandidate::read(text, dialect(separator, spaced), at_eof, options)
     };
-    let grids: Vec<DelimiterCandidate> = match fixed {
-        Some((separator, _)) => vec![read_grid(separator)],
-        None => SEPARATORS.into_iter().map(read_grid).collect(),
+    let candidates: Vec<DelimiterCandidate> = match fixed {
+        Some((separator, _)) => vec![read_candidate(separator)],
+        None => SEPARATORS.into_iter().map(read_candidate).collect(),
     };
-    let enough = if options.has_header { 2 } else { 1 };
-    if !at_eof && grids.iter().all(|grid| grid.rows.len() < enough) {
+    let min_rows = if options.has_header { 2 } else { 1 };
+    if !at_eof
+        && candidates
+            .iter()
+            .all(|candidate| candidate.rows.len() < min_rows)
+    {
         return Ok(None);
     }
-    let grid = choose(&grids, options.has_header).map_err(|reason| {
-        let line = grids[0].first_line();
+    let candidate = choose(&candidates, options.has_header).map_err(|reason| {
+        let line = candidates[0].first_line();
         let lines = text.split(|&byte| byte == end_byte).nth(line as usize - 1);
         let excerpt = String::from_utf8_lossy(without_line_break(lines.unwrap_or_default()));
         let excerpt: String = excerpt.chars().take(80).collect();
-        RecordFormatError::new("delimiter", above + line, reason).about(excerpt)
+        RecordFormatError::new("delimiter", skipped_lines + line, reason).about(excerpt)
     })?;
     if options.line_end.is_none() {
-        grid.check_line_ends(above)?;
+        candidate.check_line_ends(skipped_lines)?;
     }
-    let found = grid.header().map_or(0, |head| head.line);
+    let header_line = candidate.header().map_or(0, |header| header.line);
     Ok(Some(CsvLayout {
-        separator: grid.dialect.separator,
-        spaced: grid.dialect.spaced,
+        separator: candidate.dialect.separator,
+        spaced: candidate.dialect.spaced,
         quote,
-        decimal_comma: options.decimal_comma.or_else(|| grid.has_decimal_commas()),
+        decimal_comma: options
+            .decimal_comma
+            .or_else(|| candidate.has_decimal_commas()),
         above: match options.header_line {
             Some(line) => line - 1,
-            None if options.has_header => above + found,
-            None => above,
+            None if options.has_header => skipped_lines + header_line,
+            None => skipped_lines,
         },
         unnamed: options.has_header
-            && grid
+            && candidate
                 .header()
-                .is_some_and(|head| head.used < head.cells.len()),
+                .is_some_and(|header| header.used < header.cells.len()),
     }))
 }
 
@@ -189,10 +195,10 @@ fn is_spaced(text: &[u8], separator: u8, end_byte: u8) -> bool {
         return false;
     };
     let mut offsets = memchr::memchr_iter(separator, first);
-    offsets.all(|at| first.get(at + 1) == Some(&b' '))
+    offsets.all(|offset| first.get(offset + 1) == Some(&b' '))
         && lines.all(|line| {
-            let at = memchr::memchr(separator, line);
-            let next = at.and_then(|at| without_line_break(line).get(at + 1));
+            let offset = memchr::memchr(separator, line);
+            let next = offset.and_then(|offset| without_line_break(line).get(offset + 1));
             next.is_none_or(|next| b" \"'".contains(next) || *next == separator)
         })
 }
@@ -221,7 +227,7 @@ struct DelimiterCandidate {
 impl DelimiterCandidate {
     fn read(text: &[u8], dialect: CsvDialect, at_eof: bool, options: &RecordOptions) -> Self {
         let rows = sample_rows(text, dialect, at_eof);
-        let head = match options.header_line {
+        let header = match options.header_line {
             _ if !options.has_header => 0,
             Some(line) => rows
                 .iter()
@@ -232,7 +238,7 @@ impl DelimiterCandidate {
         Self {
             dialect,
             rows,
-            header_index: head,
+            header_index: header,
         }
     }
 
@@ -241,11 +247,11 @@ impl DelimiterCandidate {
     }
 
     fn first_line(&self) -> u32 {
-        self.header().map_or(1, |head| head.line + 1)
+        self.header().map_or(1, |header| header.line + 1)
     }
 
     fn width(&self) -> usize {
-        self.header().map_or(0, |head| head.cells.len())
+        self.header().map_or(0, |header| header.cells.len())
     }
 
     /// Returns the number of rows whose field count differs from the header's.
@@ -290,13 +296,13 @@ impl DelimiterCandidate {
 
     /// Checks that mixed line endings, as in concatenated files, do not merge several rows into
     /// one.
-    fn check_line_ends(&self, above: u32) -> Result<(), RecordFormatError> {
+    fn check_line_ends(&self, skipped_lines: u32) -> Result<(), RecordFormatError> {
         let width = self.width();
         let mut rows = self.rows.iter().skip(self.header_index).enumerate();
-        let hides = |(index, row): &(usize, &SampleRow)| {
+        let merges_rows = |(index, row): &(usize, &SampleRow)| {
             row.has_bare_cr && (*index == 0 || row.cells.len() != width)
         };
-        match rows.find(hides) {
+        match rows.find(merges_rows) {
             None => Ok(()),
             Some((_, row)) => {
                 let message =
@@ -304,7 +310,7 @@ impl DelimiterCandidate {
                         .to_owned();
                 Err(RecordFormatError::new(
                     "line_end",
-                    above + row.line + 1,
+                    skipped_lines + row.line + 1,
                     message,
                 ))
             }
@@ -320,17 +326,17 @@ impl DelimiterCandidate {
             .iter()
             .skip(self.header_index + 1)
             .flat_map(|row| &row.cells);
-        let (mut commas, mut points, mut either) = (0, 0, 0);
+        let (mut commas, mut points, mut ambiguous) = (0, 0, 0);
         for value in values {
             match decimal_mark(value) {
                 Some(DecimalSeparatorKind::Comma) => commas += 1,
                 Some(DecimalSeparatorKind::Point) => points += 1,
-                Some(DecimalSeparatorKind::CommaOrThousands) => either += 1,
+                Some(DecimalSeparatorKind::CommaOrThousands) => ambiguous += 1,
                 None => {}
             }
         }
         let is_clear = commas > 0 || self.dialect.separator == b';';
-        match (commas + either, points) {
+        match (commas + ambiguous, points) {
             (0, _) => None,
             (_, 0) => is_clear.then_some(true),
             _ => (commas == 0).then_some(false),
@@ -340,16 +346,16 @@ impl DelimiterCandidate {
 
 fn sample_rows(text: &[u8], dialect: CsvDialect, at_eof: bool) -> Vec<SampleRow> {
     let mut splitter = RecordSplitter::new(TextRecordKind::Row(dialect), dialect.line_end, false);
-    let (mut rows, mut rest, mut line, mut is_apart) = (Vec::new(), text, 0, false);
+    let (mut rows, mut rest, mut line, mut follows_blank) = (Vec::new(), text, 0, false);
     while !rest.is_empty() && rows.len() < SAMPLE_ROWS {
-        let after = if at_eof {
+        let lookahead = if at_eof {
             QuoteLookahead::All
         } else {
             QuoteLookahead::Some
         };
         let span = match splitter
             .next(rest, None)
-            .or_else(|| splitter.row_with_open_quote(rest, None, after))
+            .or_else(|| splitter.row_with_open_quote(rest, None, lookahead))
         {
             Some(span) => span,
             None if at_eof => splitter.rest(rest).0,
@@ -370,13 +376,13 @@ fn sample_rows(text: &[u8], dialect: CsvDialect, at_eof: bool) -> Vec<SampleRow>
                 line,
                 cells,
                 used,
-                follows_blank: is_apart,
+                follows_blank,
                 has_bare_cr: fields
                     .iter()
                     .any(|field| !field.quoted && field.text.contains(&b'\r')),
             });
         }
-        is_apart = used == 0;
+        follows_blank = used == 0;
         line += memchr::memchr_iter(dialect.line_end, &rest[..span.length]).count() as u32;
         rest = &rest[span.length..];
         splitter.reset();
@@ -389,27 +395,33 @@ fn sample_rows(text: &[u8], dialect: CsvDialect, at_eof: bool) -> Vec<SampleRow>
 /// Rows before it, such as a title, have at most half as many fields. They are either followed by a
 /// blank line, or contain no delimiters while all rows after the header match its width.
 fn find_header(rows: &[SampleRow], spaced: bool) -> usize {
-    let is_note = |row: &SampleRow| {
+    let is_metadata = |row: &SampleRow| {
         METADATA_PREFIXES
             .iter()
-            .any(|mark| row.cells[0].starts_with(mark))
+            .any(|prefix| row.cells[0].starts_with(prefix))
     };
     let widest = rows.iter().map(|row| row.used).max().unwrap_or(0);
-    let mut first = rows.iter().take(PREAMBLE_ROWS_MAX);
-    let Some(head) = first.position(|row| 2 * row.used > widest && !is_note(row)) else {
+    let mut leading_rows = rows.iter().take(PREAMBLE_ROWS_MAX);
+    let Some(header_index) =
+        leading_rows.position(|row| 2 * row.used > widest && !is_metadata(row))
+    else {
         return 0;
     };
-    let (above, row, below) = (&rows[..head], &rows[head], &rows[head + 1..]);
+    let (above, row, below) = (
+        &rows[..header_index],
+        &rows[header_index],
+        &rows[header_index + 1..],
+    );
     let is_below_title = row.follows_blank && !starts_with_number(&row.cells[0]);
     let is_below_text = row.used > 2
         && !spaced
         && is_header_like(row)
-        && above.iter().all(|row| row.used == 1 || is_note(row))
+        && above.iter().all(|row| row.used == 1 || is_metadata(row))
         && below
             .iter()
             .all(|other| other.cells.len() == row.cells.len());
-    let is_below_notes = above.iter().all(is_note);
-    if !is_below_notes && !is_below_title && !is_below_text {
+    let is_below_metadata = above.iter().all(is_metadata);
+    if !is_below_metadata && !is_below_title && !is_below_text {
         return 0;
     }
     // A row of column group names has gaps and precedes the actual header.
@@ -422,9 +434,9 @@ fn find_header(rows: &[SampleRow], spaced: bool) -> usize {
                 && !data.is_empty()
                 && data.iter().all(has_number) =>
         {
-            head + 1
+            header_index + 1
         }
-        _ => head,
+        _ => header_index,
     }
 }
 
@@ -448,45 +460,58 @@ fn starts_with_number(cell: &str) -> bool {
 }
 
 /// Chooses the best delimiter, or explains why the choice is ambiguous.
-fn choose(grids: &[DelimiterCandidate], has_header: bool) -> Result<&DelimiterCandidate, String> {
-    let [first, ..] = grids else {
+fn choose(
+    candidates: &[DelimiterCandidate],
+    has_header: bool,
+) -> Result<&DelimiterCandidate, String> {
+    let [first, ..] = candidates else {
         return Err("no delimiter found".to_owned());
     };
-    let mut wide: Vec<&DelimiterCandidate> = grids.iter().filter(|grid| grid.width() > 1).collect();
-    if wide.is_empty() {
+    let mut multi_column: Vec<&DelimiterCandidate> = candidates
+        .iter()
+        .filter(|candidate| candidate.width() > 1)
+        .collect();
+    if multi_column.is_empty() {
         // Single column: prefer a delimiter that occurs in no row.
-        let one = grids.iter().find(|grid| grid.ragged_rows() == 0);
-        let one = one.unwrap_or(first);
-        return match one
+        let contender = candidates
+            .iter()
+            .find(|candidate| candidate.ragged_rows() == 0);
+        let contender = contender.unwrap_or(first);
+        return match contender
             .rare_separator()
-            .filter(|_| has_header && grids.len() > 1)
+            .filter(|_| has_header && candidates.len() > 1)
         {
             Some((separator, width)) => Err(format!(
                 "ambiguous delimiter: {width} fields with `{}`",
                 separator.escape_ascii()
             )),
-            None => Ok(one),
+            None => Ok(contender),
         };
     }
-    let min_ragged = wide
+    let min_ragged = multi_column
         .iter()
-        .map(|grid| grid.ragged_rows())
+        .map(|candidate| candidate.ragged_rows())
         .min()
         .unwrap_or(0);
-    wide.retain(|grid| grid.ragged_rows() == min_ragged);
-    let best = wide.iter().find(|one| {
-        let others = wide.iter().filter(|other| !std::ptr::eq(**one, **other));
+    multi_column.retain(|candidate| candidate.ragged_rows() == min_ragged);
+    let best = multi_column.iter().find(|contender| {
+        let others = multi_column
+            .iter()
+            .filter(|other| !std::ptr::eq(**contender, **other));
         others
             .into_iter()
-            .all(|other| is_clearer(one, other, has_header))
+            .all(|other| is_clearer(contender, other, has_header))
     });
     // A title that contains a comma splits like rows with decimal commas, but the header between
     // them does not.
     if let Some(best) = best
         && best.ragged_rows() > 0
-        && let Some(other) = grids.iter().find(|grid| grid.is_uniform_below_title())
+        && let Some(other) = candidates
+            .iter()
+            .find(|candidate| candidate.is_uniform_below_title())
     {
-        let [first, second] = [best, other].map(|grid| grid.dialect.separator.escape_ascii());
+        let [first, second] =
+            [best, other].map(|candidate| candidate.dialect.separator.escape_ascii());
         let width = best.width();
         return Err(format!(
             "ambiguous delimiter: {width} fields with `{first}`, but all following lines are \
@@ -494,40 +519,40 @@ fn choose(grids: &[DelimiterCandidate], has_header: bool) -> Result<&DelimiterCa
         ));
     }
     best.copied().ok_or_else(|| {
-        let describe = |grid: &&DelimiterCandidate| {
-            let separator = grid.dialect.separator.escape_ascii();
-            format!("{} fields with `{separator}`", grid.width())
+        let describe = |candidate: &&DelimiterCandidate| {
+            let separator = candidate.dialect.separator.escape_ascii();
+            format!("{} fields with `{separator}`", candidate.width())
         };
-        let reason: Vec<String> = wide.iter().map(describe).collect();
+        let reason: Vec<String> = multi_column.iter().map(describe).collect();
         format!("ambiguous delimiter: {}", reason.join(" and "))
     })
 }
 
 /// Breaks a tie between two delimiters that split the table equally consistently. Returns whether
-/// `one` wins.
-fn is_clearer(one: &DelimiterCandidate, other: &DelimiterCandidate, has_header: bool) -> bool {
+/// `this` wins.
+fn is_clearer(this: &DelimiterCandidate, other: &DelimiterCandidate, has_header: bool) -> bool {
     // A character that also splits the first line is unlikely to be punctuation inside a field.
-    if (one.header_index == 0) != (other.header_index == 0) {
-        return one.header_index == 0;
+    if (this.header_index == 0) != (other.header_index == 0) {
+        return this.header_index == 0;
     }
-    if one.width() > 3 * (other.width() - 1) {
+    if this.width() > 3 * (other.width() - 1) {
         return true;
     }
-    if other.width() > 3 * (one.width() - 1) {
+    if other.width() > 3 * (this.width() - 1) {
         return false;
     }
     // Tabs rarely occur in text, and in prose a comma is followed by a space.
-    if one.dialect.separator == b'\t' || other.dialect.separator == b'\t' {
-        return one.dialect.separator == b'\t';
+    if this.dialect.separator == b'\t' || other.dialect.separator == b'\t' {
+        return this.dialect.separator == b'\t';
     }
-    if one.dialect.spaced != other.dialect.spaced {
+    if this.dialect.spaced != other.dialect.spaced {
         return other.dialect.spaced;
     }
-    let decimals = |grid: &DelimiterCandidate| {
-        let mut cells = grid.rows.iter().flat_map(|row| &row.cells);
+    let commas_are_decimal = |candidate: &DelimiterCandidate| {
+        let mut cells = candidate.rows.iter().flat_map(|row| &row.cells);
         cells.all(|cell| !cell.contains(',') || decimal_mark(cell).is_some())
     };
-    !has_header && other.dialect.separator == b',' && decimals(one)
+    !has_header && other.dialect.separator == b',' && commas_are_decimal(this)
 }
 
 /// The decimal separator of a number.
@@ -540,19 +565,21 @@ enum DecimalSeparatorKind {
 
 fn decimal_mark(cell: &str) -> Option<DecimalSeparatorKind> {
     let number = cell.strip_prefix(['-', '+']).unwrap_or(cell);
-    let at = number.rfind([',', '.'])?;
-    let (whole, fraction) = (&number[..at], &number[at + 1..]);
-    let is_comma = number[at..].starts_with(',');
-    let group = if is_comma { '.' } else { ',' };
-    let is_whole = |ch: char| {
-        ch.is_ascii_digit() || ch == group || matches!(ch, ' ' | '\'' | '\u{a0}' | '\u{202f}')
+    let offset = number.rfind([',', '.'])?;
+    let (integer, fraction) = (&number[..offset], &number[offset + 1..]);
+    let is_comma = number[offset..].starts_with(',');
+    let group_separator = if is_comma { '.' } else { ',' };
+    let is_integer_char = |ch: char| {
+        ch.is_ascii_digit()
+            || ch == group_separator
+            || matches!(ch, ' ' | '\'' | '\u{a0}' | '\u{202f}')
     };
-    let fits = whole.starts_with(|ch: char| ch.is_ascii_digit())
-        && whole.chars().all(is_whole)
+    let is_number = integer.starts_with(|ch: char| ch.is_ascii_digit())
+        && integer.chars().all(is_integer_char)
         && !fraction.is_empty()
         && fraction.bytes().all(|byte| byte.is_ascii_digit());
-    let is_unclear = fraction.len() == 3 && whole.len() < 4 && whole != "0";
-    match (fits, is_comma, is_unclear) {
+    let is_ambiguous = fraction.len() == 3 && integer.len() < 4 && integer != "0";
+    match (is_number, is_comma, is_ambiguous) {
         (false, _, _) | (true, false, true) => None,
         (true, true, true) => Some(DecimalSeparatorKind::CommaOrThousands),
         (true, true, false) => Some(DecimalSeparatorKind::Comma),

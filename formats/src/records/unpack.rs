@@ -116,27 +116,27 @@ impl StreamDecompressor {
 
 impl GzipState {
     fn decompress(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
-        let (begin, mut used) = (text.len(), 0);
-        while used < compressed.len() && text.len() - begin < TEXT_BYTES {
-            let rest = &compressed[used..];
+        let (start_len, mut consumed) = (text.len(), 0);
+        while consumed < compressed.len() && text.len() - start_len < TEXT_BYTES {
+            let rest = &compressed[consumed..];
             if !self.in_progress && rest[0] == 0 {
                 // Tape archives and some programs pad the last block with zeros.
-                used += leading_zeros(rest);
+                consumed += leading_zeros(rest);
                 continue;
             }
             self.in_progress = true;
             let length = self.member.write(rest)?;
-            used += length;
+            consumed += length;
             if length == 0 {
                 self.next_member()?;
             }
             text.append(self.member.get_mut());
         }
-        if used == compressed.len() && self.in_progress {
+        if consumed == compressed.len() && self.in_progress {
             self.member.flush()?;
             text.append(self.member.get_mut());
         }
-        Ok(used)
+        Ok(consumed)
     }
 
     /// Verifies the finished member and starts the next one.
@@ -151,13 +151,15 @@ impl GzipState {
 
 impl ZstdState {
     fn decompress(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
-        let (begin, mut used) = (text.len(), 0);
+        let (start_len, mut consumed) = (text.len(), 0);
         let mut buffer = vec![0; STEP_BYTES];
-        while (used < compressed.len() || self.output_full) && text.len() - begin < TEXT_BYTES {
+        while (consumed < compressed.len() || self.output_full)
+            && text.len() - start_len < TEXT_BYTES
+        {
             let status = self
                 .frame
-                .run_on_buffers(&compressed[used..], &mut buffer)?;
-            used += status.bytes_read;
+                .run_on_buffers(&compressed[consumed..], &mut buffer)?;
+            consumed += status.bytes_read;
             text.extend_from_slice(&buffer[..status.bytes_written]);
             self.output_full = status.bytes_written == buffer.len();
             if status.bytes_read == 0 && status.bytes_written == 0 {
@@ -165,32 +167,34 @@ impl ZstdState {
             }
             self.in_progress = status.remaining > 0;
         }
-        Ok(used)
+        Ok(consumed)
     }
 }
 
 impl MultiStreamState {
     fn decompress(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
-        let (begin, mut used) = (text.len(), 0);
-        while (used < compressed.len() || self.output_full) && text.len() - begin < TEXT_BYTES {
-            let rest = &compressed[used..];
+        let (start_len, mut consumed) = (text.len(), 0);
+        while (consumed < compressed.len() || self.output_full)
+            && text.len() - start_len < TEXT_BYTES
+        {
+            let rest = &compressed[consumed..];
             if !self.in_progress && rest.first() == Some(&0) {
-                used += leading_zeros(rest);
+                consumed += leading_zeros(rest);
                 continue;
             }
             text.reserve(STEP_BYTES);
-            let before = text.len();
+            let previous_len = text.len();
             let (length, is_end) = self.stream.step(rest, text)?;
-            used += length;
+            consumed += length;
             self.in_progress = !is_end;
             self.output_full = !is_end && text.len() == text.capacity();
             if is_end {
                 self.stream = self.stream.new_decoder()?;
-            } else if length == 0 && text.len() == before {
+            } else if length == 0 && text.len() == previous_len {
                 break;
             }
         }
-        Ok(used)
+        Ok(consumed)
     }
 }
 
@@ -216,15 +220,15 @@ impl CompressedStream {
     fn step(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<(usize, bool)> {
         match self {
             Self::Bzip2(stream) => {
-                let before = stream.total_in();
+                let total_before = stream.total_in();
                 let status = stream.decompress_vec(compressed, text)?;
-                let length = stream.total_in() - before;
+                let length = stream.total_in() - total_before;
                 Ok((length as usize, status == bzip2::Status::StreamEnd))
             }
             Self::Xz(stream) => {
-                let before = stream.total_in();
+                let total_before = stream.total_in();
                 let status = stream.process_vec(compressed, text, Action::Run)?;
-                let length = stream.total_in() - before;
+                let length = stream.total_in() - total_before;
                 let is_end = matches!(status, liblzma::stream::Status::StreamEnd);
                 Ok((length as usize, is_end))
             }

@@ -58,13 +58,13 @@ impl BufferedRecordReader {
         // The input is complete, so detection never needs more data.
         let detected = detect_format(&sample, &options)?.unwrap_or_default();
         let parser = RecordParser::begin(detected, options);
-        let wide = [UTF_16LE, UTF_16BE];
+        let utf16 = [UTF_16LE, UTF_16BE];
         let text = match parser
             .manner
             .encoding
-            .filter(|candidate| wide.contains(candidate))
+            .filter(|candidate| utf16.contains(candidate))
         {
-            Some(wide) => encoding::to_utf8(&sample.bytes, wide).into_owned(),
+            Some(utf16) => encoding::to_utf8(&sample.bytes, utf16).into_owned(),
             None => sample.bytes,
         };
         if is_table {
@@ -145,21 +145,21 @@ fn decompress_input(bytes: &[u8], sheet: Option<&str>) -> io::Result<InputSample
     let Some(mut decompressor) = StreamDecompressor::new(compression)? else {
         return Ok(sample(bytes.to_vec(), None));
     };
-    let (mut text, mut used) = (Vec::new(), 0);
+    let (mut text, mut consumed) = (Vec::new(), 0);
     let corrupt = |error: io::Error| {
         let message = format!("contains corrupt compressed data: {error}");
         io::Error::new(io::ErrorKind::InvalidData, message)
     };
     loop {
-        let before = text.len();
+        let previous_len = text.len();
         let length = decompressor
-            .decompress_chunk(&bytes[used..], &mut text)
+            .decompress_chunk(&bytes[consumed..], &mut text)
             .map_err(corrupt)?;
-        used += length;
+        consumed += length;
         if text.len() > TEXT_BYTES_MAX {
             return Err(too_large());
         }
-        if length == 0 && text.len() == before {
+        if length == 0 && text.len() == previous_len {
             break;
         }
     }
@@ -173,9 +173,9 @@ fn decompress_input(bytes: &[u8], sheet: Option<&str>) -> io::Result<InputSample
 /// Fails if the input is unreadable or its encoding is ambiguous.
 pub fn text(bytes: &[u8], options: &RecordOptions) -> Result<Vec<u8>, RecordFormatError> {
     let sample = decompress_input(bytes, None).map_err(|error| read_error(&error))?;
-    let found = super::sample::encoding(&sample, options)?;
-    let text = match found.filter(|found| *found != UTF_8) {
-        Some(found) => encoding::to_utf8(&sample.bytes, found),
+    let detected = super::sample::encoding(&sample, options)?;
+    let text = match detected.filter(|detected| *detected != UTF_8) {
+        Some(detected) => encoding::to_utf8(&sample.bytes, detected),
         // Keep invalid bytes so that the format can report them.
         None => sample.bytes.as_slice().into(),
     };
@@ -188,13 +188,13 @@ pub fn text(bytes: &[u8], options: &RecordOptions) -> Result<Vec<u8>, RecordForm
 fn strip_code_fence(text: &[u8]) -> Option<&[u8]> {
     const FENCE: &[u8] = b"```";
     let inner = text.trim_ascii().strip_prefix(FENCE)?;
-    let begin = line_end(inner, b'\n')?;
-    let name = inner[..begin].trim_ascii();
-    let is_name = name
+    let body_start = line_end(inner, b'\n')?;
+    let language = inner[..body_start].trim_ascii();
+    let is_language = language
         .iter()
         .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(byte));
-    let inner = inner[begin..].strip_suffix(FENCE)?;
-    (is_name && (inner.is_empty() || inner.ends_with(b"\n"))).then_some(inner)
+    let inner = inner[body_start..].strip_suffix(FENCE)?;
+    (is_language && (inner.is_empty() || inner.ends_with(b"\n"))).then_some(inner)
 }
 
 fn read_error(error: &io::Error) -> RecordFormatError {

@@ -38,23 +38,23 @@ pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<WorkbookSh
     let limit = MemoryLimit::for_file(bytes.get_ref());
     let mut book = open(bytes, limit)?;
     let sheet_names = book.sheet_names();
-    let quoted = format!("`{}`", sheet_names.join("`, `"));
-    let sheets = sheet_names.len();
+    let available = format!("`{}`", sheet_names.join("`, `"));
+    let sheet_count = sheet_names.len();
     if let Some(name) = name {
         if !sheet_names.iter().any(|sheet_names| sheet_names == name) {
-            let message = format!("has no sheet `{name}`; available sheets: {quoted}");
+            let message = format!("has no sheet `{name}`; available sheets: {available}");
             return Err(invalid_data(message));
         }
         limit.check_sheet(&mut book, name)?;
         let cells = book
             .worksheet_range(name)
             .map_err(|error| sheet_error(&error))?;
-        return convert_sheet(&mut book, name.to_owned(), &cells, sheets);
+        return convert_sheet(&mut book, name.to_owned(), &cells, sheet_count);
     }
     let visible = book.sheets_metadata().iter();
     let visible = visible.filter(|sheet| sheet.visible == SheetVisible::Visible);
     let visible: Vec<String> = visible.map(|sheet| sheet.name.clone()).collect();
-    let (mut title, mut list) = (None, None);
+    let (mut cover_sheet, mut single_column_sheet) = (None, None);
     for name in visible {
         limit.check_sheet(&mut book, &name)?;
         // Chart sheets have no cells.
@@ -66,10 +66,10 @@ pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<WorkbookSh
         };
         match (bounds.rows > 1, bounds.columns.0 < bounds.columns.1) {
             // A cover sheet.
-            (false, _) => title = title.or(Some((name, cells))),
-            (true, false) => list = list.or(Some((name, cells))),
-            (true, true) => match &list {
-                None => return convert_sheet(&mut book, name, &cells, sheets),
+            (false, _) => cover_sheet = cover_sheet.or(Some((name, cells))),
+            (true, false) => single_column_sheet = single_column_sheet.or(Some((name, cells))),
+            (true, true) => match &single_column_sheet {
+                None => return convert_sheet(&mut book, name, &cells, sheet_count),
                 Some((first, _)) => {
                     let message = format!(
                         "has data in both sheets `{first}` and `{name}`; set `sheet` to choose one"
@@ -79,10 +79,10 @@ pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<WorkbookSh
             },
         }
     }
-    match list.or(title) {
-        Some((name, cells)) => convert_sheet(&mut book, name, &cells, sheets),
+    match single_column_sheet.or(cover_sheet) {
+        Some((name, cells)) => convert_sheet(&mut book, name, &cells, sheet_count),
         None => Err(invalid_data(format!(
-            "has no visible sheet with data: {quoted}"
+            "has no visible sheet with data: {available}"
         ))),
     }
 }
@@ -91,22 +91,22 @@ fn convert_sheet(
     book: &mut Sheets<WorkbookBytes>,
     name: String,
     cells: &Range<Data>,
-    sheets: usize,
+    sheet_count: usize,
 ) -> io::Result<WorkbookSheet> {
     // Libraries that generate workbooks often leave formulas for the spreadsheet application to
     // calculate.
     if let Ok(formulas) = book.worksheet_formula(&name) {
-        let is_open = |(row, column): (u32, u32)| {
+        let is_empty_cell = |(row, column): (u32, u32)| {
             matches!(cells.get_value((row, column)), None | Some(Data::Empty))
         };
-        let begin = formulas.start().unwrap_or_default();
+        let origin = formulas.start().unwrap_or_default();
         let mut positions = formulas
             .used_cells()
-            .map(|(row, column, _)| (begin.0 + row as u32, begin.1 + column as u32));
-        if let Some((row, column)) = positions.find(|place| is_open(*place)) {
-            let place = format!("{}{}", column_name(column), row + 1);
+            .map(|(row, column, _)| (origin.0 + row as u32, origin.1 + column as u32));
+        if let Some((row, column)) = positions.find(|cell| is_empty_cell(*cell)) {
+            let cell = format!("{}{}", column_name(column), row + 1);
             return Err(invalid_data(format!(
-                "has an uncalculated formula in cell `{place}` of sheet `{name}`; open and save \
+                "has an uncalculated formula in cell `{cell}` of sheet `{name}`; open and save \
                  it in a spreadsheet application"
             )));
         }
@@ -114,7 +114,7 @@ fn convert_sheet(
     Ok(WorkbookSheet {
         text: write_csv(cells),
         name,
-        sheets,
+        sheets: sheet_count,
     })
 }
 
@@ -123,7 +123,7 @@ fn column_name(column: u32) -> String {
     let last = char::from(b'A' + (column % 26) as u8);
     match column / 26 {
         0 => last.to_string(),
-        before => format!("{}{last}", column_name(before - 1)),
+        quotient => format!("{}{last}", column_name(quotient - 1)),
     }
 }
 
@@ -210,7 +210,7 @@ struct SheetBounds {
 impl SheetBounds {
     fn from_cells(cells: &Range<Data>) -> Option<Self> {
         let mut bounds: Option<Self> = None;
-        let mut last = None;
+        let mut last_row = None;
         let used = cells.used_cells().filter(|(_, _, value)| has_text(value));
         for (row, column, _) in used {
             let existing = bounds.get_or_insert(Self {
@@ -219,7 +219,7 @@ impl SheetBounds {
             });
             let (first, end) = existing.columns;
             existing.columns = (first.min(column), end.max(column));
-            existing.rows += usize::from(last.replace(row) != Some(row));
+            existing.rows += usize::from(last_row.replace(row) != Some(row));
         }
         bounds
     }
@@ -232,11 +232,12 @@ fn has_text(value: &Data) -> bool {
 /// Writes the rows as CSV so that line numbers match row numbers. Omits empty leading and trailing
 /// columns.
 fn write_csv(range: &Range<Data>) -> Vec<u8> {
-    let (Some(bounds), Some((above, _))) = (SheetBounds::from_cells(range), range.start()) else {
+    let (Some(bounds), Some((first_row, _))) = (SheetBounds::from_cells(range), range.start())
+    else {
         return Vec::new();
     };
     let (first, last) = bounds.columns;
-    let mut output = vec![b'\n'; above as usize];
+    let mut output = vec![b'\n'; first_row as usize];
     for row in range.rows() {
         let row = &row[first..=last];
         let cells = if row.iter().any(has_text) { row } else { &[] };
@@ -290,11 +291,11 @@ fn format_duration(duration: &str) -> Option<String> {
 /// Formats an Excel date, which counts days. Values below 1 are times of day.
 fn format_datetime(time: &ExcelDateTime) -> String {
     let milliseconds = (time.as_f64() * 86_400_000.0).round() as i64;
-    let (year, month, day, hour, minute, second, thousandth) = time.to_ymd_hms_milli();
-    let fraction = if thousandth == 0 {
+    let (year, month, day, hour, minute, second, millisecond) = time.to_ymd_hms_milli();
+    let fraction = if millisecond == 0 {
         String::new()
     } else {
-        format!(".{thousandth:03}")
+        format!(".{millisecond:03}")
     };
     if time.is_duration() {
         let sign = if milliseconds < 0 { "-" } else { "" };

@@ -57,7 +57,7 @@ struct SchemaCacheEntry {
 
 /// A client for one registry, shared by all workflows in the process.
 pub(super) struct SchemaRegistryClient {
-    access: RegistryEndpoint,
+    endpoint: RegistryEndpoint,
     client: Mutex<Option<Client>>,
     cache: Mutex<HashMap<SchemaId, SchemaCacheEntry>>,
 }
@@ -87,21 +87,24 @@ struct RegistrySchemaReference {
 }
 
 impl SchemaRegistryClient {
-    /// Returns the shared client for `access`, creating it if necessary.
-    pub(super) fn shared(access: RegistryEndpoint) -> Arc<Self> {
-        let mut services = lock(&CLIENTS);
-        if let Some(cached) = services.iter().find(|one| one.access == access) {
+    /// Returns the shared client for an endpoint, creating it if necessary.
+    pub(super) fn shared(endpoint: RegistryEndpoint) -> Arc<Self> {
+        let mut clients = lock(&CLIENTS);
+        if let Some(cached) = clients
+            .iter()
+            .find(|client_entry| client_entry.endpoint == endpoint)
+        {
             return cached.clone();
         }
         // Drop clients that no workflow uses anymore.
-        services.retain(|one| Arc::strong_count(one) > 1);
-        let service = Arc::new(Self {
-            access,
+        clients.retain(|client_entry| Arc::strong_count(client_entry) > 1);
+        let client = Arc::new(Self {
+            endpoint,
             client: Mutex::default(),
             cache: Mutex::default(),
         });
-        services.push(service.clone());
-        service
+        clients.push(client.clone());
+        client
     }
 
     /// Returns whether `id` has a valid cache entry.
@@ -149,14 +152,14 @@ impl SchemaRegistryClient {
                 .map_err(|error| format!("registry schema {name} {error}")),
         };
         let now = Instant::now();
-        let mut guard = lock(&self.cache);
-        if guard.len() >= CACHE_ENTRIES_MAX {
+        let mut cache = lock(&self.cache);
+        if cache.len() >= CACHE_ENTRIES_MAX {
             // Evict the least recently used entry, which no message is being decoded with.
-            let oldest = guard.iter().min_by_key(|(_, cached)| cached.last_used);
+            let oldest = cache.iter().min_by_key(|(_, cached)| cached.last_used);
             let oldest = oldest.map(|(id, _)| id.clone());
-            oldest.map(|id| guard.remove(&id));
+            oldest.map(|id| cache.remove(&id));
         }
-        guard.insert(
+        cache.insert(
             id,
             SchemaCacheEntry {
                 schema,
@@ -180,8 +183,10 @@ impl SchemaRegistryClient {
         };
         let mut references: Vec<ReferencedSchema> = Vec::new();
         let mut pending = response.references;
-        while let Some(one) = pending.pop() {
-            let is_resolved = references.iter().any(|cached| cached.name == one.name);
+        while let Some(reference) = pending.pop() {
+            let is_resolved = references
+                .iter()
+                .any(|resolved| resolved.name == reference.name);
             if is_resolved {
                 continue;
             }
@@ -189,16 +194,16 @@ impl SchemaRegistryClient {
                 let max = SchemaDefinition::REFERENCES_MAX;
                 return Ok(Err(format!("references more than {max} other schemas")));
             }
-            let version = one.version.to_string();
-            let path = ["subjects", &one.subject, "versions", &version];
-            let Some(found) = self.get::<RegistrySchemaResponse>(&path).await? else {
-                let (subject, version) = (one.subject, one.version);
+            let version = reference.version.to_string();
+            let path = ["subjects", &reference.subject, "versions", &version];
+            let Some(referenced) = self.get::<RegistrySchemaResponse>(&path).await? else {
+                let (subject, version) = (reference.subject, reference.version);
                 return Ok(Err(format!(
                     "references version {version} of `{subject}`, which does not exist"
                 )));
             };
-            references.push(ReferencedSchema::new(one.name, found.schema));
-            pending.extend(found.references);
+            references.push(ReferencedSchema::new(reference.name, referenced.schema));
+            pending.extend(referenced.references);
         }
         let definition = SchemaDefinition::new(kind, response.schema).with_references(references);
         Ok(Schema::compile(&definition).map_err(|error| error.message))
@@ -260,14 +265,14 @@ impl SchemaRegistryClient {
     }
 
     fn unexpected_response(&self) -> ConnectorError {
-        let url = &self.access.url;
+        let url = &self.endpoint.url;
         let message =
             format!("unexpected response from `{url}`; check that it is a schema registry");
         ConnectorError::new(ErrorKind::Unavailable, message)
     }
 
     fn url(&self, path: &[&str]) -> Url {
-        let mut url = self.access.url.clone();
+        let mut url = self.endpoint.url.clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(path);
         }
@@ -300,7 +305,7 @@ impl SchemaRegistryClient {
             url,
             username,
             password,
-        } = &self.access;
+        } = &self.endpoint;
         let unreachable = |error: reqwest::Error| {
             let message = format!("cannot reach the schema registry at `{url}`");
             ConnectorError::new(ErrorKind::Unavailable, message)
@@ -315,8 +320,8 @@ impl SchemaRegistryClient {
         };
         let mut response = request.send().await.map_err(unreachable)?;
         let (status, mut text) = (response.status(), Vec::new());
-        while let Some(part) = response.chunk().await.map_err(unreachable)? {
-            text.extend_from_slice(&part);
+        while let Some(chunk) = response.chunk().await.map_err(unreachable)? {
+            text.extend_from_slice(&chunk);
             if text.len() > RESPONSE_BYTES_MAX {
                 return Err(self.unexpected_response());
             }

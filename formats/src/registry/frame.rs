@@ -64,7 +64,7 @@ impl<'a> RegistryFrame<'a> {
             // Shorthand for the first message.
             Some(0) => Some(vec![0]),
             Some(count) => (0..count)
-                .map(|_| read_varint(&mut rest).and_then(|at| usize::try_from(at).ok()))
+                .map(|_| read_varint(&mut rest).and_then(|index| usize::try_from(index).ok()))
                 .collect(),
             None => None,
         };
@@ -80,7 +80,7 @@ impl<'a> RegistryFrame<'a> {
 }
 
 fn parse_schema_id(data: &[u8]) -> Result<(SchemaId, &[u8]), TransformError> {
-    let found = match data {
+    let parsed = match data {
         [0, a, b, c, d, rest @ ..] => {
             let number = u32::from_be_bytes([*a, *b, *c, *d]);
             Some((SchemaId::Number(number), rest))
@@ -90,7 +90,7 @@ fn parse_schema_id(data: &[u8]) -> Result<(SchemaId, &[u8]), TransformError> {
         }),
         _ => None,
     };
-    found.ok_or_else(|| TransformError::new("the message has no schema registry ID"))
+    parsed.ok_or_else(|| TransformError::new("the message has no schema registry ID"))
 }
 
 /// Reads a zigzag-encoded varint.

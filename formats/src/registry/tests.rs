@@ -32,7 +32,7 @@ fn reads_schema_id_from_prefix_or_header() {
 #[test]
 fn protobuf_message_is_identified_by_its_index_path() {
     let schema = protobuf_schema();
-    for (path, written) in [
+    for (path, encoded_path) in [
         (vec![0], &[0][..]),
         (vec![1], &[2, 2]),
         (vec![2, 0], &[4, 4, 0]),
@@ -40,7 +40,7 @@ fn protobuf_message_is_identified_by_its_index_path() {
         let message = schema.message_at(&path).unwrap();
         assert_eq!(message.message_path(), Some(path.clone()));
         let framed = write(5, message.message_path().as_deref(), &[8, 1]);
-        assert_eq!(framed, [&[0, 0, 0, 0, 5], written, &[8, 1]].concat());
+        assert_eq!(framed, [&[0, 0, 0, 0, 5], encoded_path, &[8, 1]].concat());
         let frame = RegistryFrame::parse(&[], &framed).unwrap();
         assert_eq!(
             frame.split_message_path(&schema).unwrap(),

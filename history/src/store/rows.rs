@@ -22,7 +22,7 @@ pub(super) async fn upsert_metrics(
 ) -> sqlx::Result<()> {
     for chunk in metrics.chunks(ROWS_PER_STATEMENT) {
         let mut insert = QueryBuilder::<Sqlite>::new("INSERT INTO figures ");
-        insert.push_values(chunk, |mut row, (at, subject, metrics)| {
+        insert.push_values(chunk, |mut row, (at_secs, subject, metrics)| {
             let IntervalMetrics {
                 taken,
                 delivered,
@@ -35,7 +35,7 @@ pub(super) async fn upsert_metrics(
                 total_bytes,
             } = metrics;
             row.push_bind(MetricResolution::TenSeconds.number())
-                .push_bind(at.cast_signed())
+                .push_bind(at_secs.cast_signed())
                 .push_bind(*subject);
             for value in [
                 taken,
@@ -73,9 +73,9 @@ pub(super) async fn upsert_events(
 ) -> sqlx::Result<()> {
     const SQL: &str = "INSERT OR REPLACE INTO events VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
     for event in events {
-        let encoded = |error: serde_json::Error| sqlx::Error::Encode(error.into());
-        let document = serde_json::to_string(event).map_err(encoded)?;
-        let kind = serde_json::to_value(event.kind).map_err(encoded)?;
+        let encode_error = |error: serde_json::Error| sqlx::Error::Encode(error.into());
+        let document = serde_json::to_string(event).map_err(encode_error)?;
+        let kind = serde_json::to_value(event.kind).map_err(encode_error)?;
         sqlx::query(SQL)
             .bind(event.at_ms.cast_signed())
             .bind(kind.as_str().unwrap_or_default())
@@ -114,14 +114,14 @@ pub(super) async fn downsample(
         .map(drop)
 }
 
-/// Deletes metrics older than `first`, in Unix seconds.
+/// Deletes metrics older than the cutoff, in Unix seconds.
 pub(super) async fn delete_before(
     pool: &SqlitePool,
     resolution: MetricResolution,
-    first: i64,
+    cutoff: i64,
 ) -> sqlx::Result<()> {
     const SQL: &str = "DELETE FROM figures WHERE grain = ?1 AND at < ?2";
-    let delete = sqlx::query(SQL).bind(resolution.number()).bind(first);
+    let delete = sqlx::query(SQL).bind(resolution.number()).bind(cutoff);
     delete.execute(pool).await.map(drop)
 }
 
@@ -132,7 +132,7 @@ pub(super) async fn query_metrics(
     series: &MetricsTimeSeries,
     resolution: MetricResolution,
 ) -> sqlx::Result<Vec<(String, u64, IntervalMetrics)>> {
-    let (which, id) = match scope {
+    let (condition, id) = match scope {
         HistoryScope::All => ("workflow = ?4", ""),
         HistoryScope::Workflow(id) => ("workflow = ?4 AND ?4 <> ''", id.as_str()),
         HistoryScope::Source(id) => ("source = ?4 AND ?4 <> ''", id.as_str()),
@@ -144,7 +144,7 @@ pub(super) async fn query_metrics(
     let sql = format!(
         "WITH RECURSIVE steps (step) AS \
          (SELECT ?2 WHERE ?2 < ?3 UNION ALL SELECT step + ?5 FROM steps WHERE step + ?5 < ?3), \
-         meant AS MATERIALIZED (SELECT id, sink FROM subjects WHERE {which}) \
+         meant AS MATERIALIZED (SELECT id, sink FROM subjects WHERE {condition}) \
          SELECT sink, at, {aggregates} FROM steps CROSS JOIN meant CROSS JOIN figures \
          ON grain = ?1 AND at = step AND subject = meant.id GROUP BY sink, at"
     );
@@ -158,9 +158,9 @@ pub(super) async fn query_metrics(
         .bind(resolution.seconds().cast_signed())
         .fetch_all(pool)
         .await?;
-    let read = rows.iter().map(|row| {
+    let decoded = rows.iter().map(|row| {
         let at_ms = get_u64(row, "at")? * 1_000;
         Ok((row.try_get("sink")?, at_ms, metrics_from_row(row)?))
     });
-    read.collect()
+    decoded.collect()
 }

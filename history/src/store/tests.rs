@@ -36,9 +36,9 @@ fn interval_metrics(at_ms: u64, ingested: u64) -> HistoryBatch {
         total_bytes: 100,
         ..IntervalMetrics::default()
     };
-    let all = [subject("", ""), subject("w", ""), subject("w", "pg")];
+    let subjects = [subject("", ""), subject("w", ""), subject("w", "pg")];
     HistoryBatch {
-        figures: all
+        figures: subjects
             .into_iter()
             .map(|subject| ((subject, at_ms), metrics))
             .collect(),
@@ -51,8 +51,8 @@ async fn totals_match_across_scopes_and_resolutions() {
     let (_directory, path) = temp_database();
     let store = HistoryStore::open(&path).await.unwrap();
     let start_ms = 100 * DAY_MS;
-    for at in 0..180 {
-        let at_ms = start_ms + at * 60_000;
+    for minute in 0..180 {
+        let at_ms = start_ms + minute * 60_000;
         store
             .store(at_ms, &interval_metrics(at_ms, 3))
             .await
@@ -65,7 +65,7 @@ async fn totals_match_across_scopes_and_resolutions() {
     store.downsample().await.unwrap();
     // Downsampling again, as after a restart, must not count anything twice.
     store.downsample().await.unwrap();
-    let times = (start_ms, start_ms + 180 * 60_000);
+    let range = (start_ms, start_ms + 180 * 60_000);
     for resolution in MetricResolution::ALL {
         for scope in [
             HistoryScope::All,
@@ -73,7 +73,7 @@ async fn totals_match_across_scopes_and_resolutions() {
             HistoryScope::Source("hook".to_owned()),
             HistoryScope::Sink("pg".to_owned()),
         ] {
-            let series = store.time_series(&scope, times, resolution).await.unwrap();
+            let series = store.time_series(&scope, range, resolution).await.unwrap();
             let sum: u64 = series.whole.taken.iter().flatten().sum();
             assert_eq!(sum, 180 * 7, "{resolution:?} {scope:?}");
             assert_eq!(series.whole.waiting[0], Some(5));
@@ -84,7 +84,7 @@ async fn totals_match_across_scopes_and_resolutions() {
     }
     store.expire(start_ms + 40 * DAY_MS).await.unwrap();
     let series = store
-        .time_series(&HistoryScope::All, times, MetricResolution::Hour)
+        .time_series(&HistoryScope::All, range, MetricResolution::Hour)
         .await
         .unwrap();
     assert!(series.whole.taken.iter().all(Option::is_none));

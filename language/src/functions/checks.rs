@@ -61,13 +61,13 @@ pub(crate) const CHECKS: &[ArgumentCheck] = &[
 const fn check(
     function: &'static str,
     argument: &'static str,
-    at: usize,
+    position: usize,
     name: &'static str,
 ) -> ArgumentCheck {
     ArgumentCheck {
         function,
         argument,
-        position: at,
+        position,
         name,
     }
 }
@@ -76,7 +76,7 @@ type CheckFn = fn(&Value) -> Result<(), vrl::compiler::ExpressionError>;
 
 /// Returns all check functions.
 pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
-    let all: [(&'static str, CheckFn); 9] = [
+    let checks: [(&'static str, CheckFn); 9] = [
         (COUNTED, meter::charge),
         (NUMBER, |value| {
             if value.is_bytes() {
@@ -98,8 +98,8 @@ pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
         }),
         (LEVEL, |value| at_most(value, LEVEL_MAX)),
         (PATH, |value| {
-            let mut steps = value.as_array().unwrap_or_default().iter();
-            steps.try_for_each(|step| at_most(step, INDEX_MAX as i64))
+            let mut segments = value.as_array().unwrap_or_default().iter();
+            segments.try_for_each(|segment| at_most(segment, INDEX_MAX as i64))
         }),
         (SCALE, |value| at_most(value, SCALE_MAX)),
         (SHORT, |value| match value.as_bytes() {
@@ -116,7 +116,8 @@ pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
             value.as_bytes().map_or(Ok(()), |text| yaml::check(text))
         }),
     ];
-    all.into_iter()
+    checks
+        .into_iter()
         .map(|(name, validate)| Box::new(CheckFunction { name, validate }) as Box<dyn Function>)
 }
 
@@ -240,8 +241,8 @@ const TYPE_DEPTH_MAX: usize = 4;
 
 /// Discards the element types of a value whose type is too large.
 pub(super) fn limit_type(info: TypeInfo) -> TypeInfo {
-    let mut left = TYPE_MAX;
-    if fits(info.result.kind(), TYPE_DEPTH_MAX, &mut left) {
+    let mut budget = TYPE_MAX;
+    if fits(info.result.kind(), TYPE_DEPTH_MAX, &mut budget) {
         return info;
     }
     info.map_result(|result| {
@@ -256,7 +257,7 @@ pub(super) fn limit_type(info: TypeInfo) -> TypeInfo {
     })
 }
 
-fn fits(kind: &Kind, depth: usize, left: &mut usize) -> bool {
+fn fits(kind: &Kind, depth: usize, budget: &mut usize) -> bool {
     let fields = kind
         .as_object()
         .into_iter()
@@ -266,10 +267,10 @@ fn fits(kind: &Kind, depth: usize, left: &mut usize) -> bool {
         .into_iter()
         .flat_map(|items| items.known().values());
     fields.chain(items).all(|kind| {
-        if depth == 0 || *left == 0 {
+        if depth == 0 || *budget == 0 {
             return false;
         }
-        *left -= 1;
-        fits(kind, depth - 1, left)
+        *budget -= 1;
+        fits(kind, depth - 1, budget)
     })
 }

@@ -45,8 +45,8 @@ pub(super) const FUNCTIONS: &[(&str, OverrideFn)] = &[
     ("uuid_v7", uuid_v7),
 ];
 
-fn argument(args: &[Option<Value>], at: usize) -> &Value {
-    args.get(at)
+fn argument(args: &[Option<Value>], index: usize) -> &Value {
+    args.get(index)
         .and_then(Option::as_ref)
         .unwrap_or(&Value::Null)
 }
@@ -65,8 +65,8 @@ fn decode_zstd(args: &[Option<Value>]) -> Resolved {
 fn read_limited(decoder: impl Read) -> Resolved {
     let mut text = Vec::new();
     let limit = DECOMPRESSED_BYTES_MAX as u64 + 1;
-    let read = decoder.take(limit).read_to_end(&mut text);
-    read.map_err(|error| format!("cannot decompress the value: {error}"))?;
+    let result = decoder.take(limit).read_to_end(&mut text);
+    result.map_err(|error| format!("cannot decompress the value: {error}"))?;
     if text.len() > DECOMPRESSED_BYTES_MAX {
         return Err(too_large());
     }
@@ -118,15 +118,15 @@ fn limit_depth(value: &mut Value, depth: usize) -> Result<(), vrl::compiler::Exp
         *value = json_string(value, false)?;
         return Ok(());
     }
-    let inner = depth.saturating_sub(1);
+    let remaining_depth = depth.saturating_sub(1);
     match value {
         Value::Object(fields) => {
             let mut values = fields.values_mut();
-            values.try_for_each(|value| limit_depth(value, inner))
+            values.try_for_each(|value| limit_depth(value, remaining_depth))
         }
         Value::Array(items) => items
             .iter_mut()
-            .try_for_each(|value| limit_depth(value, inner)),
+            .try_for_each(|value| limit_depth(value, remaining_depth)),
         _ => Ok(()),
     }
 }
@@ -167,11 +167,11 @@ fn join(args: &[Option<Value>]) -> Resolved {
     let strings = items.iter().map(Value::to_str_lossy);
     let strings: Option<Vec<_>> = strings.collect();
     let strings = strings.ok_or("all array items must be strings")?;
-    let whole: usize = strings
+    let total_bytes: usize = strings
         .iter()
         .map(|text| text.len() + separator.len())
         .sum();
-    meter::charge_bytes(whole)?;
+    meter::charge_bytes(total_bytes)?;
     Ok(strings.join(&String::from_utf8_lossy(&separator)).into())
 }
 
@@ -204,27 +204,31 @@ fn collect_bounded(items: impl Iterator<Item = impl Into<Value>>) -> Value {
 
 fn replace(args: &[Option<Value>]) -> Resolved {
     let text = argument(args, 0).try_bytes_utf8_lossy()?;
-    let with = argument(args, 2).try_bytes_utf8_lossy()?;
+    let replacement = argument(args, 2).try_bytes_utf8_lossy()?;
     let limit = match argument(args, 3) {
         Value::Integer(count) => usize::try_from(*count).unwrap_or(usize::MAX),
         _ => usize::MAX,
     };
     let mut replaced = String::with_capacity(text.len());
-    let (mut at, mut counted) = (0, 0);
+    let (mut copied_to, mut charged) = (0, 0);
     let mut put = |start: usize, end: usize, put: &dyn Fn(&mut String)| {
-        replaced.push_str(&text[at..start]);
+        replaced.push_str(&text[copied_to..start]);
         put(&mut replaced);
-        at = end;
+        copied_to = end;
         // Charge the output so far before producing more.
-        let more = replaced.len() - counted;
-        counted = replaced.len();
-        meter::charge_bytes(more)
+        let uncharged = replaced.len() - charged;
+        charged = replaced.len();
+        meter::charge_bytes(uncharged)
     };
     match argument(args, 1) {
         Value::Regex(regex) => {
-            for found in regex.captures_iter(&text).take(limit) {
-                let Some(whole) = found.get(0) else { continue };
-                put(whole.start(), whole.end(), &|out| found.expand(&with, out))?;
+            for matched in regex.captures_iter(&text).take(limit) {
+                let Some(full_match) = matched.get(0) else {
+                    continue;
+                };
+                put(full_match.start(), full_match.end(), &|out| {
+                    matched.expand(&replacement, out);
+                })?;
             }
         }
         pattern => {
@@ -235,12 +239,14 @@ fn replace(args: &[Option<Value>]) -> Resolved {
                     Kind::bytes().or_regex()
                 )
             })?;
-            for (start, found) in text.match_indices(&*pattern).take(limit) {
-                put(start, start + found.len(), &|out| out.push_str(&with))?;
+            for (start, matched) in text.match_indices(&*pattern).take(limit) {
+                put(start, start + matched.len(), &|out| {
+                    out.push_str(&replacement);
+                })?;
             }
         }
     }
-    replaced.push_str(&text[at..]);
+    replaced.push_str(&text[copied_to..]);
     Ok(replaced.into())
 }
 

@@ -12,12 +12,12 @@ use crate::meter::{self, BYTES_MAX, ELEMENT_BYTES};
 pub(super) fn check(text: &[u8]) -> Result<(), ExpressionError> {
     let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
     let bytes = Cell::new(0);
-    let measure = YamlSizeVisitor {
+    let visitor = YamlSizeVisitor {
         bytes: &bytes,
         is_key: false,
     };
     let document = serde_yaml_ng::Deserializer::from_slice(text);
-    if measure.deserialize(document).is_err() && bytes.get() > BYTES_MAX {
+    if visitor.deserialize(document).is_err() && bytes.get() > BYTES_MAX {
         return meter::charge_bytes(bytes.get());
     }
     Ok(())
@@ -31,8 +31,8 @@ struct YamlSizeVisitor<'a> {
 }
 
 impl YamlSizeVisitor<'_> {
-    fn add<E: Error>(self, more: usize) -> Result<(), E> {
-        self.bytes.set(self.bytes.get().saturating_add(more));
+    fn add<E: Error>(self, additional: usize) -> Result<(), E> {
+        self.bytes.set(self.bytes.get().saturating_add(additional));
         if self.bytes.get() > BYTES_MAX {
             return Err(E::custom("the document is too large"));
         }

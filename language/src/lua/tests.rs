@@ -85,20 +85,20 @@ fn scripts_can_read_and_set_envelope_and_metadata() {
 
 #[test]
 fn script_masking_also_applies_to_before_image() {
-    let mut changed = message(r#"{"id":1,"card":"1234"}"#);
-    changed.before = Some(r#"{"id":1,"card":"9999"}"#.into());
-    let outputs = run("msg.card = string.sub(msg.card, -1)", changed.clone()).unwrap();
+    let mut update = message(r#"{"id":1,"card":"1234"}"#);
+    update.before = Some(r#"{"id":1,"card":"9999"}"#.into());
+    let outputs = run("msg.card = string.sub(msg.card, -1)", update.clone()).unwrap();
     assert_eq!(
         outputs[0].before.as_deref(),
         Some(&br#"{"id":1,"card":"9"}"#[..])
     );
     // A before image that contains only the key.
-    changed.before = Some(r#"{"id":1}"#.into());
-    let outputs = run("msg.card = string.sub(msg.card, -1)", changed.clone()).unwrap();
+    update.before = Some(r#"{"id":1}"#.into());
+    let outputs = run("msg.card = string.sub(msg.card, -1)", update.clone()).unwrap();
     assert_eq!(outputs[0].before, None);
-    changed.payload = Payload::absent();
-    changed.before = Some(r#"{"id":1,"card":"9999"}"#.into());
-    let outputs = run("msg.card = nil", changed).unwrap();
+    update.payload = Payload::absent();
+    update.before = Some(r#"{"id":1,"card":"9999"}"#.into());
+    let outputs = run("msg.card = nil", update).unwrap();
     assert!(outputs[0].payload.is_absent());
     assert_eq!(outputs[0].before.as_deref(), Some(&br#"{"id":1}"#[..]));
 }

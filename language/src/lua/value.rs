@@ -22,7 +22,7 @@ const WRITABLE: &[&str] = &["database", "schema", "table", "key", "metadata"];
 const READ_ONLY: &[&str] = &["id", "operation"];
 
 /// Converts JSON to a Lua value.
-pub(super) fn to_lua(lua: &Lua, json: &Json, list: &Table) -> mlua::Result<Value> {
+pub(super) fn to_lua(lua: &Lua, json: &Json, array_metatable: &Table) -> mlua::Result<Value> {
     Ok(match json {
         Json::Null => Value::NULL,
         Json::Bool(flag) => Value::Boolean(*flag),
@@ -32,7 +32,7 @@ pub(super) fn to_lua(lua: &Lua, json: &Json, list: &Table) -> mlua::Result<Value
             meter::record_notation(
                 nearest.to_bits(),
                 text,
-                shortest_number(nearest).is_some_and(|plain| plain == *number),
+                shortest_number(nearest).is_some_and(|shortest| shortest == *number),
             );
             Value::Number(nearest)
         }
@@ -40,15 +40,15 @@ pub(super) fn to_lua(lua: &Lua, json: &Json, list: &Table) -> mlua::Result<Value
         Json::Array(items) => {
             let table = lua.create_table_with_capacity(items.len(), 0)?;
             for item in items {
-                table.raw_push(to_lua(lua, item, list)?)?;
+                table.raw_push(to_lua(lua, item, array_metatable)?)?;
             }
-            table.set_metatable(Some(list.clone()))?;
+            table.set_metatable(Some(array_metatable.clone()))?;
             Value::Table(table)
         }
         Json::Object(fields) => {
             let table = lua.create_table_with_capacity(0, fields.len())?;
             for (name, value) in fields {
-                table.raw_set(name.as_str(), to_lua(lua, value, list)?)?;
+                table.raw_set(name.as_str(), to_lua(lua, value, array_metatable)?)?;
             }
             Value::Table(table)
         }
@@ -67,7 +67,7 @@ fn shortest_number(number: f64) -> Option<Number> {
 #[derive(Clone)]
 pub(super) struct LuaOutputConverter {
     /// Metatable that marks a table as an array.
-    pub(super) list: Table,
+    pub(super) array_metatable: Table,
 }
 
 impl LuaOutputConverter {
@@ -124,11 +124,11 @@ impl LuaOutputConverter {
         {
             return Ok(Json::Number(old.clone()));
         }
-        let own = match meter::notation(updated.to_bits()) {
+        let exact = match meter::notation(updated.to_bits()) {
             NumberNotation::Exact(text) => parse_number(&text),
             NumberNotation::Shortest | NumberNotation::Ambiguous => None,
         };
-        let number = own.or_else(|| shortest_number(updated));
+        let number = exact.or_else(|| shortest_number(updated));
         number.map(Json::Number).ok_or_else(|| {
             runtime_error(format!(
                 "`{updated}` cannot be represented as a JSON number"
@@ -137,7 +137,9 @@ impl LuaOutputConverter {
     }
 
     fn table(&self, old: Option<&Json>, table: &Table, depth: usize) -> mlua::Result<Json> {
-        let is_marked = table.metatable().is_some_and(|own| own == self.list);
+        let is_marked_array = table
+            .metatable()
+            .is_some_and(|metatable| metatable == self.array_metatable);
         let mut pairs = Vec::new();
         table.for_each(|name: Value, value: Value| {
             charge(ELEMENT_BYTES)?;
@@ -145,17 +147,17 @@ impl LuaOutputConverter {
             Ok(())
         })?;
         let length = table.raw_len();
-        if length == pairs.len() && (length > 0 || is_marked) {
+        if length == pairs.len() && (length > 0 || is_marked_array) {
             let old = old.and_then(Json::as_array);
-            let items = (1..=length).map(|at| {
-                let before = old.and_then(|old| old.get(at - 1));
-                self.json(before, &table.raw_get(at)?, depth + 1)
+            let items = (1..=length).map(|index| {
+                let old_item = old.and_then(|old| old.get(index - 1));
+                self.json(old_item, &table.raw_get(index)?, depth + 1)
             });
             return Ok(Json::Array(items.collect::<mlua::Result<_>>()?));
         }
         let old = old.and_then(Json::as_object);
         let names = old.into_iter().flat_map(|old| old.keys().enumerate());
-        let positions: HashMap<&String, usize> = names.map(|(at, name)| (name, at)).collect();
+        let positions: HashMap<&String, usize> = names.map(|(index, name)| (name, index)).collect();
         let mut fields = Vec::with_capacity(pairs.len());
         for (name, value) in pairs {
             let name = match name {
@@ -175,7 +177,7 @@ impl LuaOutputConverter {
         }
         // Tables are unordered, so existing fields keep their position and new ones follow, sorted
         // by name.
-        fields.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
+        fields.sort_by(|a, other| (a.0, &a.1).cmp(&(other.0, &other.1)));
         let fields = fields.into_iter().map(|(_, name, value)| (name, value));
         Ok(Json::Object(fields.collect::<Map<_, _>>()))
     }
@@ -249,7 +251,7 @@ fn differs(current: &VrlValue, updated: &VrlValue) -> bool {
         (VrlValue::Object(current), VrlValue::Object(updated)) => {
             let mut pairs = current.iter().zip(updated);
             current.len() != updated.len()
-                || pairs.any(|(one, other)| one.0 != other.0 || differs(one.1, other.1))
+                || pairs.any(|(old, new)| old.0 != new.0 || differs(old.1, new.1))
         }
         _ => current.as_bytes() != updated.as_bytes(),
     }

@@ -134,8 +134,8 @@ impl<'a> LocalAuditLog<'a> {
             entity_id: id.to_owned(),
             details: details.as_object().cloned().unwrap_or_default(),
         };
-        let from = self.address();
-        entry.details.insert("address".to_owned(), from.into());
+        let address = self.address();
+        entry.details.insert("address".to_owned(), address.into());
         entry.details.insert("uid".to_owned(), self.uid.into());
         match self.target {
             AuditLogTarget::Store(registry) => {

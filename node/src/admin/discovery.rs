@@ -25,7 +25,7 @@ pub(crate) async fn discover(
     connector: DiscoveryTarget,
     sample: Option<DatasetSampleRequest>,
 ) -> Result<DiscoveryResponse, String> {
-    let found = async {
+    let discovery = async {
         match connector {
             DiscoveryTarget::Source(SourceOpener::Pull(source)) => {
                 discover_source(&*source, sample).await
@@ -40,7 +40,7 @@ pub(crate) async fn discover(
         }
     };
     let timed_out = |_| format!("timed out after {} s", TIMEOUT.as_secs());
-    tokio::time::timeout(TIMEOUT, found)
+    tokio::time::timeout(TIMEOUT, discovery)
         .await
         .map_err(timed_out)?
 }

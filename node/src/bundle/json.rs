@@ -10,7 +10,7 @@ pub(super) fn parse(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxErro
         .map_err(|error| DocumentSyntaxError::at(error.line(), format!("invalid JSON: {error}")))?;
     let mut indexer = JsonLineIndexer {
         bytes: text.as_bytes(),
-        at: 0,
+        offset: 0,
         line: 1,
         lines: LineIndex::new(),
     };
@@ -21,7 +21,7 @@ pub(super) fn parse(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxErro
 /// Walks text that is known to be valid JSON, with nesting already limited by the parser.
 struct JsonLineIndexer<'a> {
     bytes: &'a [u8],
-    at: usize,
+    offset: usize,
     line: usize,
     lines: LineIndex,
 }
@@ -39,7 +39,7 @@ impl JsonLineIndexer<'_> {
             }
             _ => {
                 while !matches!(self.peek(), b',' | b'}' | b']' | b'\0') && !self.at_whitespace() {
-                    self.at += 1;
+                    self.offset += 1;
                 }
                 Ok(())
             }
@@ -47,7 +47,7 @@ impl JsonLineIndexer<'_> {
     }
 
     fn object(&mut self, pointer: &str) -> Result<(), DocumentSyntaxError> {
-        self.at += 1;
+        self.offset += 1;
         loop {
             self.skip_whitespace();
             match self.peek() {
@@ -64,14 +64,14 @@ impl JsonLineIndexer<'_> {
                         });
                     }
                     self.skip_whitespace();
-                    self.at += 1; // the colon
+                    self.offset += 1; // the colon
                     self.value(&child)?;
                     // A member is best located by its key.
                     self.lines.insert(child, line);
                 }
-                b',' => self.at += 1,
+                b',' => self.offset += 1,
                 _ => {
-                    self.at += 1;
+                    self.offset += 1;
                     return Ok(());
                 }
             }
@@ -79,14 +79,14 @@ impl JsonLineIndexer<'_> {
     }
 
     fn array(&mut self, pointer: &str) -> Result<(), DocumentSyntaxError> {
-        self.at += 1;
+        self.offset += 1;
         let mut index = 0;
         loop {
             self.skip_whitespace();
             match self.peek() {
-                b',' => self.at += 1,
+                b',' => self.offset += 1,
                 b']' | b'\0' => {
-                    self.at += 1;
+                    self.offset += 1;
                     return Ok(());
                 }
                 _ => {
@@ -98,20 +98,20 @@ impl JsonLineIndexer<'_> {
     }
 
     fn string(&mut self) -> String {
-        let start = self.at;
-        self.at += 1;
+        let start = self.offset;
+        self.offset += 1;
         while !matches!(self.peek(), b'"' | b'\0') {
-            self.at += if self.peek() == b'\\' { 2 } else { 1 };
+            self.offset += if self.peek() == b'\\' { 2 } else { 1 };
         }
-        self.at += 1;
-        let quoted = self.bytes.get(start..self.at).unwrap_or_default();
+        self.offset += 1;
+        let quoted = self.bytes.get(start..self.offset).unwrap_or_default();
         serde_json::from_slice(quoted).unwrap_or_default()
     }
 
     fn skip_whitespace(&mut self) {
         while self.at_whitespace() {
             self.line += usize::from(self.peek() == b'\n');
-            self.at += 1;
+            self.offset += 1;
         }
     }
 
@@ -121,7 +121,7 @@ impl JsonLineIndexer<'_> {
 
     /// Returns the current byte, or 0 past the end. Valid JSON has no zero bytes outside strings.
     fn peek(&self) -> u8 {
-        self.bytes.get(self.at).copied().unwrap_or(0)
+        self.bytes.get(self.offset).copied().unwrap_or(0)
     }
 }
 

@@ -91,10 +91,13 @@ impl<'a> YamlValueBuilder<'a> {
         let line = span.start.line();
         self.lines.entry(pointer.to_owned()).or_insert(line);
         self.count(1, line)?;
-        let before = self.values;
+        let values_before = self.values;
         let height = match &event {
             Event::SequenceStart(..) | Event::MappingStart(..) => 1,
-            Event::Alias(anchor) => self.anchors.get(anchor).map_or(0, |one| height(&one.0)),
+            Event::Alias(anchor) => self
+                .anchors
+                .get(anchor)
+                .map_or(0, |anchored| height(&anchored.0)),
             _ => 0,
         };
         if pointer.matches('/').count() + height > NESTING_MAX {
@@ -112,7 +115,7 @@ impl<'a> YamlValueBuilder<'a> {
         };
         if anchor > 0 {
             self.anchors
-                .insert(anchor, (value.clone(), self.values - before + 1));
+                .insert(anchor, (value.clone(), self.values - values_before + 1));
         }
         Ok(value)
     }
@@ -205,7 +208,7 @@ fn scalar(
     tag: Option<&Tag>,
     line: usize,
 ) -> Result<Value, DocumentSyntaxError> {
-    let plain = match tag.and_then(core_tag) {
+    let is_plain = match tag.and_then(core_tag) {
         None if tag.is_some() => {
             return Err(DocumentSyntaxError::at(
                 line,
@@ -216,7 +219,7 @@ fn scalar(
         Some(_) => true,
         None => style == ScalarStyle::Plain,
     };
-    if !plain {
+    if !is_plain {
         return Ok(Value::from(text));
     }
     Ok(match text {

@@ -60,22 +60,22 @@ pub(super) fn run(arguments: &ApplyArgs) -> Result<ProcessExit, CommandError> {
     let plan = ApplyPlan::new(&documents)?;
     plan.check(&client)?;
     let mut outcomes = Vec::new();
-    let mut failed = None;
+    let mut first_error = None;
     for object in plan.objects() {
         match object.apply(&client, arguments) {
             Ok(mut outcome) => {
-                failed = outcome.start_error.take();
+                first_error = outcome.start_error.take();
                 outcomes.push(outcome);
             }
-            Err(failure) => failed = Some(failure),
+            Err(failure) => first_error = Some(failure),
         }
         // Still report the objects that were already applied.
-        if failed.is_some() {
+        if first_error.is_some() {
             break;
         }
     }
     print(arguments, &outcomes);
-    match failed {
+    match first_error {
         Some(failure) => Err(failure),
         None => Ok(ProcessExit::Success),
     }
@@ -115,14 +115,14 @@ fn print_outcome(outcome: &ApplyOutcome, dry_run: bool) {
 }
 
 fn print_summary(outcomes: &[ApplyOutcome], dry_run: bool) {
-    let count = |change| {
+    let count = |effect| {
         outcomes
             .iter()
-            .filter(|outcome| outcome.effect == change)
+            .filter(|outcome| outcome.effect == effect)
             .count()
     };
     let parts =
-        ApplyEffect::ALL.map(|change| format!("{} {}", count(change), change.label(dry_run)));
+        ApplyEffect::ALL.map(|effect| format!("{} {}", count(effect), effect.label(dry_run)));
     output::line(parts.join(", "));
 }
 

@@ -140,13 +140,13 @@ fn parse_utc(text: &str) -> Option<u64> {
 
 fn parse_components(text: &str, separator: char, digits: [usize; 3]) -> Option<[u64; 3]> {
     let mut parts = text.split(separator);
-    let mut found = [0; 3];
-    for (number, digits) in found.iter_mut().zip(digits) {
+    let mut components = [0; 3];
+    for (number, digits) in components.iter_mut().zip(digits) {
         let part = parts.next().filter(|part| part.len() == digits)?;
-        let plain = part.bytes().all(|byte| byte.is_ascii_digit());
-        *number = part.parse().ok().filter(|_| plain)?;
+        let is_numeric = part.bytes().all(|byte| byte.is_ascii_digit());
+        *number = part.parse().ok().filter(|_| is_numeric)?;
     }
-    parts.next().is_none().then_some(found)
+    parts.next().is_none().then_some(components)
 }
 
 #[cfg(test)]
@@ -163,8 +163,8 @@ mod tests {
             4_102_444_799_000,
         ] {
             let text = hermod_api::rfc3339_ms(ms as i64);
-            let whole = format!("{}Z", text.split(['.', 'Z']).next().unwrap());
-            assert_eq!(parse_utc(&whole), Some(ms), "{whole}");
+            let timestamp = format!("{}Z", text.split(['.', 'Z']).next().unwrap());
+            assert_eq!(parse_utc(&timestamp), Some(ms), "{timestamp}");
         }
         assert_eq!(parse_utc("1970-01-02"), Some(DAY_MS));
         for bad in [

@@ -72,8 +72,8 @@ fn create_directory(path: &Path) -> Result<(), CommandError> {
 /// Renames a completed directory to its final name and returns once it is durable.
 fn commit_directory(partial: &Path, to: &Path) -> Result<(), CommandError> {
     // The files were synced individually, but their directory entries were not.
-    let within = [partial.join(STORE), log_dir(partial).join("any")];
-    within
+    let entries = [partial.join(STORE), log_dir(partial).join("any")];
+    entries
         .iter()
         .try_for_each(|path| data_dir::sync_parent(path))
         .and_then(|()| fs::rename(partial, to))
@@ -96,9 +96,9 @@ pub(super) fn run(
     let hold = control::request_node(&config.data_dir, &ControlRequest::HoldLog);
     let result = hold.and_then(|hold| {
         let copied = copy_log(&hold, &config.data_dir, &partial);
-        let number = hold["hold"].as_u64().unwrap_or_default();
+        let hold_id = hold["hold"].as_u64().unwrap_or_default();
         // The files are consistent only if the hold lasted until now.
-        let release = ControlRequest::ReleaseLog { hold: number };
+        let release = ControlRequest::ReleaseLog { hold: hold_id };
         let released = control::request_node(&config.data_dir, &release);
         // Copy the store after the log, so that it covers the leases and positions in the log.
         copied
@@ -245,14 +245,14 @@ pub(super) fn restore(
 
 fn copy_log_and_files(from: &Path, to: &Path) -> Result<(), CommandError> {
     copy_files(from, to)?;
-    let (logs, log) = (log_dir(from), log_dir(to));
-    create_directory(&log)?;
-    for entry in fs::read_dir(&logs).map_err(io_failure(&logs))? {
-        let entry = entry.map_err(io_failure(&logs))?;
+    let (source_dir, target_dir) = (log_dir(from), log_dir(to));
+    create_directory(&target_dir)?;
+    for entry in fs::read_dir(&source_dir).map_err(io_failure(&source_dir))? {
+        let entry = entry.map_err(io_failure(&source_dir))?;
         let path = entry.path();
         copy(
             File::open(&path).map_err(io_failure(&path))?,
-            &log.join(entry.file_name()),
+            &target_dir.join(entry.file_name()),
             None,
         )?;
     }
@@ -276,7 +276,6 @@ fn restore_metadata(
     }
     control::runtime()?.block_on(platform::create_store(&config, &directory, archive))?;
     let Some(sqlite) = sqlite else { return Ok(()) };
-    let remembered =
-        database::remember(directory.path(), &database::render("sqlite", sqlite.conn()));
-    remembered.map_err(io_failure(directory.path()))
+    let saved = database::remember(directory.path(), &database::render("sqlite", sqlite.conn()));
+    saved.map_err(io_failure(directory.path()))
 }

@@ -34,10 +34,10 @@ pub(super) fn run(
     }
     match NodeConfig::new(settings) {
         Ok(_) => Ok(ProcessExit::Success),
-        Err(faults) => {
+        Err(errors) => {
             let failure =
                 CommandError::new(ErrorCode::Configuration, ErrorCode::Configuration.title());
-            Err(failure.with_details(faults.details))
+            Err(failure.with_details(errors.details))
         }
     }
 }
@@ -48,18 +48,18 @@ fn print_table(settings: &RawSettings) {
         .iter()
         .map(|setting| {
             let key = setting.key;
-            let shown = setting.redacted();
+            let value = setting.redacted();
             [
                 key.name.to_owned(),
-                shown,
+                value,
                 setting.origin.to_string(),
                 key.summary.to_owned(),
             ]
         })
         .collect();
     output::table(["KEY", "VALUE", "ORIGIN", "DESCRIPTION"], &rows);
-    for stray in &settings.unknown_variables {
-        output::line(format!("\n{stray}"));
+    for unknown in &settings.unknown_variables {
+        output::line(format!("\n{unknown}"));
     }
     if !settings.service_variables.is_empty() {
         output::line(format!(
@@ -86,13 +86,13 @@ fn print_json(settings: &RawSettings) {
             (key.name.to_owned(), entry)
         })
         .collect();
-    let strays = settings
+    let unknown_variables = settings
         .unknown_variables
         .iter()
-        .map(|stray| stray.name.as_str());
+        .map(|unknown| unknown.name.as_str());
     output::json(&json!({
         "keys": keys,
-        "unknown_variables": strays.collect::<Vec<_>>(),
+        "unknown_variables": unknown_variables.collect::<Vec<_>>(),
         "service_variables": settings.service_variables,
     }));
 }

@@ -102,8 +102,8 @@ pub(super) fn run(kind: &str, arguments: &ConnectionArgs) -> Result<ProcessExit,
     let collection = collection.as_str();
     match &arguments.action {
         ConnectionCommand::List { search } => {
-            let found = client.list_all(collection, search.as_deref())?;
-            client_args.print(&json!({"data": found}), print_list);
+            let definitions = client.list_all(collection, search.as_deref())?;
+            client_args.print(&json!({"data": definitions}), print_list);
         }
         ConnectionCommand::Show { id } => output::json(&client.get(&[collection, id])?.body),
         ConnectionCommand::Create { file } => {
@@ -217,8 +217,8 @@ fn sanitize(text: &Value) -> String {
 }
 
 fn print_list(response: &Value) {
-    let all = response["data"].as_array().into_iter().flatten();
-    let rows: Vec<_> = all
+    let definitions = response["data"].as_array().into_iter().flatten();
+    let rows: Vec<_> = definitions
         .map(|item| ["id", "type", "name", "worker_id", "changed_at"].map(|name| cell(&item[name])))
         .collect();
     output::table(["ID", "TYPE", "NAME", "WORKER", "CHANGED"], &rows);

@@ -61,7 +61,7 @@ pub(super) fn run(arguments: &ConnectorsArgs) -> Result<ProcessExit, CommandErro
     if let Some(ConnectorsCommand::Discover(arguments)) = &arguments.action {
         return discover::run(arguments);
     }
-    let mut connectors = all();
+    let mut connectors = all_connectors();
     if let Some(kind) = &arguments.kind {
         connectors.retain(|connector| connector.spec.kind == kind);
         if connectors.is_empty() {
@@ -86,11 +86,16 @@ pub(super) fn run(arguments: &ConnectorsArgs) -> Result<ProcessExit, CommandErro
 }
 
 pub(super) fn unknown_connector(kind: &str) -> CommandError {
-    let mut kinds: Vec<_> = all().iter().map(|connector| connector.spec.kind).collect();
+    let mut kinds: Vec<_> = all_connectors()
+        .iter()
+        .map(|connector| connector.spec.kind)
+        .collect();
     kinds.sort_unstable();
     kinds.dedup();
     let suggestion = hermod_engine::nearest(kind, kinds.iter().copied())
-        .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
+        .map_or_else(String::new, |nearest_kind| {
+            format!(" (did you mean `{nearest_kind}`?)")
+        });
     let kinds = kinds.join("`, `");
     let message =
         format!("unknown connector `{kind}`{suggestion}; available connectors: `{kinds}`");
@@ -98,7 +103,7 @@ pub(super) fn unknown_connector(kind: &str) -> CommandError {
         .with_hint("`hermod connectors` lists all connectors, and `hermod connectors TYPE` shows the options of one")
 }
 
-fn all() -> Vec<ConnectorListing> {
+fn all_connectors() -> Vec<ConnectorListing> {
     let sources = SOURCES.iter().map(|entry| ConnectorListing {
         side: "source",
         spec: entry.spec,
@@ -122,7 +127,7 @@ impl ConnectorListing {
     /// Summarizes the connector's delivery guarantees.
     fn guarantees(&self) -> String {
         let name = |value: Value| value.as_str().unwrap_or_default().replace('_', " ");
-        let mut words = if self.side == "sink" {
+        let mut parts = if self.side == "sink" {
             let (confirms, repeats) = (json!(self.spec.confirms), json!(self.spec.repeats));
             let acknowledgment = match name(confirms).as_str() {
                 "durable" => "ack: on disk".to_owned(),
@@ -138,16 +143,16 @@ impl ConnectorListing {
             vec!["not replayable".to_owned()]
         };
         if self.spec.stability == ConnectorStability::Experimental {
-            words.push("experimental".to_owned());
+            parts.push("experimental".to_owned());
         }
-        words.join(", ")
+        parts.join(", ")
     }
 
     /// Summarizes the guarantees and the servers that the connector was verified with.
     fn guarantees_and_verification(&self) -> String {
         let verified = self
             .verified_with
-            .map(|with| format!("; verified with {with}"));
+            .map(|servers| format!("; verified with {servers}"));
         self.guarantees() + &verified.unwrap_or_default()
     }
 

@@ -112,8 +112,8 @@ fn load_config(arguments: &DiscoverArgs) -> Result<DiscoveryTarget, CommandError
     }
     let config = Value::Object(config);
     let invalid = |problems: hermod_sdk::ConfigProblems| {
-        let all: Vec<String> = problems.iter().map(ToString::to_string).collect();
-        CommandError::new(ErrorCode::Configuration, all.join("\n"))
+        let messages: Vec<String> = problems.iter().map(ToString::to_string).collect();
+        CommandError::new(ErrorCode::Configuration, messages.join("\n"))
     };
     let kind = arguments.kind.as_str();
     match (source(kind).filter(|_| !arguments.sink), sink(kind)) {

@@ -159,8 +159,8 @@ impl DlqFilterArgs {
     };
 
     fn is_none(&self) -> bool {
-        let all = [&self.sink, &self.kind, &self.origin, &self.reason];
-        all.into_iter().all(Option::is_none)
+        let filters = [&self.sink, &self.kind, &self.origin, &self.reason];
+        filters.into_iter().all(Option::is_none)
     }
 }
 
@@ -218,7 +218,7 @@ pub(super) fn run(
     let Some(DlqInvocation {
         common,
         filter,
-        pace,
+        job_options,
         operation,
     }) = request
     else {
@@ -230,12 +230,12 @@ pub(super) fn run(
             workflow: common.workflow.as_deref(),
             node: common.node.as_deref(),
             filter,
-            pace,
+            job_options,
         };
         remote::run(&context, &operation, common.output.output)?;
         return Ok(ProcessExit::Success);
     }
-    if common.node.is_some() || !filter.is_none() || !pace.is_none() {
+    if common.node.is_some() || !filter.is_none() || !job_options.is_none() {
         let message =
             "`--node`, `--sink`, `--kind`, `--origin`, `--reason`, `--rate` and `--dry-run`";
         return Err(server_required(message));
@@ -248,9 +248,12 @@ pub(super) fn run(
     Ok(ProcessExit::Success)
 }
 
-fn server_required(what: &str) -> CommandError {
-    CommandError::new(ErrorCode::Configuration, format!("{what} require a server"))
-        .with_hint("specify the server with `--server`, or omit them")
+fn server_required(options: &str) -> CommandError {
+    CommandError::new(
+        ErrorCode::Configuration,
+        format!("{options} require a server"),
+    )
+    .with_hint("specify the server with `--server`, or omit them")
 }
 
 /// Returns a client if the target is a server, or `None` if it is a data directory.
@@ -282,7 +285,7 @@ fn client(
 struct DlqInvocation<'a> {
     common: &'a DlqScopeArgs,
     filter: &'a DlqFilterArgs,
-    pace: &'a DlqJobArgs,
+    job_options: &'a DlqJobArgs,
     operation: DlqOperation,
 }
 
@@ -291,7 +294,7 @@ fn invocation(action: &DlqCommand) -> Option<DlqInvocation<'_>> {
     let basic = |common, operation| DlqInvocation {
         common,
         filter: &DlqFilterArgs::NONE,
-        pace: &DlqJobArgs::NONE,
+        job_options: &DlqJobArgs::NONE,
         operation,
     };
     Some(match action {
@@ -318,11 +321,11 @@ fn invocation(action: &DlqCommand) -> Option<DlqInvocation<'_>> {
             common,
             chosen: selection,
             filter,
-            pace,
+            pace: job_options,
         } => DlqInvocation {
             common,
             filter,
-            pace,
+            job_options,
             operation: DlqOperation::Replay {
                 selection: selection.into(),
             },
@@ -331,11 +334,11 @@ fn invocation(action: &DlqCommand) -> Option<DlqInvocation<'_>> {
             common,
             chosen: selection,
             filter,
-            pace,
+            pace: job_options,
         } => DlqInvocation {
             common,
             filter,
-            pace,
+            job_options,
             operation: DlqOperation::Discard {
                 selection: selection.into(),
             },

@@ -26,8 +26,8 @@ pub(super) fn object<'a>(
     document: &'a ParsedDocument,
     pointer: &str,
 ) -> Result<&'a Map<String, Value>, CommandError> {
-    let found = document.value.pointer(pointer).and_then(Value::as_object);
-    found.ok_or_else(|| invalid_at(document, pointer, "must be an object"))
+    let members = document.value.pointer(pointer).and_then(Value::as_object);
+    members.ok_or_else(|| invalid_at(document, pointer, "must be an object"))
 }
 
 /// Returns the ID of the object at `pointer` in a document.

@@ -71,11 +71,11 @@ struct MarkdownLink<'a> {
 
 fn next_link(page: &str) -> Option<MarkdownLink<'_>> {
     let middle = page.find("](")?;
-    let at = page[..middle].rfind('[')?;
+    let start = page[..middle].rfind('[')?;
     let end = middle + page[middle..].find(')')? + 1;
     Some(MarkdownLink {
-        start: at,
-        text: &page[at + 1..middle],
+        start,
+        text: &page[start + 1..middle],
         target: &page[middle + 2..end - 1],
         end,
     })

@@ -71,16 +71,16 @@ pub(super) fn run(arguments: &LoginArgs) -> Result<ProcessExit, CommandError> {
         arguments.user.as_deref(),
         arguments.password_file.as_deref(),
     )?;
-    let (account, role, path) = session.run_and_close(|client, me| {
+    let (account, role, path) = session.run_and_close(|client, current_user| {
         let role = arguments
             .role
-            .map_or_else(|| me["role"].clone(), |role| role.name().into());
+            .map_or_else(|| current_user["role"].clone(), |role| role.name().into());
         let days = arguments.expires_in_days;
         let body = json!({"name": token_name(), "role": role, "expires_in_days": days});
         let created = create_token(client, &body)?;
         let account = SavedLogin {
             server: server.to_string(),
-            user: text(&me["username"]),
+            user: text(&current_user["username"]),
             token_id: created.id,
             token: created.token,
         };

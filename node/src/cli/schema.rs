@@ -123,16 +123,16 @@ pub(super) fn run(arguments: &SchemaArgs) -> Result<ProcessExit, CommandError> {
     let (client_args, client) = (&arguments.client, arguments.client.client()?);
     match &arguments.action {
         SchemaCommand::List { search } => {
-            let found = client.list_all("schemas", search.as_deref())?;
-            client_args.print(&json!({"data": found}), print_list);
+            let schemas = client.list_all("schemas", search.as_deref())?;
+            client_args.print(&json!({"data": schemas}), print_list);
         }
         SchemaCommand::Show { name, version } => {
             let version = version.map(|version| version.to_string());
-            let shown = match &version {
+            let schema = match &version {
                 Some(version) => client.get(&["schemas", name, "versions", version])?,
                 None => client.get(&["schemas", name])?,
             };
-            client_args.print(&shown.body, |shown| output::line(cell(&shown["schema"])));
+            client_args.print(&schema.body, |schema| output::line(cell(&schema["schema"])));
         }
         SchemaCommand::Register(draft) => {
             let response = submit(&client, &["schemas"], draft)?;
@@ -218,9 +218,9 @@ fn read(file: &Path) -> Result<String, CommandError> {
 }
 
 fn print_list(response: &Value) {
-    let all = response["data"].as_array().into_iter().flatten();
+    let schemas = response["data"].as_array().into_iter().flatten();
     let columns = ["id", "version", "compatibility", "owner", "changed_at"];
-    let rows: Vec<_> = all
+    let rows: Vec<_> = schemas
         .map(|schema| columns.map(|name| cell(&schema[name])))
         .collect();
     output::table(

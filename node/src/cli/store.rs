@@ -137,9 +137,9 @@ fn import(config: &NodeConfig, from: &Path, new_key: bool) -> Result<(), Command
         control::runtime()?.block_on(platform::create_store(config, &directory, archive))
     };
     if new_key {
-        let old = platform::store_key(config)?;
-        with_new_key(directory.path(), |new| {
-            let counts = platform::rekey(&mut archive, &old, new);
+        let old_key = platform::store_key(config)?;
+        with_new_key(directory.path(), |replacement_key| {
+            let counts = platform::rekey(&mut archive, &old_key, replacement_key);
             let counts = counts.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
             create_store(&mut archive).map(|()| counts)
         })?;
@@ -162,8 +162,8 @@ fn rekey_store(config: &NodeConfig) -> Result<(), CommandError> {
             "start the node once to complete the migration, stop it, and run this command again";
         return Err(CommandError::new(ErrorCode::Configuration, message).with_hint(hint));
     }
-    with_new_key(directory.path(), |new| {
-        control::runtime()?.block_on(platform::rekey_store(config, &directory, new))
+    with_new_key(directory.path(), |new_key| {
+        control::runtime()?.block_on(platform::rekey_store(config, &directory, new_key))
     })
 }
 
@@ -173,11 +173,11 @@ fn with_new_key(
     directory: &Path,
     encrypt: impl FnOnce(&StoreKey) -> Result<(usize, usize), CommandError>,
 ) -> Result<(), CommandError> {
-    let new = PendingStoreKey::generate(directory)?;
-    let (encrypted, orphaned) = encrypt(new.key()).inspect_err(|_| {
+    let new_key = PendingStoreKey::generate(directory)?;
+    let (encrypted, orphaned) = encrypt(new_key.key()).inspect_err(|_| {
         output::error_line(format!(
             "the new key was kept in {}; it is only needed if the store was re-encrypted despite the error",
-            new.path().display()
+            new_key.path().display()
         ));
     })?;
     output::line(format!("re-encrypted {encrypted} secrets"));
@@ -188,7 +188,7 @@ fn with_new_key(
     }
     output::line(format!(
         "copy the new key {} to the data directory of each node, or set `store_key`",
-        new.activate()?.display()
+        new_key.activate()?.display()
     ));
     Ok(())
 }

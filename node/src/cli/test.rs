@@ -38,10 +38,12 @@ pub(super) fn run(arguments: &WorkflowTestArgs) -> Result<ProcessExit, CommandEr
     for (file, valid) in bundle::load_validated(&arguments.files)? {
         let plan = &valid.checked.plan;
         let tests = valid.test().map_err(|problems| {
-            let found = problems.iter();
-            let found =
-                found.map(|problem| valid.finding(&file, FileFindingSeverity::Error, problem));
-            let details = found.map(|finding| ErrorDetail::from(&finding)).collect();
+            let findings = problems.iter();
+            let findings =
+                findings.map(|problem| valid.finding(&file, FileFindingSeverity::Error, problem));
+            let details = findings
+                .map(|finding| ErrorDetail::from(&finding))
+                .collect();
             CommandError::new(ErrorCode::Document, ErrorCode::Document.title())
                 .with_details(details)
         })?;

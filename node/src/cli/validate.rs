@@ -82,8 +82,8 @@ fn source_findings(valid: &ValidatedBundle) -> Vec<String> {
         return Vec::new();
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build();
-    let found = runtime.map(|runtime| runtime.block_on(source.findings()));
-    match found {
+    let result = runtime.map(|runtime| runtime.block_on(source.findings()));
+    match result {
         Ok(Ok(findings)) => findings,
         Ok(Err(error)) => vec![format!("warning: {}", error.report())],
         Err(error) => vec![format!("warning: cannot inspect the source: {error}")],
@@ -95,7 +95,7 @@ fn print_json(report: &BundleValidationReport) {
         report
             .findings
             .iter()
-            .filter(move |f| f.severity == severity)
+            .filter(move |finding| finding.severity == severity)
             .collect::<Vec<_>>()
     };
     let valid: Vec<_> = report

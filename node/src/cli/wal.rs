@@ -69,24 +69,24 @@ enum WalCommand {
 
 pub(super) fn run(config: &NodeConfig, arguments: &WalArgs) -> Result<ProcessExit, CommandError> {
     let directory = directory(config, arguments)?;
-    let found = match &arguments.action {
+    let report = match &arguments.action {
         WalCommand::Inspect { output } => {
-            let found = hermod_wal::inspect(&directory)
+            let report = hermod_wal::inspect(&directory)
                 .map_err(|error| open_failure(&directory, &error))?;
             match output.output {
-                CliOutputFormat::Json => output::json(&inspection_json(&found)),
-                CliOutputFormat::Table => print_inspection(&found),
+                CliOutputFormat::Json => output::json(&inspection_json(&report)),
+                CliOutputFormat::Table => print_inspection(&report),
             }
-            found.damage
+            report.damage
         }
         WalCommand::Verify { output } => {
-            let found =
+            let report =
                 hermod_wal::verify(&directory).map_err(|error| open_failure(&directory, &error))?;
             match output.output {
-                CliOutputFormat::Json => output::json(&verification_json(&found)),
-                CliOutputFormat::Table => print_verification(&found),
+                CliOutputFormat::Json => output::json(&verification_json(&report)),
+                CliOutputFormat::Table => print_verification(&report),
             }
-            found.damage
+            report.damage
         }
         WalCommand::Dump(arguments) => {
             let lost = dump::run(&directory, arguments)
@@ -102,7 +102,7 @@ pub(super) fn run(config: &NodeConfig, arguments: &WalArgs) -> Result<ProcessExi
             return result.map(|()| ProcessExit::Success);
         }
     };
-    fail_if_damaged(&directory, found.iter().map(damage::detail).collect())
+    fail_if_damaged(&directory, report.iter().map(damage::detail).collect())
 }
 
 /// Returns the directory of the selected log.
@@ -117,9 +117,9 @@ fn directory(config: &NodeConfig, arguments: &WalArgs) -> Result<PathBuf, Comman
             log_dir(&config.data_dir)
         }
     };
-    let found =
+    let inspection =
         hermod_wal::inspect(&directory).map_err(|error| open_failure(&directory, &error))?;
-    if found.segments.is_empty() && found.spares == 0 {
+    if inspection.segments.is_empty() && inspection.spares == 0 {
         return Err(no_log(&directory));
     }
     Ok(directory)
@@ -154,9 +154,9 @@ fn open_failure(directory: &Path, error: &LogOpenError) -> CommandError {
     }
 }
 
-fn print_inspection(found: &LogInspection) {
-    print_summary(found);
-    let rows: Vec<_> = found
+fn print_inspection(inspection: &LogInspection) {
+    print_summary(inspection);
+    let rows: Vec<_> = inspection
         .segments
         .iter()
         .map(|segment| {
@@ -179,8 +179,8 @@ fn print_inspection(found: &LogInspection) {
         ["SEGMENT", "BYTES", "TABLE BYTES", "FIRST BATCH", "STATE"],
         &rows,
     );
-    print_streams(found);
-    let rows: Vec<_> = found
+    print_streams(inspection);
+    let rows: Vec<_> = inspection
         .registers
         .iter()
         .map(|(name, bytes)| [name.clone(), bytes.to_string()])
@@ -189,13 +189,13 @@ fn print_inspection(found: &LogInspection) {
     output::table(["REGISTER", "BYTES"], &rows);
 }
 
-fn print_verification(found: &LogVerification) {
-    print_summary(&found.inspection);
+fn print_verification(verification: &LogVerification) {
+    print_summary(&verification.inspection);
     output::line(format!(
         "read {} batches with {} records",
-        found.batches, found.records
+        verification.batches, verification.records
     ));
-    let rows: Vec<_> = found
+    let rows: Vec<_> = verification
         .inspection
         .segments
         .iter()
@@ -212,8 +212,8 @@ fn print_verification(found: &LogVerification) {
         .collect();
     output::line("");
     output::table(["SEGMENT", "BYTES", "LIVE BYTES", "SHARE"], &rows);
-    print_streams(&found.inspection);
-    let verdict = if found.healthy {
+    print_streams(&verification.inspection);
+    let verdict = if verification.healthy {
         "no damage"
     } else {
         "damaged, see below"
@@ -221,28 +221,28 @@ fn print_verification(found: &LogVerification) {
     output::line(format!("\n{verdict}"));
 }
 
-fn print_summary(found: &LogInspection) {
+fn print_summary(inspection: &LogInspection) {
     output::line(format!(
         "log {} (format {})",
-        found.dir.display(),
-        found.format
+        inspection.dir.display(),
+        inspection.format
     ));
-    let shutdown = if found.clean {
+    let shutdown = if inspection.clean {
         "closed cleanly"
     } else {
         "in use or not closed cleanly"
     };
     output::line(format!(
         "segments: {}, spare files: {} ({} bytes), torn bytes at the end: {}; {shutdown}",
-        found.segments.len(),
-        found.spares,
-        found.spare_bytes,
-        found.torn_bytes,
+        inspection.segments.len(),
+        inspection.spares,
+        inspection.spare_bytes,
+        inspection.torn_bytes,
     ));
 }
 
-fn print_streams(found: &LogInspection) {
-    let rows: Vec<_> = found
+fn print_streams(inspection: &LogInspection) {
+    let rows: Vec<_> = inspection
         .streams
         .iter()
         .map(|stream| {
@@ -265,8 +265,8 @@ fn print_streams(found: &LogInspection) {
     );
 }
 
-fn inspection_json(found: &LogInspection) -> Value {
-    let segments: Vec<_> = found
+fn inspection_json(inspection: &LogInspection) -> Value {
+    let segments: Vec<_> = inspection
         .segments
         .iter()
         .map(|segment| {
@@ -282,7 +282,7 @@ fn inspection_json(found: &LogInspection) -> Value {
             })
         })
         .collect();
-    let streams: Vec<_> = found
+    let streams: Vec<_> = inspection
         .streams
         .iter()
         .map(|stream| {
@@ -296,31 +296,31 @@ fn inspection_json(found: &LogInspection) -> Value {
             })
         })
         .collect();
-    let registers: Vec<_> = found
+    let registers: Vec<_> = inspection
         .registers
         .iter()
         .map(|(name, bytes)| json!({"name": name, "bytes": bytes}))
         .collect();
     json!({
-        "dir": path_text(&found.dir),
-        "format": found.format,
-        "clean": found.clean,
-        "torn_bytes": found.torn_bytes,
-        "spares": found.spares,
-        "spare_bytes": found.spare_bytes,
+        "dir": path_text(&inspection.dir),
+        "format": inspection.format,
+        "clean": inspection.clean,
+        "torn_bytes": inspection.torn_bytes,
+        "spares": inspection.spares,
+        "spare_bytes": inspection.spare_bytes,
         "segments": segments,
         "streams": streams,
         "registers": registers,
-        "damage": damage_json(&found.damage),
+        "damage": damage_json(&inspection.damage),
     })
 }
 
-fn verification_json(found: &LogVerification) -> Value {
-    let mut json = inspection_json(&found.inspection);
-    json["batches"] = found.batches.into();
-    json["records"] = found.records.into();
-    json["healthy"] = found.healthy.into();
-    json["damage"] = damage_json(&found.damage);
+fn verification_json(verification: &LogVerification) -> Value {
+    let mut json = inspection_json(&verification.inspection);
+    json["batches"] = verification.batches.into();
+    json["records"] = verification.records.into();
+    json["healthy"] = verification.healthy.into();
+    json["damage"] = damage_json(&verification.damage);
     json
 }
 

@@ -116,40 +116,43 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
     let (client_args, client) = (&arguments.client, arguments.client.client()?);
     match &arguments.action {
         WorkflowCommand::List { search } => {
-            let found = client.list_all("workflows", search.as_deref())?;
-            client_args.print(&json!({"data": found}), print_list);
+            let workflows = client.list_all("workflows", search.as_deref())?;
+            client_args.print(&json!({"data": workflows}), print_list);
         }
         WorkflowCommand::Show {
-            named,
+            named: id_arg,
             version: None,
-        } => output::json(&client.get(&["workflows", &named.id])?.body),
+        } => output::json(&client.get(&["workflows", &id_arg.id])?.body),
         WorkflowCommand::Show {
-            named,
+            named: id_arg,
             version: Some(version),
         } => {
-            let path = ["workflows", &named.id, "versions", &version.to_string()];
+            let path = ["workflows", &id_arg.id, "versions", &version.to_string()];
             output::json(&client.get(&path)?.body);
         }
         WorkflowCommand::Create(create) => create.run(client_args, &client)?,
         WorkflowCommand::Update(update) => update.run(client_args, &client)?,
-        WorkflowCommand::Delete { named, discard } => {
-            let removed = client.remove(&["workflows", &named.id], *discard);
-            removed.map_err(|failure| with_stop_hint(failure, &named.id))?;
-            let response = json!({"id": named.id, "deleted": true});
+        WorkflowCommand::Delete {
+            named: id_arg,
+            discard,
+        } => {
+            let removed = client.remove(&["workflows", &id_arg.id], *discard);
+            removed.map_err(|failure| with_stop_hint(failure, &id_arg.id))?;
+            let response = json!({"id": id_arg.id, "deleted": true});
             client_args.print(&response, |_| {
-                output::line(format!("deleted workflow `{}`", named.id));
+                output::line(format!("deleted workflow `{}`", id_arg.id));
             });
         }
-        WorkflowCommand::Start(named) => {
-            let response = client.post(&["workflows", &named.id, "start"])?;
+        WorkflowCommand::Start(id_arg) => {
+            let response = client.post(&["workflows", &id_arg.id, "start"])?;
             client_args.print(&response.body, |_| {
-                output::line(format!("requested start of workflow `{}`", named.id));
+                output::line(format!("requested start of workflow `{}`", id_arg.id));
             });
         }
-        WorkflowCommand::Stop(named) => {
-            let response = client.post(&["workflows", &named.id, "stop"])?;
+        WorkflowCommand::Stop(id_arg) => {
+            let response = client.post(&["workflows", &id_arg.id, "stop"])?;
             client_args.print(&response.body, |_| {
-                output::line(format!("requested stop of workflow `{}`", named.id));
+                output::line(format!("requested stop of workflow `{}`", id_arg.id));
             });
         }
         WorkflowCommand::Status { id, watch: false } => {
@@ -159,15 +162,18 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
             status::watch(client_args, &client, id.as_deref())?;
         }
         WorkflowCommand::Validate(validate) => return validate.run(client_args, &client),
-        WorkflowCommand::Versions(named) => {
-            let response = client.get(&["workflows", &named.id, "versions"])?;
+        WorkflowCommand::Versions(id_arg) => {
+            let response = client.get(&["workflows", &id_arg.id, "versions"])?;
             client_args.print(&response.body, print_versions);
         }
-        WorkflowCommand::Rollback { named, version } => {
-            change::roll_back(client_args, &client, &named.id, *version)?;
+        WorkflowCommand::Rollback {
+            named: id_arg,
+            version,
+        } => {
+            change::roll_back(client_args, &client, &id_arg.id, *version)?;
         }
-        WorkflowCommand::Export(named) => {
-            output::json(&client.get(&["workflows", &named.id, "export"])?.body);
+        WorkflowCommand::Export(id_arg) => {
+            output::json(&client.get(&["workflows", &id_arg.id, "export"])?.body);
         }
     }
     Ok(ProcessExit::Success)

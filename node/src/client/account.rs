@@ -169,9 +169,9 @@ mod tests {
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!(mode(&path), 0o600);
         assert_eq!(mode(path.parent().unwrap()), 0o700);
-        let read = SavedLogin::read_from(&path).unwrap().unwrap();
-        assert_eq!(read.token.reveal(), "hmd_hunter2");
-        assert!(!format!("{read:?}").contains("hunter2"));
+        let loaded = SavedLogin::read_from(&path).unwrap().unwrap();
+        assert_eq!(loaded.token.reveal(), "hmd_hunter2");
+        assert!(!format!("{loaded:?}").contains("hunter2"));
         fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
         let failure = SavedLogin::read_from(&path).unwrap_err();
         assert!(failure.message.contains("by others"), "{failure}");

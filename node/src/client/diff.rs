@@ -38,12 +38,12 @@ fn diff_objects(
     changes: &mut Vec<DocumentChange>,
 ) {
     for (name, old) in before {
-        let at = child_pointer(pointer, name);
+        let child = child_pointer(pointer, name);
         match after.get(name) {
-            Some(new) => diff_values(old, new, at, changes),
+            Some(new) => diff_values(old, new, child, changes),
             None if is_secret_placeholder(old) => {}
             None => changes.push(DocumentChange {
-                pointer: at,
+                pointer: child,
                 before: Some(old.clone()),
                 after: None,
                 unknown: false,
@@ -83,9 +83,9 @@ fn diff_values(old: &Value, new: &Value, pointer: String, changes: &mut Vec<Docu
 }
 
 fn diff_arrays(old: &[Value], new: &[Value], pointer: &str, changes: &mut Vec<DocumentChange>) {
-    for at in 0..old.len().max(new.len()) {
-        let child = format!("{pointer}/{at}");
-        match (old.get(at), new.get(at)) {
+    for index in 0..old.len().max(new.len()) {
+        let child = format!("{pointer}/{index}");
+        match (old.get(index), new.get(index)) {
             (Some(old), Some(new)) => diff_values(old, new, child, changes),
             (before, after) => changes.push(DocumentChange {
                 pointer: child,
@@ -120,7 +120,7 @@ mod tests {
         let pointers = ["/b~1c/x/1", "/b~1c/x/2", "/gone", "/new"];
         assert_eq!(
             changed_pointers(&before, &after),
-            pointers.map(|at| (at.to_owned(), false))
+            pointers.map(|pointer| (pointer.to_owned(), false))
         );
         assert_eq!(changed_pointers(&before, &before), []);
     }
@@ -129,13 +129,16 @@ mod tests {
     fn omitted_secret_is_unchanged() {
         let placeholder = json!({"$secret": "set"});
         let before = json!({"config": {"secret": placeholder}});
-        for same in [json!({"config": {}}), before.clone()] {
-            assert_eq!(changed_pointers(&before, &same), []);
+        for unchanged in [json!({"config": {}}), before.clone()] {
+            assert_eq!(changed_pointers(&before, &unchanged), []);
         }
-        let at = "/config/secret".to_owned();
+        let pointer = "/config/secret".to_owned();
         let literal = json!({"config": {"secret": "x"}});
-        assert_eq!(changed_pointers(&before, &literal), [(at.clone(), true)]);
+        assert_eq!(
+            changed_pointers(&before, &literal),
+            [(pointer.clone(), true)]
+        );
         let removed = json!({"config": {"secret": null}});
-        assert_eq!(changed_pointers(&before, &removed), [(at, false)]);
+        assert_eq!(changed_pointers(&before, &removed), [(pointer, false)]);
     }
 }

@@ -110,16 +110,16 @@ mod tests {
     #[test]
     fn parses_events_across_any_chunk_boundary() {
         let text = "event: status\ndata: [1]\n\n: alive\n\nevent: gone\ndata: [\"a\"]\n\n";
-        for cut in 0..text.len() {
+        for split_at in 0..text.len() {
             let mut parser = EventStreamParser::default();
-            let mut found = Vec::new();
-            for part in [&text[..cut], &text[cut..]] {
+            let mut events = Vec::new();
+            for part in [&text[..split_at], &text[split_at..]] {
                 parser.bytes.extend_from_slice(part.as_bytes());
-                found.extend(std::iter::from_fn(|| parser.next_event()));
+                events.extend(std::iter::from_fn(|| parser.next_event()));
             }
-            let names: Vec<_> = found.iter().map(|event| event.name.as_str()).collect();
-            assert_eq!(names, ["status", "gone"], "{cut}");
-            assert_eq!(found[1].data, json!(["a"]));
+            let names: Vec<_> = events.iter().map(|event| event.name.as_str()).collect();
+            assert_eq!(names, ["status", "gone"], "{split_at}");
+            assert_eq!(events[1].data, json!(["a"]));
         }
     }
 }

@@ -81,15 +81,17 @@ impl ServerErrorResponse<'_> {
             serde_json::from_value(self.body["errors"].clone()).unwrap_or_default();
         let details = problems.iter().map(|problem| detail(problem, origin));
         let details = details.collect();
-        let known = ErrorCode::ALL.iter().find(|known| known.text() == code);
-        let Some(known) = known.copied() else {
+        let known_code = ErrorCode::ALL
+            .iter()
+            .find(|known_code| known_code.text() == code);
+        let Some(known_code) = known_code.copied() else {
             let message = format!("`{}` returned {code}: {message}", self.server);
             return CommandError::new(ErrorCode::Control, message)
                 .with_details(details)
                 .with_hint("use a `hermod` binary that matches the server's version");
         };
-        let failure = CommandError::new(known, message).with_details(details);
-        match hint(known) {
+        let failure = CommandError::new(known_code, message).with_details(details);
+        match hint(known_code) {
             Some(hint) => failure.with_hint(hint),
             None => failure,
         }

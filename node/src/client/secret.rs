@@ -63,8 +63,8 @@ pub(crate) fn read_password(
         Some(file) if file != Path::new("-") => {
             let name = format!("`{}`", file.display());
             let text = hermod_sdk::read_text(file).map(Zeroizing::new);
-            let read = text.and_then(|text| first_line(text.as_bytes()));
-            (name, read)
+            let result = text.and_then(|text| first_line(text.as_bytes()));
+            (name, result)
         }
         None if io::stdin().is_terminal() => ("terminal".to_owned(), prompt_password(prompt)),
         _ => ("standard input".to_owned(), first_line(io::stdin())),
@@ -112,17 +112,14 @@ struct NoEchoTerminal {
 impl NoEchoTerminal {
     fn open() -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).open("/dev/tty")?;
-        let before = tcgetattr(&file)?;
-        let mut no_echo = before.clone();
+        let original = tcgetattr(&file)?;
+        let mut no_echo = original.clone();
         // Read byte by byte with signals disabled, so that the terminal is restored after Ctrl-C.
         no_echo
             .local_modes
             .remove(LocalModes::ECHO | LocalModes::ICANON | LocalModes::ISIG);
         tcsetattr(&file, OptionalActions::Flush, &no_echo)?;
-        Ok(Self {
-            file,
-            original: before,
-        })
+        Ok(Self { file, original })
     }
 
     fn print(&mut self, text: &str) -> io::Result<()> {
@@ -134,12 +131,12 @@ impl NoEchoTerminal {
         let mut typed = Zeroizing::new(Vec::new());
         let mut byte = [0];
         loop {
-            let end = self.file.read(&mut byte)? == 0;
+            let is_eof = self.file.read(&mut byte)? == 0;
             match byte[0] {
                 b'\r' | b'\n' => break,
                 // Ctrl-C, Ctrl-D, Ctrl-\.
                 3 | 4 | 28 => return Err(self.cancel()),
-                _ if end || typed.len() as u64 >= BYTES_MAX => return Err(self.cancel()),
+                _ if is_eof || typed.len() as u64 >= BYTES_MAX => return Err(self.cancel()),
                 8 | 127 => backspace(&mut typed),
                 // Ctrl-U.
                 21 => typed.clear(),

@@ -20,7 +20,7 @@ fn needs_second_factor(failure: &CommandError) -> bool {
 pub(crate) struct PasswordSession {
     client: ApiClient,
     /// The authenticated user, as reported by the server.
-    me: Value,
+    user: Value,
 }
 
 impl PasswordSession {
@@ -64,15 +64,18 @@ impl PasswordSession {
                 reqwest::StatusCode::OK,
             ));
         };
-        let mut me = response.body;
-        if let Value::Object(members) = &mut me {
+        let mut current_user = response.body;
+        if let Value::Object(members) = &mut current_user {
             members.remove("csrf_token");
         }
         let client = ApiClient {
             credentials: ClientCredentials::Session { cookie, csrf },
             ..client
         };
-        Ok(Self { client, me })
+        Ok(Self {
+            client,
+            user: current_user,
+        })
     }
 
     /// Runs `action` in the session, then closes the session regardless of the result.
@@ -80,7 +83,7 @@ impl PasswordSession {
         self,
         action: impl FnOnce(&ApiClient, &Value) -> Result<T, CommandError>,
     ) -> Result<T, CommandError> {
-        let result = action(&self.client, &self.me);
+        let result = action(&self.client, &self.user);
         self.close();
         result
     }

@@ -19,16 +19,18 @@ use crate::{
 /// Builds the TLS configuration. For an unencrypted connection, no roots or client certificate are
 /// loaded.
 pub(crate) fn client_config(encrypted: bool) -> Result<ClientConfig, CommandError> {
-    let failed = |error: rustls::Error| {
+    let trust_store_error = |error: rustls::Error| {
         let message = format!("cannot use the system certificate store: {error}");
         CommandError::new(ErrorCode::Control, message)
             .with_hint("install `ca-certificates`, or set SSL_CERT_FILE to a CA bundle")
     };
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
-        .map_err(failed)?;
+        .map_err(trust_store_error)?;
     let builder = if encrypted {
-        builder.with_platform_verifier().map_err(failed)?
+        builder
+            .with_platform_verifier()
+            .map_err(trust_store_error)?
     } else {
         builder.with_root_certificates(RootCertStore::empty())
     };

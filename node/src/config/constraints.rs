@@ -4,8 +4,8 @@ use super::{ConfigErrors, NodeConfig};
 
 /// Records an error for each invalid combination of keys.
 pub(super) fn check(config: &NodeConfig, errors: &mut ConfigErrors) {
-    let requires = |name: &str, by: &str| {
-        format!("`{by}` also requires `{name}`; both are paths to PEM files")
+    let requires = |name: &str, required_by: &str| {
+        format!("`{required_by}` also requires `{name}`; both are paths to PEM files")
     };
     match (&config.tls_cert, &config.tls_key) {
         (None, Some(_)) => errors.push_at("tls_cert", requires("tls_cert", "tls_key")),

@@ -37,8 +37,8 @@ pub(super) fn merge_into(
     let Some((path, text)) = find(data_dir, errors) else {
         return;
     };
-    let found = parse(&path, &text, errors);
-    let kind = found.get("db_type").map(|(text, _)| text.clone());
+    let file_values = parse(&path, &text, errors);
+    let kind = file_values.get("db_type").map(|(text, _)| text.clone());
     // A connection string is specific to its store type, so ignore the file if another type is
     // requested.
     if let Some(requested_type) = requested_type
@@ -46,7 +46,7 @@ pub(super) fn merge_into(
     {
         return;
     }
-    for (key, value) in found {
+    for (key, value) in file_values {
         values.entry(key).or_insert(value);
     }
 }
@@ -78,27 +78,27 @@ fn parse(
     errors: &mut ConfigErrors,
 ) -> BTreeMap<&'static str, (String, String)> {
     let file = path.display();
-    let mut found = BTreeMap::new();
+    let mut values = BTreeMap::new();
     let (value, lines) = match bundle::parse_yaml(text) {
         Ok(parsed) => parsed,
-        Err(malformed) => {
-            let line = malformed.line.unwrap_or(1);
-            errors.push(format!("{file}:{line}: {}", malformed.message));
-            return found;
+        Err(syntax_error) => {
+            let line = syntax_error.line.unwrap_or(1);
+            errors.push(format!("{file}:{line}: {}", syntax_error.message));
+            return values;
         }
     };
     let Value::Object(fields) = value else {
         errors.push(format!(
             "{file}:1: must be a mapping with `type` and `conn`"
         ));
-        return found;
+        return values;
     };
     for (name, value) in fields {
         let line = lines.get(&format!("/{name}")).copied().unwrap_or(1);
         let location = format!("{file}:{line}");
-        match (FIELDS.iter().find(|(known, _)| *known == name), value) {
+        match (FIELDS.iter().find(|(field, _)| *field == name), value) {
             (Some((_, key)), Value::String(text)) => {
-                found.insert(*key, (text, location));
+                values.insert(*key, (text, location));
             }
             (Some(_), _) => errors.push(format!("{location}: `{name}` must be a string")),
             // Older installations have fields for features that this version lacks. Empty ones are
@@ -109,7 +109,7 @@ fn parse(
             )),
         }
     }
-    found
+    values
 }
 
 /// Returns the store type and connection string recorded in a data directory, if any.
@@ -143,12 +143,12 @@ pub(super) fn overrides(settings: &RawSettings) -> Vec<ConfigSetting> {
         SettingOrigin::File(location) => !location.contains(FILE),
         SettingOrigin::Environment(_) | SettingOrigin::Flag(_) => true,
     };
-    let both = FIELDS.iter().map(|(_, key)| settings.setting(key));
+    let db_settings = FIELDS.iter().map(|(_, key)| settings.setting(key));
     let masked = |setting: &ConfigSetting| ConfigSetting {
         text: setting.redacted(),
         ..setting.clone()
     };
-    both.filter(is_override).map(masked).collect()
+    db_settings.filter(is_override).map(masked).collect()
 }
 
 /// Masks the password in a connection string of any kind of store (I10).
@@ -166,8 +166,8 @@ pub(super) fn masked(conn: &str) -> String {
 
 fn read(path: &Path) -> Option<(String, String)> {
     let text = hermod_sdk::read_text(path).ok()?;
-    let mut found = parse(path, &text, &mut ConfigErrors::default());
-    let mut field = |key| found.remove(key).map(|(text, _)| text);
+    let mut values = parse(path, &text, &mut ConfigErrors::default());
+    let mut field = |key| values.remove(key).map(|(text, _)| text);
     Some((field("db_type")?, field("db_conn").unwrap_or_default()))
 }
 
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn i10_masks_password_in_every_connection_string_format() {
-        for (conn, shown) in [
+        for (conn, expected) in [
             (
                 "postgres://a:pw@h/d?sslmode=disable",
                 "postgres://a:***@h/d?sslmode=disable",
@@ -196,7 +196,7 @@ mod tests {
             ("/var/lib/hermod/meta.db", "/var/lib/hermod/meta.db"),
             ("", ""),
         ] {
-            assert_eq!(masked(conn), shown);
+            assert_eq!(masked(conn), expected);
         }
     }
 }

@@ -25,14 +25,14 @@ pub(super) fn read(explicit_path: Option<&Path>, errors: &mut ConfigErrors) -> F
 }
 
 /// Parses the file contents. Unknown keys are errors.
-pub(super) fn parse(file: &str, text: &str, faults: &mut ConfigErrors) -> FileValues {
+pub(super) fn parse(file: &str, text: &str, config_errors: &mut ConfigErrors) -> FileValues {
     let mut values = FileValues::new();
-    let (table, errors) = DeTable::parse_recoverable(text);
-    for error in errors {
+    let (table, syntax_errors) = DeTable::parse_recoverable(text);
+    for error in syntax_errors {
         let line = error.span().map_or(1, |span| line_at(text, span.start));
-        faults.push(format!("{file}:{line}: invalid TOML: {}", error.message()));
+        config_errors.push(format!("{file}:{line}: invalid TOML: {}", error.message()));
     }
-    if !faults.details.is_empty() {
+    if !config_errors.details.is_empty() {
         return values;
     }
     for (name, value) in table.get_ref() {
@@ -40,19 +40,19 @@ pub(super) fn parse(file: &str, text: &str, faults: &mut ConfigErrors) -> FileVa
         let name = name.get_ref();
         let Some(key) = KEYS.iter().find(|key| key.name == name.as_ref()) else {
             let valid_keys: Vec<_> = KEYS.iter().map(|key| key.name).collect();
-            let advice = variable::nearest(name).map_or_else(
+            let hint = variable::nearest(name).map_or_else(
                 || format!("valid keys are `{}`", valid_keys.join("`, `")),
                 |key| format!("did you mean `{}`?", key.name),
             );
-            let message = format!("{location}: unknown key `{name}`; {advice}");
-            faults.push_at(name, message);
+            let message = format!("{location}: unknown key `{name}`; {hint}");
+            config_errors.push_at(name, message);
             continue;
         };
         if let Some(text) = to_flag_value(value.get_ref()) {
             values.insert(key.name, (text, location));
         } else {
             let message = "must be a string, a number, a boolean or an array of strings";
-            faults.push_at(name, format!("{location}: `{name}` {message}"));
+            config_errors.push_at(name, format!("{location}: `{name}` {message}"));
         }
     }
     values

@@ -36,14 +36,14 @@ pub(crate) struct ConfigKey {
 
 const fn key(
     name: &'static str,
-    value: &'static str,
+    value_name: &'static str,
     default: &'static str,
     scope: KeyScope,
     summary: &'static str,
 ) -> ConfigKey {
     ConfigKey {
         name,
-        value_name: value,
+        value_name,
         default,
         scope,
         secret: false,
@@ -53,13 +53,13 @@ const fn key(
 
 const fn secret(
     name: &'static str,
-    value: &'static str,
+    value_name: &'static str,
     scope: KeyScope,
     summary: &'static str,
 ) -> ConfigKey {
     ConfigKey {
         secret: true,
-        ..key(name, value, "", scope, summary)
+        ..key(name, value_name, "", scope, summary)
     }
 }
 

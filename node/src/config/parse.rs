@@ -114,7 +114,7 @@ pub(super) fn peers(text: &str) -> Result<Vec<(String, String)>, String> {
         let (name, address) = item
             .split_once('=')
             .ok_or_else(|| format!("`{item}`: expected name=host:port"))?;
-        let with_item = |invalid| format!("`{item}`: {invalid}");
+        let with_item = |reason| format!("`{item}`: {reason}");
         let name = node_name(name.trim()).map_err(with_item)?;
         Ok((name, endpoint(address.trim()).map_err(with_item)?))
     });
@@ -168,11 +168,11 @@ pub(super) fn count(text: &str) -> Result<usize, String> {
 }
 
 pub(super) fn fraction(text: &str) -> Result<f64, String> {
-    let share = text
+    let fraction = text
         .parse()
         .ok()
-        .filter(|share| (0.0..=1.0).contains(share));
-    share.ok_or_else(|| "expected a number from 0 to 1".to_owned())
+        .filter(|fraction| (0.0..=1.0).contains(fraction));
+    fraction.ok_or_else(|| "expected a number from 0 to 1".to_owned())
 }
 
 pub(super) fn boolean(text: &str) -> Result<bool, String> {
@@ -229,7 +229,7 @@ pub(super) fn sync(text: &str) -> Result<SyncMode, String> {
         "always" => Ok(SyncMode::Always),
         "os" => Ok(SyncMode::Os),
         _ => match duration(text) {
-            Ok(every) if !every.is_zero() => Ok(SyncMode::Interval(every)),
+            Ok(interval) if !interval.is_zero() => Ok(SyncMode::Interval(interval)),
             _ => Err("expected `always`, `os` or an interval such as 100ms".to_owned()),
         },
     }

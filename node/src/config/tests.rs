@@ -68,8 +68,9 @@ fn unknown_keys_and_invalid_files_are_reported_with_line() {
     let mut errors = ConfigErrors::default();
     file::parse("h.toml", "port = 1\nprot = 2\n[table]\n", &mut errors);
     assert_eq!(errors.details.len(), 2, "{errors:?}");
-    assert!(errors.details.iter().any(|f| {
-        f.text
+    assert!(errors.details.iter().any(|detail| {
+        detail
+            .text
             .starts_with("h.toml:2: unknown key `prot`; did you mean `port`?")
     }));
     let mut errors = ConfigErrors::default();
@@ -195,17 +196,17 @@ fn load_with_db_config(
 #[test]
 fn data_directory_remembers_its_metadata_store() {
     let written = database::render("sqlite", "odd: \"name\".db");
-    let found = load_with_db_config(&written, &[]).unwrap();
-    assert_eq!(found.setting("db_type").text, "sqlite");
-    assert_eq!(found.setting("db_conn").text, "odd: \"name\".db");
+    let settings = load_with_db_config(&written, &[]).unwrap();
+    assert_eq!(settings.setting("db_type").text, "sqlite");
+    assert_eq!(settings.setting("db_conn").text, "odd: \"name\".db");
     assert!(
-        matches!(&found.setting("db_conn").origin, SettingOrigin::File(location) if location.ends_with("db_config.yaml:2"))
+        matches!(&settings.setting("db_conn").origin, SettingOrigin::File(location) if location.ends_with("db_config.yaml:2"))
     );
-    let found = load_with_db_config(&written, &[("db_conn", "other.db")]).unwrap();
-    assert_eq!(found.setting("db_conn").text, "other.db");
+    let settings = load_with_db_config(&written, &[("db_conn", "other.db")]).unwrap();
+    assert_eq!(settings.setting("db_conn").text, "other.db");
     // The stored connection string is not used for a different store type.
-    let found = load_with_db_config(&written, &[("db_type", "raft")]).unwrap();
-    assert_eq!(found.setting("db_conn").text, "");
+    let settings = load_with_db_config(&written, &[("db_type", "raft")]).unwrap();
+    assert_eq!(settings.setting("db_conn").text, "");
     assert_eq!(
         load_with_db_config(&database::render("raft", ""), &[])
             .unwrap()
@@ -242,8 +243,9 @@ fn db_config_errors_are_reported_with_line() {
 fn reports_missing_dependent_keys_and_conflicts() {
     let pointers = |flags: &[(&'static str, &str)]| {
         let settings = load_settings(flags, &[], None).unwrap();
-        let found = NodeConfig::new(&settings).map_or_else(|errors| errors.details, |_| Vec::new());
-        let pointers = found
+        let details =
+            NodeConfig::new(&settings).map_or_else(|errors| errors.details, |_| Vec::new());
+        let pointers = details
             .into_iter()
             .map(|error| error.value["pointer"].as_str().unwrap().to_owned());
         pointers.collect::<Vec<_>>()
@@ -252,11 +254,11 @@ fn reports_missing_dependent_keys_and_conflicts() {
     assert_eq!(pointers(&[("tls_key", "a")]), ["/tls_cert"]);
     assert_eq!(pointers(&[("tls_client_ca", "a")]), ["/tls_cert"]);
     assert!(pointers(&[("tls_cert", "a"), ("tls_key", "b")]).is_empty());
-    let both =
+    let with_listeners =
         |ingress, metrics| pointers(&[("ingress_listen", ingress), ("metrics_listen", metrics)]);
-    assert_eq!(both("[::1]:90", "[::1]:90"), ["/metrics_listen"]);
-    assert!(both("[::1]:90", "[::1]:91").is_empty());
-    assert!(both("[::1]:0", "[::1]:0").is_empty());
+    assert_eq!(with_listeners("[::1]:90", "[::1]:90"), ["/metrics_listen"]);
+    assert!(with_listeners("[::1]:90", "[::1]:91").is_empty());
+    assert!(with_listeners("[::1]:0", "[::1]:0").is_empty());
     assert_eq!(pointers(&[("ingress_listen", "9090")]), ["/ingress_listen"]);
     assert_eq!(
         pointers(&[("trusted_proxies", "10.0.0.1, lb")]),

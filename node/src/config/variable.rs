@@ -127,8 +127,8 @@ impl fmt::Display for UnknownVariable {
         write!(f, "`{}` is not a configuration key", self.name)?;
         if let Some(key) = self.suggestion {
             write!(f, "; did you mean `{}`?", key.variable())?;
-        } else if let Some(former) = legacy_hint(without_prefix(&self.name)) {
-            write!(f, "; {former}")?;
+        } else if let Some(hint) = legacy_hint(without_prefix(&self.name)) {
+            write!(f, "; {hint}")?;
         }
         Ok(())
     }
@@ -150,31 +150,33 @@ pub(super) struct ClassifiedVariables {
 
 impl ClassifiedVariables {
     pub(super) fn classify(environment: &BTreeMap<String, String>) -> Self {
-        let mut sorted = Self::default();
+        let mut classified = Self::default();
         for (name, value) in environment {
             let is_key = || KEYS.iter().any(|key| key.variable() == *name);
             if !name.starts_with(PREFIX) {
                 continue;
             }
             if is_service_variable(name, value) {
-                sorted.service_variables.push(name.clone());
+                classified.service_variables.push(name.clone());
             } else if is_key() {
-                sorted.config.insert(name.clone(), value.clone());
+                classified.config.insert(name.clone(), value.clone());
             } else if !NON_KEY_VARIABLES.contains(&name.as_str())
                 && !name.starts_with(SECRET_PREFIX)
             {
-                sorted.unknown.push(UnknownVariable::new(name));
+                classified.unknown.push(UnknownVariable::new(name));
             }
         }
-        sorted
+        classified
     }
 }
 
 /// Describes the replacement for a variable or flag of the Go version, which uses the same names
 /// for both.
 pub(crate) fn legacy_hint(name: &str) -> Option<String> {
-    let bare = name.to_uppercase().replace('-', "_");
-    let (_, replacement) = LEGACY_SETTINGS.iter().find(|(former, _)| *former == bare)?;
+    let normalized = name.to_uppercase().replace('-', "_");
+    let (_, replacement) = LEGACY_SETTINGS
+        .iter()
+        .find(|(legacy_name, _)| *legacy_name == normalized)?;
     Some(format!(
         "it belongs to the Go version of Hermod; replacement: {replacement}"
     ))
@@ -183,13 +185,13 @@ pub(crate) fn legacy_hint(name: &str) -> Option<String> {
 /// Returns the key whose spelling is closest to `name`.
 pub(super) fn nearest(name: &str) -> Option<&'static ConfigKey> {
     let normalized = name.to_lowercase().replace('-', "_");
-    let joined = |name: &str| name.replace('_', "");
-    let same = KEYS
+    let without_underscores = |name: &str| name.replace('_', "");
+    let exact = KEYS
         .iter()
-        .find(|key| joined(key.name) == joined(&normalized));
-    same.or_else(|| {
-        let near = hermod_engine::nearest(&normalized, KEYS.iter().map(|key| key.name))?;
-        KEYS.iter().find(|key| key.name == near)
+        .find(|key| without_underscores(key.name) == without_underscores(&normalized));
+    exact.or_else(|| {
+        let nearest_name = hermod_engine::nearest(&normalized, KEYS.iter().map(|key| key.name))?;
+        KEYS.iter().find(|key| key.name == nearest_name)
     })
 }
 
@@ -200,8 +202,8 @@ pub(super) fn nearest(name: &str) -> Option<&'static ConfigKey> {
 fn is_service_variable(name: &str, value: &str) -> bool {
     const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
     let is_address = |value: &str| {
-        let found = value.split_once("://");
-        found.is_some_and(|(protocol, _)| PROTOCOLS.contains(&protocol.to_uppercase().as_str()))
+        let url_parts = value.split_once("://");
+        url_parts.is_some_and(|(protocol, _)| PROTOCOLS.contains(&protocol.to_uppercase().as_str()))
     };
     if name.ends_with("_PORT") && is_address(value) {
         return true;
@@ -263,9 +265,13 @@ mod tests {
             ("HERMOD_WORKER_PORT", "udp://10.0.0.1:1"),
             ("HERMOD_WORKER_SERVICE_HOST", "10.0.0.1"),
         ];
-        let sorted = classify(&injected);
-        assert_eq!(sorted.service_variables.len(), injected.len(), "{sorted:?}");
-        assert!(sorted.config.is_empty() && sorted.unknown.is_empty());
+        let classified = classify(&injected);
+        assert_eq!(
+            classified.service_variables.len(),
+            injected.len(),
+            "{classified:?}"
+        );
+        assert!(classified.config.is_empty() && classified.unknown.is_empty());
         assert_eq!(
             classify(&[("HERMOD_PORT", "9000")]).config["HERMOD_PORT"],
             "9000"

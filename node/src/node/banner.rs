@@ -132,9 +132,9 @@ pub(crate) fn ensure_unique_paths(plans: &[&WorkflowPlan]) -> Result<(), Command
         // A source that cannot be opened is reported when its workflow starts.
         let Ok(source) = open() else { continue };
         let path = source.path().to_owned();
-        if let Some(other) = owners.insert((protocol, path.clone()), plan.id.clone()) {
+        if let Some(other_workflow) = owners.insert((protocol, path.clone()), plan.id.clone()) {
             let message = format!(
-                "workflows `{other}` and `{}` both use the path `{path}`",
+                "workflows `{other_workflow}` and `{}` both use the path `{path}`",
                 plan.id
             );
             return Err(CommandError::new(ErrorCode::PathTaken, message));

@@ -65,7 +65,7 @@ pub(crate) struct ServerBackend {
     log: Log,
     /// Push sources by path, one map per protocol.
     sources: RwLock<[HashMap<String, Ingress>; 3]>,
-    not_started: AtomicUsize,
+    failed_starts: AtomicUsize,
     is_stopping: AtomicBool,
     grpc_ingress: OnceLock<GrpcIngress>,
     cluster: Option<Box<dyn ClusterContext>>,
@@ -79,7 +79,7 @@ impl ServerBackend {
             engine,
             log,
             sources: RwLock::default(),
-            not_started: AtomicUsize::new(0),
+            failed_starts: AtomicUsize::new(0),
             is_stopping: AtomicBool::new(false),
             grpc_ingress: OnceLock::new(),
             cluster,
@@ -101,7 +101,10 @@ impl ServerBackend {
             let mut sources = self.sources.write().unwrap_or_else(PoisonError::into_inner);
             let sources = &mut sources[ingress.protocol() as usize];
             let path = ingress.source().path();
-            if sources.get(path).is_some_and(|one| one.is(ingress)) {
+            if sources
+                .get(path)
+                .is_some_and(|registered| registered.is(ingress))
+            {
                 sources.remove(path);
             }
         }
@@ -132,7 +135,7 @@ impl ServerBackend {
 
     /// Sets the number of workflows that failed to start.
     pub(crate) fn set_failures(&self, count: usize) {
-        self.not_started.store(count, Ordering::Relaxed);
+        self.failed_starts.store(count, Ordering::Relaxed);
     }
 }
 
@@ -163,11 +166,11 @@ impl hermod_api::Node for ServerBackend {
         }
         let deadline = Instant::now() + START_WAIT;
         loop {
-            let found = self.intake(protocol, path);
-            let found = found.filter(|ingress| !ingress.is_closed());
+            let open_ingress = self.intake(protocol, path);
+            let open_ingress = open_ingress.filter(|ingress| !ingress.is_closed());
             let should_give_up = Instant::now() >= deadline || self.is_stopped(protocol, path);
-            if found.is_some() || should_give_up || self.is_stopping() {
-                return found;
+            if open_ingress.is_some() || should_give_up || self.is_stopping() {
+                return open_ingress;
             }
             tokio::time::sleep(START_POLL_INTERVAL).await;
         }
@@ -238,7 +241,7 @@ impl hermod_api::Node for ServerBackend {
         let mut engines = EngineCounts {
             running: 0,
             probing: 0,
-            failed: self.not_started.load(Ordering::Relaxed),
+            failed: self.failed_starts.load(Ordering::Relaxed),
         };
         for workflow in self.engine.workflows() {
             match workflow.status().state {

@@ -23,29 +23,29 @@ pub(crate) fn delivery_time(budget: Duration) -> Duration {
 
 /// The deadlines of a shutdown in progress.
 pub(crate) struct ShutdownDeadline {
-    until: Instant,
+    deadline: Instant,
     /// When the worker must have finished, including its final writes to the store.
-    work_until: Instant,
+    worker_deadline: Instant,
 }
 
 impl ShutdownDeadline {
     /// Starts the shutdown clock.
     pub(crate) fn start(budget: Duration) -> Self {
-        let until = Instant::now() + budget;
+        let deadline = Instant::now() + budget;
         Self {
-            until,
-            work_until: until - reserve(budget) / 2,
+            deadline,
+            worker_deadline: deadline - reserve(budget) / 2,
         }
     }
 
     /// Waits until the worker's deadline.
     pub(crate) async fn worker_deadline(&self) {
-        tokio::time::sleep_until(self.work_until).await;
+        tokio::time::sleep_until(self.worker_deadline).await;
     }
 
     /// Returns the time available to a step, given its normal timeout.
     pub(crate) fn remaining(&self, timeout: Duration) -> Duration {
-        let remaining = self.until.saturating_duration_since(Instant::now());
+        let remaining = self.deadline.saturating_duration_since(Instant::now());
         remaining.min(timeout).max(STEP_TIME_MIN)
     }
 }

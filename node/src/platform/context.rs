@@ -170,21 +170,24 @@ impl PlatformContext {
         &self,
         direction: ConnectorDirection,
         document: &mut Map<String, Value>,
-        before: Option<&Map<String, Value>>,
+        previous: Option<&Map<String, Value>>,
     ) {
         if self.compatibility.all_support(CONNECTORS) {
-            catalog::complete_new(direction, document, before);
+            catalog::complete_new(direction, document, previous);
         }
     }
 
     /// Decrypts the secrets in a bundle.
     pub(super) fn decrypt_bundle(&self, mut bundle: Value) -> Result<Value, String> {
-        for (side, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
-            let parts = bundle.get_mut(side).and_then(Value::as_array_mut);
-            for part in parts.into_iter().flatten() {
-                let id = part.get("id").and_then(Value::as_str).unwrap_or_default();
+        for (section, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
+            let connectors = bundle.get_mut(section).and_then(Value::as_array_mut);
+            for connector in connectors.into_iter().flatten() {
+                let id = connector
+                    .get("id")
+                    .and_then(Value::as_str)
+                    .unwrap_or_default();
                 let owner = ObjectKey::new(kind, id);
-                *part = self.decrypt_document(&owner, part.take())?;
+                *connector = self.decrypt_document(&owner, connector.take())?;
             }
         }
         Ok(bundle)

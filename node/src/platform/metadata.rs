@@ -70,7 +70,7 @@ pub(super) struct NodeMetadata {
     /// The port of this node's HTTP server, once it is bound.
     pub(super) http_port: OnceLock<u16>,
     /// The identity that the store has recorded, if it differs from the backend's own ID.
-    name: OnceLock<String>,
+    recorded_id: OnceLock<String>,
     /// The loopback channel, for nodes that share a database and have no cluster address
     /// configured.
     loopback: Option<Arc<LoopbackChannel>>,
@@ -159,17 +159,19 @@ impl NodeMetadata {
             );
             return Ok(Self::from_backend(database, channel, Arc::default(), tasks));
         }
-        let listener = raft::ClusterTransport::open(config, name, &tasks).await?;
+        let transport = raft::ClusterTransport::open(config, name, &tasks).await?;
         let is_shared = config.db_type != "raft";
-        let local = (listener.is_none() && is_shared).then(Arc::<LoopbackChannel>::default);
-        let channel: Arc<dyn RpcChannel> = match (&listener, &local) {
-            (Some(listener), _) => Arc::new(RpcConnectionPool::new(&listener.identity)),
-            (None, Some(local)) => local.clone(),
+        let loopback = (transport.is_none() && is_shared).then(Arc::<LoopbackChannel>::default);
+        let channel: Arc<dyn RpcChannel> = match (&transport, &loopback) {
+            (Some(transport), _) => Arc::new(RpcConnectionPool::new(&transport.identity)),
+            (None, Some(loopback)) => loopback.clone(),
             (None, None) => Arc::new(NoPeersChannel),
         };
-        let address = listener.as_ref().map(|listener| listener.address.clone());
+        let address = transport
+            .as_ref()
+            .map(|transport| transport.address.clone());
         // Without peers, the router still serves this node's remote workers.
-        let router = listener.map_or_else(Arc::<RpcRouter>::default, |listener| listener.router);
+        let router = transport.map_or_else(Arc::<RpcRouter>::default, |transport| transport.router);
         let (store, raft, database): (Arc<dyn Store>, _, _) = match config.db_type.as_str() {
             "raft" => {
                 let options = raft::options(config, directory, name, &channel, address.as_deref())?;
@@ -182,17 +184,17 @@ impl NodeMetadata {
                 raft::register_routes(&router, &raft);
                 (raft.clone(), Some(raft), None)
             }
-            other => {
-                let database = if other == "sqlite" {
+            db_type => {
+                let database = if db_type == "sqlite" {
                     SharedStoreBackend::Sqlite(Arc::new(
                         sqlite::open(config, directory.path()).await?,
                     ))
-                } else if let Some(dialect) = server::dialect(other) {
+                } else if let Some(dialect) = server::dialect(db_type) {
                     let store = server::open(config, dialect, directory.path()).await?;
                     SharedStoreBackend::Server(Arc::new(store))
                 } else {
                     let message = format!(
-                        "`db_type` = `{other}`: expected `raft`, `sqlite`, `postgres` or `mysql`"
+                        "`db_type` = `{db_type}`: expected `raft`, `sqlite`, `postgres` or `mysql`"
                     );
                     return Err(CommandError::new(ErrorCode::Configuration, message));
                 };
@@ -200,20 +202,20 @@ impl NodeMetadata {
                 (database.store(), None, Some(database))
             }
         };
-        let lines = Arc::new(RelayChannel::new(channel));
-        router.relay_by(lines.clone());
+        let relay = Arc::new(RelayChannel::new(channel));
+        router.relay_by(relay.clone());
         Ok(Self {
             registry: MetadataRegistry::new(store.clone()),
             store,
             raft,
             database,
             router,
-            channel: lines.clone(),
-            relay: lines,
+            channel: relay.clone(),
+            relay,
             address: address.map_or_else(OnceLock::new, OnceLock::from),
             http_port: OnceLock::new(),
-            name: OnceLock::new(),
-            loopback: local,
+            recorded_id: OnceLock::new(),
+            loopback,
             transport_tasks: tasks,
         })
     }
@@ -223,23 +225,23 @@ impl NodeMetadata {
         database: SharedStoreBackend,
         channel: Arc<dyn RpcChannel>,
         router: Arc<RpcRouter>,
-        listener: TaskGroup,
+        transport_tasks: TaskGroup,
     ) -> Self {
         let store = database.store();
-        let lines = Arc::new(RelayChannel::new(channel));
+        let relay = Arc::new(RelayChannel::new(channel));
         Self {
             registry: MetadataRegistry::new(store.clone()),
             store,
             raft: None,
             database: Some(database),
             router,
-            channel: lines.clone(),
-            relay: lines,
+            channel: relay.clone(),
+            relay,
             address: OnceLock::new(),
             http_port: OnceLock::new(),
-            name: OnceLock::new(),
+            recorded_id: OnceLock::new(),
             loopback: None,
-            transport_tasks: listener,
+            transport_tasks,
         }
     }
 
@@ -288,8 +290,10 @@ impl NodeMetadata {
     /// Opens the loopback channel between nodes on one host that share a database and have no
     /// cluster address configured.
     pub(super) async fn open_loopback(&self, key: &StoreKey, name: &str) {
-        let Some(local) = &self.loopback else { return };
-        match local
+        let Some(loopback) = &self.loopback else {
+            return;
+        };
+        match loopback
             .open(key, name, self.router.clone(), &self.transport_tasks)
             .await
         {
@@ -340,9 +344,9 @@ impl NodeMetadata {
             .map_err(store_error)?;
         if let Some(identity) = identity {
             let entity = RegistryEntity::read(&identity).map_err(store_error)?;
-            let name = entity.text("store").unwrap_or_default();
+            let recorded_id = entity.text("store").unwrap_or_default();
             // Set only once per process, at startup.
-            drop(self.name.set(name.to_owned()));
+            drop(self.recorded_id.set(recorded_id.to_owned()));
         }
         let is_new = self
             .database
@@ -353,8 +357,8 @@ impl NodeMetadata {
 
     /// Returns the identity of the store.
     pub(super) fn id(&self) -> String {
-        if let Some(name) = self.name.get() {
-            return name.clone();
+        if let Some(recorded_id) = self.recorded_id.get() {
+            return recorded_id.clone();
         }
         match (&self.raft, &self.database) {
             (Some(raft), _) => format!("raft {:016x}", raft.cluster()),
@@ -412,18 +416,18 @@ fn ensure_same_store(
     is_new: bool,
 ) -> Result<(), CommandError> {
     let path = directory.join(STORE_FILE);
-    let failed = |error: std::io::Error| file_failure(&path, &error);
+    let write_failed = |error: std::io::Error| file_failure(&path, &error);
     match std::fs::read_to_string(&path) {
         Ok(recorded) if recorded.trim() == id && !config.platform_url.is_empty() => Ok(()),
         Ok(recorded) if recorded.trim() == id => {
             // The same store may have moved to a new location.
             let location = database::render(&config.db_type, config.store_conn());
-            let source = database::previous(directory);
-            if source.is_some_and(|(kind, conn)| database::render(&kind, &conn) == location) {
+            let move_source = database::previous(directory);
+            if move_source.is_some_and(|(kind, conn)| database::render(&kind, &conn) == location) {
                 // `db_config.yaml` already points to the target of a pending move.
                 return Ok(());
             }
-            database::remember(directory, &location).map_err(failed)
+            database::remember(directory, &location).map_err(write_failed)
         }
         Ok(recorded) => {
             let recorded = recorded.trim();
@@ -444,11 +448,11 @@ fn ensure_same_store(
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             if config.platform_url.is_empty() {
                 let remembered = database::render(&config.db_type, config.store_conn());
-                write_line(directory, database::FILE, &remembered).map_err(failed)?;
+                write_line(directory, database::FILE, &remembered).map_err(write_failed)?;
             }
-            write_line(directory, STORE_FILE, id).map_err(failed)
+            write_line(directory, STORE_FILE, id).map_err(write_failed)
         }
-        Err(error) => Err(failed(error)),
+        Err(error) => Err(write_failed(error)),
     }
 }
 

@@ -24,21 +24,21 @@ pub(super) async fn wait_for_workflows(
     let deadline = tokio::time::Instant::now() + START_TIMEOUT;
     for id in ids {
         while tokio::time::Instant::now() < deadline {
-            let found = core.registry().find(ObjectKind::Workflow, id).await;
-            let stopped =
-                found.is_ok_and(|entity| entity.is_none_or(|entity| !entity.is("active")));
+            let workflow = core.registry().find(ObjectKind::Workflow, id).await;
+            let is_stopped =
+                workflow.is_ok_and(|entity| entity.is_none_or(|entity| !entity.is("active")));
             // Workflows that run or failed here have a local status; completed ones have one in the
             // store.
             let is_local = handler.status(id).is_some();
             let status = core.registry().find(ObjectKind::Status, id).await;
-            let ended = status
+            let is_completed = status
                 .is_ok_and(|status| status.is_some_and(|s| s.text("state") == Some("completed")));
             let lease = core.lease(id).await;
             let owner = lease
                 .as_ref()
                 .and_then(|lease| lease.live_owner(core.store().now_ms()));
-            let elsewhere = owner.is_some_and(|owner| owner.node != core.owner.node);
-            if stopped || is_local || ended || elsewhere {
+            let runs_elsewhere = owner.is_some_and(|owner| owner.node != core.owner.node);
+            if is_stopped || is_local || is_completed || runs_elsewhere {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;

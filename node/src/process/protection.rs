@@ -138,29 +138,29 @@ fn add_configuration(
     explicit_path: Option<&Path>,
 ) {
     let from_environment = |name: &str| std::env::var_os(name).map(PathBuf::from);
-    let login = from_environment("XDG_CONFIG_HOME")
+    let client_config = from_environment("XDG_CONFIG_HOME")
         .or_else(|| Some(from_environment("HOME")?.join(".config")))
         .map(|directory| directory.join("hermod/client.toml"));
-    let private = [
+    let secret_paths = [
         explicit_path.map(Path::to_owned),
         from_environment(FILE_VARIABLE),
         Some(DEFAULT_FILE.into()),
         Some(database::FILE.into()),
         Some(ENVIRONMENT_FILE.into()),
-        login,
+        client_config,
         config.cluster_secret_file.clone(),
         config.tls_key.clone(),
         config.listen_socket.clone(),
     ];
-    for path in private.into_iter().flatten() {
+    for path in secret_paths.into_iter().flatten() {
         protected.add_path(path);
     }
-    let public = [
+    let read_only_paths = [
         config.tls_cert.clone(),
         config.tls_client_ca.clone(),
         std::env::current_exe().ok(),
     ];
-    for path in public.into_iter().flatten() {
+    for path in read_only_paths.into_iter().flatten() {
         protected.add_read_only_path(path);
     }
     // Documents in this directory run with an administrator's privileges.

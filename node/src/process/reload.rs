@@ -72,7 +72,9 @@ impl HangupHandler {
         } = self;
         let reload = move || {
             while runtime.block_on(signal.recv()).is_some() {
-                match load_settings().and_then(|now| apply(&mut config, &started_with, &now)) {
+                match load_settings()
+                    .and_then(|current| apply(&mut config, &started_with, &current))
+                {
                     Ok(()) => tracing::info!(signal = "SIGHUP", "configuration reloaded"),
                     Err(errors) => report(&errors),
                 }
@@ -88,19 +90,20 @@ impl HangupHandler {
 fn apply(
     config: &mut NodeConfig,
     started_with: &RawSettings,
-    now: &RawSettings,
+    current: &RawSettings,
 ) -> Result<(), ConfigErrors> {
-    let new = NodeConfig::new(now)?;
-    if new.log != config.log {
-        logging::set_filter(&new.log);
+    let reloaded = NodeConfig::new(current)?;
+    if reloaded.log != config.log {
+        logging::set_filter(&reloaded.log);
     }
     // After the first start, `db_config.yaml` lists the store's defaults explicitly.
-    let is_same_store = new.db_type == config.db_type && new.store_conn() == config.store_conn();
-    (config.log, config.workflows) = (new.log, new.workflows);
-    let pairs = started_with.all.iter().zip(&now.all);
+    let is_same_store =
+        reloaded.db_type == config.db_type && reloaded.store_conn() == config.store_conn();
+    (config.log, config.workflows) = (reloaded.log, reloaded.workflows);
+    let pairs = started_with.all.iter().zip(&current.all);
 
     let changed: Vec<_> = pairs
-        .filter(|(before, now)| before.text != now.text)
+        .filter(|(original, current)| original.text != current.text)
         .map(|(setting, _)| setting.key.name)
         .filter(|name| !RELOADABLE_KEYS.contains(name))
         .filter(|name| !(is_same_store && name.starts_with("db_")))
@@ -114,8 +117,8 @@ fn apply(
     Ok(())
 }
 
-fn report(faults: &ConfigErrors) {
-    let errors: Vec<_> = faults.details.iter().map(ToString::to_string).collect();
+fn report(invalid: &ConfigErrors) {
+    let errors: Vec<_> = invalid.details.iter().map(ToString::to_string).collect();
     tracing::error!(
         signal = "SIGHUP",
         errors = errors.join("; "),
@@ -124,7 +127,11 @@ fn report(faults: &ConfigErrors) {
 }
 
 /// Reloads the TLS files on every SIGHUP, until `stop` is cancelled.
-pub(crate) async fn certificates(tls: Tls, mut reloads: ReloadReceiver, stop: CancellationToken) {
+pub(crate) async fn reload_certificates(
+    tls: Tls,
+    mut reloads: ReloadReceiver,
+    stop: CancellationToken,
+) {
     while stop.run_until_cancelled(reloads.next()).await.is_some() {
         let tls = tls.clone();
         let error = match tokio::task::spawn_blocking(move || tls.reload()).await {

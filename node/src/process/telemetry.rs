@@ -72,11 +72,11 @@ pub(crate) fn start(
     let (traces, metrics_exporter) = (exporter("traces")?, exporter("metrics")?);
     tracing::info!(endpoint = %traces.display_url(), "exporting traces and metrics");
     let stop = tasks.cancelled();
-    if let Some(collected) = metrics
+    if let Some(span_receiver) = metrics
         .spans()
         .collect(config.otlp.trace_share, spans::QUEUE_CAPACITY)
     {
-        tasks.spawn("traces", spans::export(traces, collected, stop.clone()));
+        tasks.spawn("traces", spans::export(traces, span_receiver, stop.clone()));
     }
     let registry = metrics.registry().clone();
     tasks.spawn(
@@ -123,7 +123,7 @@ fn scope() -> InstrumentationScope {
 }
 
 /// Parses a comma-separated list of `name=value` pairs.
-fn headers(text: &str) -> Option<HeaderMap> {
+fn parse_headers(text: &str) -> Option<HeaderMap> {
     let mut headers = HeaderMap::new();
     for part in text.split(',').filter(|part| !part.trim().is_empty()) {
         let (name, value) = part.split_once('=')?;
@@ -148,7 +148,7 @@ impl OtlpExporter {
             let reason = "must be a URL such as http://localhost:4318";
             invalid_setting("otlp_endpoint", reason.to_owned())
         })?;
-        let headers = headers(header_list).ok_or_else(|| {
+        let headers = parse_headers(header_list).ok_or_else(|| {
             invalid_setting(
                 "otlp_headers",
                 "must be a comma-separated list of `name=value` pairs".to_owned(),
@@ -209,8 +209,8 @@ impl OtlpExporter {
 }
 
 /// Sleeps, and returns `false` if `stop` was cancelled.
-async fn sleep_unless_stopped(time: Duration, stop: &CancellationToken) -> bool {
-    stop.run_until_cancelled(tokio::time::sleep(time))
+async fn sleep_unless_stopped(duration: Duration, stop: &CancellationToken) -> bool {
+    stop.run_until_cancelled(tokio::time::sleep(duration))
         .await
         .is_some()
 }
@@ -221,10 +221,10 @@ mod tests {
 
     #[test]
     fn parses_header_list() {
-        let found = headers("authorization=Basic YTpi=, x-scope = a,").unwrap();
-        assert_eq!(found["authorization"], "Basic YTpi=");
-        assert_eq!(found["x-scope"], "a");
-        assert!(headers("nothing").is_none());
-        assert!(headers("").unwrap().is_empty());
+        let parsed = parse_headers("authorization=Basic YTpi=, x-scope = a,").unwrap();
+        assert_eq!(parsed["authorization"], "Basic YTpi=");
+        assert_eq!(parsed["x-scope"], "a");
+        assert!(parse_headers("nothing").is_none());
+        assert!(parse_headers("").unwrap().is_empty());
     }
 }

@@ -110,16 +110,18 @@ fn i13_unresponsive_mail_server_delays_no_other_channel() {
         let (path, body) = (format!("/api/settings/{name}"), json!({"value": value}));
         assert_eq!(send(&platform, ("PUT", &path), &headers, &body).status, 200);
     }
-    let deliveries = |what: &str, is_reached: fn(&Value) -> bool| {
-        wait_for(what, || {
+    let deliveries = |description: &str, is_reached: fn(&Value) -> bool| {
+        wait_for(description, || {
             let mut notices = platform.call("GET", "/api/notices", &Value::Null).json();
             Some(notices["data"].get_mut(0)?["deliveries"].take()).filter(is_reached)
         })
     };
-    let first = deliveries("Slack has the notice", |all| all[1]["state"] == "sent");
+    let first = deliveries("Slack has the notice", |states| {
+        states[1]["state"] == "sent"
+    });
     assert_eq!(first[0]["attempts"], 0, "the mail is still in flight");
     drop(silent);
-    let second = deliveries("the mail fails", |all| all[0]["attempts"] == 1);
+    let second = deliveries("the mail fails", |states| states[0]["attempts"] == 1);
     assert_eq!(second[1], first[1]);
     assert_eq!(slack.seen().len(), 1);
 }

@@ -28,8 +28,8 @@ fn invalid_or_missing_signature_returns_401_without_leaking_secret() {
     document["sources"][0]["config"]["secret"] = json!("hunter2");
     let directory = directory_with(&document);
     let node = NodeProcess::run(directory.path(), "w.json");
-    let wrong = format!("X-Hub-Signature-256: sha256={}\r\n", "0".repeat(64));
-    for headers in ["", &wrong, "X-Hub-Signature-256: sha256=zz\r\n"] {
+    let wrong_signature = format!("X-Hub-Signature-256: sha256={}\r\n", "0".repeat(64));
+    for headers in ["", &wrong_signature, "X-Hub-Signature-256: sha256=zz\r\n"] {
         let mut client = TestHttpClient::connect(node.address).unwrap();
         let response = client.post("in", headers, b"the payload").unwrap();
         assert_eq!(
@@ -51,9 +51,9 @@ fn invalid_or_missing_signature_returns_401_without_leaking_secret() {
         client.post("in", valid, b"the payload").unwrap().status,
         200
     );
-    let errors = node.stderr();
+    let stderr = node.stderr();
     node.stop();
-    assert!(!errors.contains("hunter2"), "{errors}");
+    assert!(!stderr.contains("hunter2"), "{stderr}");
     assert_eq!(lines(&directory.path().join("out.ndjson")), ["the payload"]);
 }
 
@@ -61,15 +61,21 @@ fn invalid_or_missing_signature_returns_401_without_leaking_secret() {
 fn unknown_path_and_wrong_method_return_problem_details() {
     let directory = directory_with(&webhook_to_file());
     let node = NodeProcess::run(directory.path(), "w.json");
-    let unknown = post(node.address, "other", b"x");
-    assert_eq!((unknown.status, unknown.code().as_str()), (404, "HMD-0100"));
+    let unknown_path = post(node.address, "other", b"x");
     assert_eq!(
-        unknown.header("content-type"),
+        (unknown_path.status, unknown_path.code().as_str()),
+        (404, "HMD-0100")
+    );
+    assert_eq!(
+        unknown_path.header("content-type"),
         Some("application/problem+json")
     );
-    let wrong = get(node.address, "/api/webhooks/in");
-    assert_eq!((wrong.status, wrong.code().as_str()), (405, "HMD-0101"));
-    assert_eq!(wrong.header("allow"), Some("POST"));
+    let wrong_method = get(node.address, "/api/webhooks/in");
+    assert_eq!(
+        (wrong_method.status, wrong_method.code().as_str()),
+        (405, "HMD-0101")
+    );
+    assert_eq!(wrong_method.header("allow"), Some("POST"));
     assert_eq!(get(node.address, "/").status, 404);
     node.stop();
 }
@@ -81,11 +87,11 @@ fn reports_port_in_use() {
     let port = listener.local_addr().unwrap().port().to_string();
     let arguments = ["run", "w.json", "--log-format", "text", "--port", &port];
     let output = run(directory.path(), &arguments);
-    let errors = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{errors}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
     assert!(
-        errors.contains("HMD-0006") && errors.contains(&port),
-        "{errors}"
+        stderr.contains("HMD-0006") && stderr.contains(&port),
+        "{stderr}"
     );
 }
 
@@ -107,9 +113,9 @@ fn rejects_two_workflows_with_same_webhook_path() {
         "text",
     ];
     let output = run(directory.path(), &arguments);
-    let errors = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{errors}");
-    for part in ["HMD-0016", "`one`", "`two`", "`in`"] {
-        assert!(errors.contains(part), "{part} in {errors}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    for fragment in ["HMD-0016", "`one`", "`two`", "`in`"] {
+        assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
 }

@@ -39,7 +39,7 @@ fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix_on_postgres
     let directory = tempfile::tempdir().unwrap();
     write(directory.path(), "source.json", &source);
     let platform = TestPlatform::start(directory.path(), &[]);
-    let test = || {
+    let run_source_test = || {
         let mut command = hermod(directory.path());
         command
             .env("HERMOD_SERVER", format!("http://{}", platform.node.address))
@@ -48,7 +48,7 @@ fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix_on_postgres
         let output = command.output().unwrap();
         (output.status.success(), text(&output.stdout))
     };
-    let (succeeded, stdout) = test();
+    let (succeeded, stdout) = run_source_test();
     assert!(
         !succeeded && stdout.contains(&format!("fix: {FIX}")),
         "{stdout}"
@@ -69,7 +69,7 @@ fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix_on_postgres
     wait_for("both rows", || {
         (lines(&node_dir.path().join("out.ndjson")).len() == 2).then_some(())
     });
-    let (succeeded, stdout) = test();
+    let (succeeded, stdout) = run_source_test();
     assert!(succeeded, "{stdout}");
     assert!(stdout.contains("warning: ") && stdout.contains("max_slot_wal_keep_size"));
 }

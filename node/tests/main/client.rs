@@ -33,12 +33,12 @@ struct ClientFixture {
 impl ClientFixture {
     fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let node = directory.path().join("node");
-        fs::create_dir(&node).unwrap();
+        let node_dir = directory.path().join("node");
+        fs::create_dir(&node_dir).unwrap();
         fs::write(directory.path().join("password"), format!("{PASSWORD}\n")).unwrap();
         fs::write(directory.path().join("ann"), format!("{ANN_PASSWORD}\n")).unwrap();
         let running_node = NodeProcess::start(
-            &node,
+            &node_dir,
             &[
                 "--mode=standalone",
                 "--grpc-port",
@@ -54,7 +54,7 @@ impl ClientFixture {
             "--data-dir",
             "data",
         ];
-        let output = hermod(&node).args(setup).output().unwrap();
+        let output = hermod(&node_dir).args(setup).output().unwrap();
         assert!(output.status.success(), "{}", text(&output.stderr));
         Self {
             url: format!("http://{}", running_node.address),
@@ -65,8 +65,8 @@ impl ClientFixture {
 
     /// Starts a node and logs in as the administrator.
     fn signed_in() -> Self {
-        let platform = Self::start();
-        let url = platform.url.clone();
+        let fixture = Self::start();
+        let url = fixture.url.clone();
         let login = [
             "login",
             "--server",
@@ -76,8 +76,8 @@ impl ClientFixture {
             "--password-file",
             "password",
         ];
-        platform.ok(&login);
-        platform
+        fixture.ok(&login);
+        fixture
     }
 
     fn path(&self) -> &Path {

@@ -224,14 +224,14 @@ impl NodeProcessCluster {
                 .running_nodes()
                 .map(|(_, node)| {
                     let list = self.get(node, "/api/workflows");
-                    let shown = &list["data"][0];
+                    let workflow = &list["data"][0];
                     let status = self.get(node, "/api/workflows/orders/status");
-                    let running =
-                        shown["status"]["state"] == "running" && status["state"] == "running";
-                    let same = shown["status"]["node"] == shown["owner"]
-                        && status["node"] == shown["owner"];
-                    let owner = shown["owner"].as_str()?.to_owned();
-                    (running && same).then_some(owner)
+                    let is_running =
+                        workflow["status"]["state"] == "running" && status["state"] == "running";
+                    let is_consistent = workflow["status"]["node"] == workflow["owner"]
+                        && status["node"] == workflow["owner"];
+                    let owner = workflow["owner"].as_str()?.to_owned();
+                    (is_running && is_consistent).then_some(owner)
                 })
                 .collect();
             (reported_owners.len() == 1).then(|| reported_owners.into_iter().next().flatten())?
@@ -241,8 +241,9 @@ impl NodeProcessCluster {
 
     fn wait_for_fault_tolerance(&self, count: u64) {
         wait_for("all nodes to report the fault tolerance", || {
-            let mut all = self.running_nodes();
-            all.all(|(_, node)| self.get(node, "/api/cluster")["survives"] == count)
+            let mut nodes = self.running_nodes();
+            nodes
+                .all(|(_, node)| self.get(node, "/api/cluster")["survives"] == count)
                 .then_some(())
         });
     }
@@ -343,30 +344,34 @@ impl ClusterScenario {
 
 #[test]
 fn i1_acknowledged_messages_survive_node_stop_and_kill() {
-    let mut scene = ClusterScenario::start();
-    let owner = scene.cluster.wait_for_owner();
+    let mut scenario = ClusterScenario::start();
+    let owner = scenario.cluster.wait_for_owner();
     for (index, name) in NAMES.iter().enumerate() {
-        scene.send(index, format!("over {name}"));
+        scenario.send(index, format!("over {name}"));
     }
     // A node that stops gracefully releases its workflow immediately and reports no stale status
     // for it after restarting.
-    scene.restart(owner);
+    scenario.restart(owner);
 
     // A node that is killed while its sink is unavailable leaves an orphaned backlog.
-    let (next, backlog) = scene.orphan_backlog(owner, 20);
+    let (next, backlog) = scenario.orphan_backlog(owner, 20);
     assert_eq!(backlog["stranded"], true, "{backlog}");
     assert_eq!(backlog["node"], NAMES[owner]);
-    scene.send(next, "meanwhile".to_owned());
-    scene.service.unavailable.store(false, Ordering::SeqCst);
+    scenario.send(next, "meanwhile".to_owned());
+    scenario.service.unavailable.store(false, Ordering::SeqCst);
     wait_for("delivery of non-orphaned messages", || {
-        scene.service.received().contains("meanwhile").then_some(())
+        scenario
+            .service
+            .received()
+            .contains("meanwhile")
+            .then_some(())
     });
 
     // A backlog that was declared lost stays quarantined on its node until an operator releases or
     // discards it there.
     let stream = backlog["stream"].as_str().unwrap();
     let loss = json!({"workflow": "orders", "stream": stream, "reason": "the disk is gone"});
-    let cluster = &mut scene.cluster;
+    let cluster = &mut scenario.cluster;
     cluster.post("/api/backlogs/declare-lost", &loss);
     cluster.nodes[owner] = Some(cluster.start_node(owner));
     let owner_dir = cluster.node_dir(owner);
@@ -379,43 +384,43 @@ fn i1_acknowledged_messages_survive_node_stop_and_kill() {
     });
     let rejected = run(&owner_dir, &["backlog", "discard", "buf/orders/none"]);
     assert_eq!(rejected.status.code(), Some(2));
-    assert!(!scene.service.received().contains("backlog 0"));
+    assert!(!scenario.service.received().contains("backlog 0"));
     let released = run(&owner_dir, &["backlog", "release", stream]);
     assert!(released.status.success(), "{}", text(&released.stderr));
-    scene.wait_for_delivery();
+    scenario.wait_for_delivery();
     wait_for("the orphaned backlog to clear", || {
-        let backlog = scene
+        let backlog = scenario
             .cluster
-            .get(scene.cluster.running_node(next), "/api/backlogs");
+            .get(scenario.cluster.running_node(next), "/api/backlogs");
         (backlog["data"] == json!([])).then_some(())
     });
-    scene.stop();
+    scenario.stop();
 }
 
 #[test]
 fn any_node_serves_owner_status_and_live_tap() {
-    let mut scene = ClusterScenario::start();
-    let owner = scene.cluster.wait_for_owner();
+    let mut scenario = ClusterScenario::start();
+    let owner = scenario.cluster.wait_for_owner();
     let other = (owner + 1) % NAMES.len();
     let (address, token) = (
-        scene.cluster.running_node(other).address,
-        scene.cluster.token.clone(),
+        scenario.cluster.running_node(other).address,
+        scenario.cluster.token.clone(),
     );
     let mut tap = SseStream::open(
         address,
         &token,
         "/api/workflows/orders/tap?edge=e&contains=ook%20h",
     );
-    scene.send(other, "somewhere else".to_owned());
-    scene.send(other, "look here".to_owned());
+    scenario.send(other, "somewhere else".to_owned());
+    scenario.send(other, "look here".to_owned());
     let previews = tap.next_named("messages");
     assert_eq!(previews[0]["message"]["payload"], "look here");
     assert_eq!(previews.as_array().unwrap().len(), 1);
-    scene.wait_for_delivery();
-    let total = scene.expected.len();
+    scenario.wait_for_delivery();
+    let total = scenario.expected.len();
     let passed = json!([{"id": "e", "passed": total}]);
-    let status = scene.cluster.get(
-        scene.cluster.running_node(other),
+    let status = scenario.cluster.get(
+        scenario.cluster.running_node(other),
         "/api/workflows/orders/status",
     );
     assert_eq!(
@@ -426,13 +431,13 @@ fn any_node_serves_owner_status_and_live_tap() {
     assert_eq!(events.next_named("status")[0]["edges"], passed);
 
     // When the workflow moves, subscribers are notified and see the status of the new run.
-    scene.cluster.nodes[owner].take().unwrap().stop();
+    scenario.cluster.nodes[owner].take().unwrap().stop();
     let end = tap.next_named("end");
     assert!(end["reason"].is_string(), "{end}");
-    let next = scene.cluster.wait_for_owner();
+    let next = scenario.cluster.wait_for_owner();
     assert_ne!(next, owner);
     wait_for("the counts of the new run", || {
         (events.next_named("status")[0]["node"] == NAMES[next]).then_some(())
     });
-    scene.stop();
+    scenario.stop();
 }

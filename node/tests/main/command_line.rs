@@ -38,8 +38,8 @@ sinks: []
     ];
     let output = run(directory.path(), &files);
     assert_eq!(output.status.code(), Some(2));
-    let lines = text(&output.stdout);
-    for start in [
+    let stdout = text(&output.stdout);
+    for prefix in [
         "bad.yaml:3: /workflow/colour: ",
         "bad.yaml:13: /sources/0/config/paht: unknown key `paht`",
         "bad.yaml:6: /workflow/nodes/1/ref_id: ",
@@ -48,8 +48,8 @@ sinks: []
         "missing.yaml: cannot read the file: ",
     ] {
         assert!(
-            lines.lines().any(|line| line.starts_with(start)),
-            "{start} in {lines}"
+            stdout.lines().any(|line| line.starts_with(prefix)),
+            "{prefix} in {stdout}"
         );
     }
 
@@ -61,7 +61,7 @@ sinks: []
     let errors = report["errors"].as_array().unwrap();
     let colour = errors
         .iter()
-        .find(|e| e["pointer"] == "/workflow/colour")
+        .find(|error| error["pointer"] == "/workflow/colour")
         .unwrap();
     assert_eq!(
         (&colour["file"], &colour["line"]),
@@ -107,7 +107,7 @@ fn accepts_go_hermod_export_and_warns_about_dropped_keys() {
     let warnings = report["warnings"].as_array().unwrap();
     let pointers: Vec<_> = warnings
         .iter()
-        .map(|w| w["pointer"].as_str().unwrap())
+        .map(|warning| warning["pointer"].as_str().unwrap())
         .collect();
     for pointer in ["/sources/0/config", "/sources/0/state", "/workflow/nodes/0"] {
         assert!(pointers.contains(&pointer), "{pointer} in {pointers:?}");
@@ -120,13 +120,13 @@ fn accepts_go_hermod_export_and_warns_about_dropped_keys() {
     document["sinks"][0]["config"]["headers"] = json!("X-Tenant:blue,hunter2");
     write(directory.path(), "w.json", &document);
     let output = run(directory.path(), &["validate", "w.json"]);
-    let lines = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(2), "{lines}");
+    let stdout = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(2), "{stdout}");
     assert!(
-        lines.contains("/sinks/0/config/headers: part 2 "),
-        "{lines}"
+        stdout.contains("/sinks/0/config/headers: part 2 "),
+        "{stdout}"
     );
-    assert!(!lines.contains("hunter2"), "{lines}");
+    assert!(!stdout.contains("hunter2"), "{stdout}");
 }
 
 #[test]
@@ -139,14 +139,14 @@ fn startup_fails_with_all_errors_from_all_files() {
     }
     let arguments = ["--mode=standalone", "--workflows", ".", "--port", "0"];
     let output = run(directory.path(), &arguments);
-    let errors = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{errors}");
-    for part in [
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    for fragment in [
         "HMD-0002",
         "a.json:1: /sources/0/config/colour",
         "b.json:1: /sources/0/config/colour",
     ] {
-        assert!(errors.contains(part), "{part} in {errors}");
+        assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
     assert!(
         !directory.path().join("data").exists(),
@@ -159,14 +159,14 @@ fn unknown_mode_error_lists_valid_modes() {
     let directory = tempfile::tempdir().unwrap();
     for arguments in [&["--mode=cluster"][..], &["--mode="]] {
         let output = run(directory.path(), arguments);
-        let errors = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{errors}");
+        let stderr = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{stderr}");
         assert!(
-            errors.contains("HMD-0008")
+            stderr.contains("HMD-0008")
                 && ["api", "standalone", "worker"]
                     .iter()
-                    .all(|mode| errors.contains(mode)),
-            "{errors}"
+                    .all(|mode| stderr.contains(mode)),
+            "{stderr}"
         );
     }
 }
@@ -215,10 +215,10 @@ fn unknown_keys_and_bad_values_are_errors() {
     let directory = directory_with(&generator_to_file(1));
     fs::write(directory.path().join("hermod.toml"), "port = 0\nprot = 1\n").unwrap();
     let output = run(directory.path(), &["run", "w.json"]);
-    let errors = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{errors}");
-    for part in ["HMD-0001", "hermod.toml:2: unknown key `prot`", "`port`"] {
-        assert!(errors.contains(part), "{part} in {errors}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    for fragment in ["HMD-0001", "hermod.toml:2: unknown key `prot`", "`port`"] {
+        assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
     fs::write(directory.path().join("hermod.toml"), "port = 99999\n").unwrap();
     let output = hermod(directory.path())
@@ -226,11 +226,11 @@ fn unknown_keys_and_bad_values_are_errors() {
         .env("HERMOD_DRAIN_TIMEOUT", "soon")
         .output()
         .unwrap();
-    let errors = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{errors}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
     assert!(
-        errors.contains("hermod.toml:1") && errors.contains("HERMOD_DRAIN_TIMEOUT"),
-        "{errors}"
+        stderr.contains("hermod.toml:1") && stderr.contains("HERMOD_DRAIN_TIMEOUT"),
+        "{stderr}"
     );
     let output = run(directory.path(), &["run", "w.json", "--prot", "1"]);
     assert_eq!(output.status.code(), Some(2));
@@ -238,10 +238,10 @@ fn unknown_keys_and_bad_values_are_errors() {
 
 /// Parses stderr, which must be a single line, as JSON.
 fn parse_single_log_line(output: &std::process::Output) -> serde_json::Value {
-    let errors = text(&output.stderr);
-    let mut lines = errors.lines();
-    let line = lines.next().expect("a line");
-    assert_eq!(lines.next(), None, "{errors}");
+    let stderr = text(&output.stderr);
+    let mut lines = stderr.lines();
+    let line = lines.next().expect("stderr has a line");
+    assert_eq!(lines.next(), None, "{stderr}");
     serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"))
 }
 
@@ -296,17 +296,17 @@ fn startup_failure_is_one_json_line_when_log_format_is_json() {
         &["dlq", "list"],
     ] {
         let output = run(directory, arguments);
-        let errors = text(&output.stderr);
+        let stderr = text(&output.stderr);
         assert_eq!(output.status.code(), Some(2));
-        assert!(errors.starts_with("error HMD-0001: "), "{errors}");
+        assert!(stderr.starts_with("error HMD-0001: "), "{stderr}");
     }
 }
 
 #[test]
 fn connectors_are_listed_with_schema_and_example() {
     let directory = tempfile::tempdir().unwrap();
-    let all = run_json(directory.path(), &["connectors", "--output", "json"]);
-    let kinds: Vec<_> = all
+    let connectors = run_json(directory.path(), &["connectors", "--output", "json"]);
+    let kinds: Vec<_> = connectors
         .as_array()
         .unwrap()
         .iter()
@@ -332,12 +332,12 @@ fn connectors_are_listed_with_schema_and_example() {
         }
     }
     let output = run(directory.path(), &["connectors", "wehbook"]);
-    let errors = text(&output.stderr);
+    let stderr = text(&output.stderr);
     assert_eq!(output.status.code(), Some(2));
     assert!(
-        errors.contains("did you mean `webhook`?")
-            && errors.contains("hint: `hermod connectors` lists all"),
-        "{errors}"
+        stderr.contains("did you mean `webhook`?")
+            && stderr.contains("hint: `hermod connectors` lists all"),
+        "{stderr}"
     );
     for arguments in [
         &["connectors"][..],
@@ -362,13 +362,13 @@ fn misspelled_env_var_is_reported_instead_of_starting_empty_node() {
     };
     let rejected = run_with_env(&[("HERMOD_DATADIR", "/srv/hermod")]);
     assert_eq!(rejected.status.code(), Some(2));
-    let errors = text(&rejected.stderr);
-    for part in [
+    let stderr = text(&rejected.stderr);
+    for fragment in [
         "HMD-0001",
         "`HERMOD_DATADIR`",
         "did you mean `HERMOD_DATA_DIR`?",
     ] {
-        assert!(errors.contains(part), "{part} in {errors}");
+        assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
     assert!(!directory.path().join("data").exists());
 
@@ -378,29 +378,29 @@ fn misspelled_env_var_is_reported_instead_of_starting_empty_node() {
         ("HERMOD_PORT", "tcp://10.0.0.1:8080"),
         ("HERMOD_SERVICE_HOST", "10.0.0.1"),
     ]);
-    let errors = text(&started.stderr);
-    assert_eq!(started.status.code(), Some(0), "{errors}");
-    for part in [
+    let stderr = text(&started.stderr);
+    assert_eq!(started.status.code(), Some(0), "{stderr}");
+    for fragment in [
         "`HERMOD_PORT`?",
         "HERMOD_STORE_KEY",
         "`HERMOD_PORT`, `HERMOD_SERVICE_HOST`",
     ] {
-        assert!(errors.contains(part), "{part} in {errors}");
+        assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
-    assert!(!errors.contains("hunter2"), "{errors}");
+    assert!(!stderr.contains("hunter2"), "{stderr}");
 }
 
 #[test]
 fn unknown_flag_error_suggests_alternative() {
     let directory = tempfile::tempdir().unwrap();
-    for (flag, part) in [
+    for (flag, fragment) in [
         ("--datadir=x", "--data-dir"),
         ("--master-key=x", "HERMOD_STORE_KEY"),
     ] {
         let output = run(directory.path(), &[flag]);
         assert_eq!(output.status.code(), Some(2));
-        let errors = text(&output.stderr);
-        assert!(errors.contains(part), "{errors}");
+        let stderr = text(&output.stderr);
+        assert!(stderr.contains(fragment), "{stderr}");
     }
 }
 
@@ -416,10 +416,10 @@ fn explain_describes_error_codes_offline() {
         text(&run(directory.path(), &["explain", "12"]).stdout),
         page
     );
-    let all = text(&run(directory.path(), &["explain"]).stdout);
+    let index = text(&run(directory.path(), &["explain"]).stdout);
     assert!(
-        all.contains("HMD-0001") && all.contains("HMD-0134"),
-        "{all}"
+        index.contains("HMD-0001") && index.contains("HMD-0134"),
+        "{index}"
     );
     let unknown = run(directory.path(), &["explain", "HMD-9999"]);
     assert_eq!(unknown.status.code(), Some(2));

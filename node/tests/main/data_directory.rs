@@ -15,13 +15,13 @@ fn locked_data_directory_error_names_process() {
     let node = NodeProcess::run(directory.path(), "w.json");
     let arguments = ["run", "w.json", "--port", "0", "--log-format", "text"];
     let output = run(directory.path(), &arguments);
-    let errors = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{errors}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
     let pid = fs::read_to_string(directory.path().join("data/LOCK")).unwrap();
-    assert!(errors.contains("HMD-0003"), "{errors}");
+    assert!(stderr.contains("HMD-0003"), "{stderr}");
     assert!(
-        errors.contains(&format!("process {}", pid.trim())),
-        "{errors}"
+        stderr.contains(&format!("process {}", pid.trim())),
+        "{stderr}"
     );
     node.stop();
 }
@@ -34,10 +34,10 @@ fn newer_format_directory_is_rejected_and_left_unchanged() {
     fs::write(&format, "99\n").unwrap();
     let arguments = ["run", "w.json", "--port", "0", "--log-format", "text"];
     let output = run(directory.path(), &arguments);
-    let errors = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{errors}");
-    for part in ["HMD-0004", "99", "data"] {
-        assert!(errors.contains(part), "{part} in {errors}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    for fragment in ["HMD-0004", "99", "data"] {
+        assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
     assert_eq!(fs::read_to_string(&format).unwrap(), "99\n");
     assert!(!directory.path().join("data/log").exists());
@@ -108,11 +108,11 @@ fn i6_wal_verify_and_inspect_report_corruption() {
         (&inspected["clean"], &inspected["damage"]),
         (&json!(true), &json!([]))
     );
-    let stream = |found: &serde_json::Value| {
-        let streams = found["streams"].as_array().unwrap().clone();
+    let stream = |report: &serde_json::Value| {
+        let streams = report["streams"].as_array().unwrap().clone();
         streams
             .into_iter()
-            .find(|s| s["name"].as_str().unwrap().starts_with("buf/"))
+            .find(|entry| entry["name"].as_str().unwrap().starts_with("buf/"))
             .unwrap()
     };
     assert_eq!(stream(&inspected)["records"], 20);
@@ -165,9 +165,9 @@ fn i6_repaired_log_delivers_intact_records() {
         (&lost[0]["from"], &lost[0]["until"], lost.len()),
         (&json!(7), &json!(8), 1)
     );
-    let again = run(directory, &repair);
-    assert_eq!(again.status.code(), Some(2));
-    assert!(text(&again.stderr).contains("already exists"));
+    let repeated = run(directory, &repair);
+    assert_eq!(repeated.status.code(), Some(2));
+    assert!(text(&repeated.stderr).contains("already exists"));
 
     let verify_copy = ["wal", "verify", "--output", "json", "--dir", copy_path];
     assert_eq!(run_json(directory, &verify_copy)["streams"][0]["lost"], 1);
@@ -227,7 +227,7 @@ fn corrupt_payload(directory: &std::path::Path, payload: &str) -> u64 {
         let mut bytes = fs::read(&path).unwrap();
         if let Some(offset) = bytes
             .windows(payload.len())
-            .position(|part| part == payload.as_bytes())
+            .position(|window| window == payload.as_bytes())
         {
             bytes[offset] ^= 1;
             fs::write(&path, bytes).unwrap();
@@ -247,9 +247,9 @@ fn every_command_rejects_newer_format_directory() {
     fs::write(directory.join("data/FORMAT"), "9\n").unwrap();
     for arguments in [["wal", "verify"], ["wal", "inspect"], ["dlq", "list"]] {
         let output = run(directory, &arguments);
-        let errors = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{arguments:?}: {errors}");
-        assert!(errors.contains("HMD-0004"), "{arguments:?}: {errors}");
+        let stderr = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{arguments:?}: {stderr}");
+        assert!(stderr.contains("HMD-0004"), "{arguments:?}: {stderr}");
     }
 }
 

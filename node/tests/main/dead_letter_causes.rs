@@ -48,7 +48,9 @@ fn group_counts(platform: &TestPlatform) -> Value {
 fn page(platform: &TestPlatform, query: &str) -> Value {
     let page = get(platform, &format!("?limit=3&{query}"));
     let ids = page["data"].as_array().unwrap().iter();
-    let ids: Value = ids.map(|letter| letter["message_id"].clone()).collect();
+    let ids: Value = ids
+        .map(|dead_letter| dead_letter["message_id"].clone())
+        .collect();
     json!([page["total"], ids])
 }
 

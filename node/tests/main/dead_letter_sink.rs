@@ -41,7 +41,7 @@ fn i3_rejected_rows_are_replayed_on_next_start_even_after_disk_loss() {
         wait_for("the dead letter row", || {
             let exists = server
                 .run(database.name(), dead_letter_query)
-                .is_ok_and(|found| found == "open|500");
+                .is_ok_and(|rows| rows == "open|500");
             exists.then_some(())
         });
         assert_eq!(database.sql("SELECT count(*) FROM orders"), "2");
@@ -57,11 +57,12 @@ fn i3_rejected_rows_are_replayed_on_next_start_even_after_disk_loss() {
         wait_for("all orders", || {
             (database.sql("SELECT count(*) FROM orders") == "4").then_some(())
         });
-        let last = "SELECT data->>'total' FROM orders ORDER BY at DESC LIMIT 2";
-        assert_eq!(database.sql(last), "9\n500", "{}", node.stderr());
+        let last_two_query = "SELECT data->>'total' FROM orders ORDER BY at DESC LIMIT 2";
+        assert_eq!(database.sql(last_two_query), "9\n500", "{}", node.stderr());
         wait_for("no open dead letters", || {
-            let open = "SELECT count(*) FROM dead_letters WHERE data->>'state' = 'open'";
-            (database.sql(open) == "0").then_some(())
+            let open_count_query =
+                "SELECT count(*) FROM dead_letters WHERE data->>'state' = 'open'";
+            (database.sql(open_count_query) == "0").then_some(())
         });
         node.stop();
     }

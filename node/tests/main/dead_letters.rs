@@ -26,7 +26,7 @@ fn open_dead_letters(directory: &std::path::Path) -> Vec<u64> {
         .as_array()
         .unwrap()
         .iter()
-        .map(|l| l["seq"].as_u64().unwrap())
+        .map(|dead_letter| dead_letter["seq"].as_u64().unwrap())
         .collect();
     assert_eq!(list["open"], seqs.len());
     seqs
@@ -84,12 +84,12 @@ fn i3_rejected_messages_can_be_listed_shown_and_discarded_on_running_node() {
     assert_eq!((&result["done"], &result["open"]), (&json!(1), &json!(2)));
     // The dead letter is now closed, so it cannot be discarded or replayed again.
     for action in ["discard", "replay"] {
-        let again = run(directory, &["dlq", action, &seq]);
-        assert_eq!(again.status.code(), Some(1));
+        let repeated = run(directory, &["dlq", action, &seq]);
+        assert_eq!(repeated.status.code(), Some(1));
         assert!(
-            text(&again.stderr).contains("HMD-0015"),
+            text(&repeated.stderr).contains("HMD-0015"),
             "{}",
-            text(&again.stderr)
+            text(&repeated.stderr)
         );
     }
     assert_eq!(open_dead_letters(directory), seqs[1..]);
@@ -134,7 +134,7 @@ fn replays_dead_letters_offline_and_online() {
             .as_array()
             .unwrap()
             .iter()
-            .all(|l| l["state"] == "replayed")
+            .all(|dead_letter| dead_letter["state"] == "replayed")
     );
     node.stop();
 }
@@ -147,10 +147,10 @@ fn replayed_message_that_fails_again_becomes_new_dead_letter() {
     post_rejected(&node, 1);
     let seqs = wait_for_open(directory, 1);
     run_json(directory, &["dlq", "replay", "--all", "--output", "json"]);
-    let again = wait_for("it to fail again", || {
-        Some(open_dead_letters(directory)).filter(|o| *o != seqs && o.len() == 1)
+    let reopened = wait_for("the replay to fail again", || {
+        Some(open_dead_letters(directory)).filter(|open| *open != seqs && open.len() == 1)
     });
-    assert!(again[0] > seqs[0]);
+    assert!(reopened[0] > seqs[0]);
     node.stop();
 }
 
@@ -172,15 +172,15 @@ fn list_covers_all_workflows_and_other_commands_require_one() {
     }
     let node = NodeProcess::start(directory, &["--mode=standalone"]);
     assert_eq!(post(node.address, "two", b"a\nb").status, 200);
-    let all = wait_for("a dead letter in the global list", || {
-        Some(run_json(directory, LIST)).filter(|all| all["open"] == 1)
+    let listing = wait_for("a dead letter in the global list", || {
+        Some(run_json(directory, LIST)).filter(|listing| listing["open"] == 1)
     });
-    assert_eq!(all["letters"][0]["workflow"], "two");
+    assert_eq!(listing["letters"][0]["workflow"], "two");
     let counts = json!([
         {"workflow": "one", "open": 0, "next": null},
         {"workflow": "two", "open": 1, "next": null},
     ]);
-    assert_eq!(all["workflows"], counts);
+    assert_eq!(listing["workflows"], counts);
     let table = text(&run(directory, &["dlq", "list"]).stdout);
     assert!(
         table.contains("open dead letters in workflow `two`: 1"),
@@ -188,14 +188,14 @@ fn list_covers_all_workflows_and_other_commands_require_one() {
     );
     let unnamed = run(directory, &["dlq", "show", "0"]);
     assert_eq!(unnamed.status.code(), Some(2));
-    let errors = text(&unnamed.stderr);
+    let stderr = text(&unnamed.stderr);
     assert!(
-        errors.contains("HMD-0014") && errors.contains("`one`, `two`"),
-        "{errors}"
+        stderr.contains("HMD-0014") && stderr.contains("`one`, `two`"),
+        "{stderr}"
     );
     assert!(
-        errors.contains("`hermod dlq show 0 --workflow one`"),
-        "no command hint: {errors}"
+        stderr.contains("`hermod dlq show 0 --workflow one`"),
+        "no command hint: {stderr}"
     );
     let named = [LIST, &["--workflow", "two"]].concat();
     wait_for("a dead letter", || {
@@ -322,11 +322,11 @@ fn i3_mapping_preserves_number_precision_and_rejects_duplicate_keys() {
         node.stop();
     }
     let list = run_json(directory, LIST);
-    let letter = &list["letters"][0];
-    assert_eq!(letter["at"], "node map");
+    let dead_letter = &list["letters"][0];
+    assert_eq!(dead_letter["at"], "node map");
     assert!(
-        letter["reason"].as_str().unwrap().contains("`/a/k`"),
-        "{letter}"
+        dead_letter["reason"].as_str().unwrap().contains("`/a/k`"),
+        "{dead_letter}"
     );
 }
 

@@ -57,7 +57,7 @@ impl WebhookLoad {
     }
 
     pub(crate) fn wait_for(&self, count: usize) {
-        wait_for("acknowledgements", || (self.count() >= count).then_some(()));
+        wait_for("acknowledgments", || (self.count() >= count).then_some(()));
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -96,10 +96,11 @@ fn delivers_webhook_message_to_file() {
         (200, &json!(1))
     );
     // The line appears in the file before the sink confirms the write.
-    let written = "hermod_engine_sink_writes_total{sink_id=\"file\",workflow_id=\"orders\"} 1";
+    let writes_metric =
+        "hermod_engine_sink_writes_total{sink_id=\"file\",workflow_id=\"orders\"} 1";
     let metrics = wait_for("the sink's confirmation", || {
         let metrics = text(&get(node.address, "/metrics").body);
-        metrics.contains(written).then_some(metrics)
+        metrics.contains(writes_metric).then_some(metrics)
     });
     for name in [
         "hermod_worker_active_workflows_total{worker_id=\"0\"} 1",

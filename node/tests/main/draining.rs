@@ -61,7 +61,7 @@ fn draining_workflow_rejects_new_messages_and_stops_after_delivery() {
     assert_eq!(post(platform.node.address, "in", b"one"), 200);
     assert_eq!(post_action(&platform, "stop?drain=true")["draining"], true);
     let wait_for_draining = |platform: &TestPlatform| {
-        wait_for("it drains", || {
+        wait_for("the workflow to drain", || {
             let status = get_json(platform, &format!("{WORKFLOW}/status"));
             (status["state"] == "draining").then_some(())
         });
@@ -70,7 +70,7 @@ fn draining_workflow_rejects_new_messages_and_stops_after_delivery() {
     assert_eq!(post(platform.node.address, "in", b"late"), 503);
 
     post_action(&platform, "start");
-    wait_for("it resumes", || {
+    wait_for("the workflow to resume", || {
         (post(platform.node.address, "in", b"two") == 200).then_some(())
     });
     post_action(&platform, "stop?drain=true");
@@ -81,7 +81,7 @@ fn draining_workflow_rejects_new_messages_and_stops_after_delivery() {
     assert_eq!(post(platform.node.address, "in", b"late"), 503);
     assert_eq!(lines(&file), [""; 0]);
     post_action(&platform, "sinks/file/resume");
-    let workflow = wait_for("it is stopped", || {
+    let workflow = wait_for("the workflow to stop", || {
         let workflow = get_json(&platform, WORKFLOW);
         (workflow["active"] == false).then_some(workflow)
     });

@@ -82,7 +82,7 @@ fn schema_failures_are_logged_as_errors_without_values_and_are_not_counted_as_pr
 
 #[test]
 fn secret_file_is_reloaded_after_authentication_failure() {
-    let target = MockHttpServer::start_with(|request| match request.header("authorization") {
+    let target = MockHttpServer::start_with(|requests| match requests.header("authorization") {
         Some("Bearer new") => MockHttpAction::status(200),
         _ => MockHttpAction::status(401),
     });
@@ -95,10 +95,10 @@ fn secret_file_is_reloaded_after_authentication_failure() {
     let node = NodeProcess::run(directory.path(), "w.json");
     assert_eq!(post(node.address, "in", b"{}").status, 200);
     let was_sent = |token| {
-        let request = target.seen();
-        let mut sent = request
+        let requests = target.seen();
+        let mut sent = requests
             .iter()
-            .map(|request| request.header("authorization"));
+            .map(|requests| requests.header("authorization"));
         sent.any(|sent| sent == Some(token)).then_some(())
     };
     wait_for("the old token", || was_sent("Bearer old"));
@@ -167,7 +167,7 @@ mod scripts {
             assert_eq!(post(node.address, "in", body).status, 200);
         }
         // The test acts as the OOM killer.
-        wait_for("the message after it", || {
+        wait_for("the message after the poison message", || {
             if resident_bytes(&node) > limit {
                 node.kill();
                 node = NodeProcess::run(directory.path(), "w.json");

@@ -58,7 +58,7 @@ fn fill_log(node: &NodeProcess, round: &str) -> BTreeSet<String> {
 }
 
 fn post_until_accepted(node: &NodeProcess, body: &str) {
-    wait_for("room", || {
+    wait_for("free space", || {
         let mut client = TestHttpClient::connect(node.address).ok()?;
         let response = client.post("in", "", body.as_bytes()).ok()?;
         match response.status {
@@ -75,7 +75,7 @@ fn i8_full_disk_applies_backpressure_and_recovers() {
     let out = directory.path().join("out.ndjson");
     let data = directory.path().join("disk");
     let Some(_mount) = TmpfsMount::new(&data, "48m") else {
-        println!("skipped: this user may not mount; the quota's test covers the same path");
+        println!("skipped: this user cannot mount; the quota test covers the same code path");
         return;
     };
     let ballast = data.join("ballast");

@@ -17,8 +17,11 @@ fn get(platform: &TestPlatform, path: &str) -> Value {
 /// Returns the events of the given kind, newest first.
 fn events(platform: &TestPlatform, kind: &str) -> Vec<Value> {
     let timeline = get(platform, "/api/timeline?workflow=orders");
-    let all = timeline["data"].as_array().unwrap().iter();
-    all.filter(|event| event["kind"] == kind).cloned().collect()
+    let events = timeline["data"].as_array().unwrap().iter();
+    events
+        .filter(|event| event["kind"] == kind)
+        .cloned()
+        .collect()
 }
 
 #[test]
@@ -83,7 +86,7 @@ fn sink_stays_paused_across_restart_and_can_skip_backlog() {
         status["sinks"][0].clone()
     };
     assert_eq!(control_sink(&platform, "pause", &json!({})), 204);
-    wait_for("it is paused", || {
+    wait_for("the sink to be paused", || {
         (sink(&platform)["paused"] == true).then_some(())
     });
     assert_eq!(post(platform.node.address, "in", b"one"), 200);
@@ -137,11 +140,11 @@ fn retained_messages_can_be_searched_and_resent() {
         .collect();
     let first = r#"{"order": 1, "token": "***"}"#;
     assert_eq!(payloads, [r#"{"order": 3}"#, r#"{"order": 2}"#, first]);
-    let hidden = get(&platform, &format!("{messages}?contains=x1"));
-    assert_eq!(hidden["data"], json!([]));
-    let found = get(&platform, &format!("{messages}?contains=order%22:%202"));
-    let seq = found["data"][0]["seq"].as_u64().unwrap();
-    let node = found["data"][0]["node"].as_str().unwrap();
+    let masked_search = get(&platform, &format!("{messages}?contains=x1"));
+    assert_eq!(masked_search["data"], json!([]));
+    let matches = get(&platform, &format!("{messages}?contains=order%22:%202"));
+    let seq = matches["data"][0]["seq"].as_u64().unwrap();
+    let node = matches["data"][0]["node"].as_str().unwrap();
     assert_eq!(
         get(&platform, &format!("{messages}/{node}/{seq}"))["seq"],
         seq
@@ -158,15 +161,15 @@ fn retained_messages_can_be_searched_and_resent() {
         (response.status == 200).then(|| response.json())
     });
     assert_eq!(sent, json!({"sent": 2}));
-    let lowest = &found["parts"][0]["first"];
+    let lowest = &matches["parts"][0]["first"];
     assert_eq!(*lowest, seq - 1);
-    let unlisted = json!({"from": lowest, "until": seq + 2, "contains": "x1"});
-    let sent = platform.call("POST", &resend_path, &unlisted).json();
+    let masked_filter = json!({"from": lowest, "until": seq + 2, "contains": "x1"});
+    let sent = platform.call("POST", &resend_path, &masked_filter).json();
     assert_eq!(sent, json!({"sent": 0}));
     let expected = [r#"{"order": 2}"#, r#"{"order": 3}"#];
     wait_for("two messages are resent", || {
-        let found = lines(&file);
-        (found.len() >= 5 && found[found.len() - 2..] == expected).then_some(())
+        let matches = lines(&file);
+        (matches.len() >= 5 && matches[matches.len() - 2..] == expected).then_some(())
     });
     platform.node.stop();
 }

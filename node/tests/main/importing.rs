@@ -71,12 +71,12 @@ fn imported_export_is_valid_document() {
             fs::read_to_string(directory.join(out)).unwrap()
         );
     }
-    let again = run(directory, &["import", "exported.json", "-o", "orders.yaml"]);
+    let repeated = run(directory, &["import", "exported.json", "-o", "orders.yaml"]);
     assert_eq!(
-        again.status.code(),
+        repeated.status.code(),
         Some(2),
         "user edits must not be overwritten: {}",
-        text(&again.stderr)
+        text(&repeated.stderr)
     );
 }
 
@@ -91,12 +91,12 @@ fn unsupported_parts_are_reported_with_line_and_exit_code() {
     let imported = run(directory, &["import", "exported.json"]);
     let stderr = text(&imported.stderr);
     assert_eq!(imported.status.code(), Some(1), "{stderr}");
-    for part in [
+    for fragment in [
         "/workflow/nodes/1: `wasm` has no equivalent",
         "/sinks/0/type: unknown sink type `telegram`",
     ] {
-        let line = stderr.lines().find(|line| line.contains(part));
-        let line = line.unwrap_or_else(|| panic!("{part}: {stderr}"));
+        let line = stderr.lines().find(|line| line.contains(fragment));
+        let line = line.unwrap_or_else(|| panic!("{fragment}: {stderr}"));
         assert!(
             line.split(':')
                 .nth(1)
@@ -111,9 +111,9 @@ fn unsupported_parts_are_reported_with_line_and_exit_code() {
 fn backup_import_writes_one_file_per_workflow() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let (one, mut other) = (sample_export(), sample_export());
-    other["workflow"]["id"] = "other".into();
-    let backup = json!({"workflows": [one["workflow"], other["workflow"]], "sources": one["sources"], "sinks": one["sinks"], "settings": {}});
+    let (first, mut second) = (sample_export(), sample_export());
+    second["workflow"]["id"] = "other".into();
+    let backup = json!({"workflows": [first["workflow"], second["workflow"]], "sources": first["sources"], "sinks": first["sinks"], "settings": {}});
     write(directory, "backup.json", &backup);
     let without_output = run(directory, &["import", "backup.json"]);
     assert_eq!(

@@ -86,13 +86,16 @@ fn deeply_nested_json_is_rejected_and_does_not_block_workflow_as_text() {
     let directory = directory_with(&webhook_with_filter());
     let node = NodeProcess::run(directory.path(), "w.json");
     for levels in [10_000, 200_000] {
-        let deep = [vec![b'['; levels], vec![b']'; levels]].concat();
-        let rejected = post(node.address, "in", &deep);
+        let deeply_nested = [vec![b'['; levels], vec![b']'; levels]].concat();
+        let rejected = post(node.address, "in", &deeply_nested);
         assert_eq!((rejected.status, &*rejected.code()), (400, "HMD-0105"));
         let detail = rejected.json()["detail"].to_string();
         assert!(detail.contains("127 levels"), "{detail}");
         // As plain text the same body is accepted, but the filter cannot parse it.
-        assert_eq!(send(&node, "content-type: text/plain\r\n", &deep), 200);
+        assert_eq!(
+            send(&node, "content-type: text/plain\r\n", &deeply_nested),
+            200
+        );
     }
     node.stop();
     let node = NodeProcess::run(directory.path(), "w.json");

@@ -84,9 +84,9 @@ fn i3_group_is_counted_then_replayed_once_in_order() {
     assert_eq!(summary["complete"], true);
     assert_eq!(summary["groups"].as_array().unwrap().len(), 1, "{summary}");
     let group = &summary["groups"][0];
-    let all = get(&platform, "/api/dead-letters/groups");
+    let global_groups = get(&platform, "/api/dead-letters/groups");
     assert_eq!(
-        (&all["groups"][0], &all["total"]),
+        (&global_groups["groups"][0], &global_groups["total"]),
         (group, &summary["total"])
     );
     assert_eq!(group["workflow"], "orders");
@@ -102,8 +102,8 @@ fn i3_group_is_counted_then_replayed_once_in_order() {
     assert_eq!((&job["matched"], &job["changed"]), (&json!(40), &json!(0)));
     assert_eq!(job["sinks"], json!([{"sink": "file", "count": 40}]));
     assert_eq!(groups(&platform)["total"], 40);
-    let other = json!({"all": true, "reason": "something else"});
-    let request = json!({"action": "discard", "which": other});
+    let no_match = json!({"all": true, "reason": "something else"});
+    let request = json!({"action": "discard", "which": no_match});
     let job = wait_for_job(&platform, &start_job(&platform, &request));
     assert_eq!(
         (&job["state"], &job["matched"]),
@@ -212,27 +212,27 @@ fn replay_uses_edited_payload_and_repeat_failure_links_to_original() {
     let exact = r#"{"total": 9007199254740993.10, "a": 1, "a": 2}"#;
     assert_eq!(replay(seqs[0], exact).status, 204);
     let out = directory.path().join("out.ndjson");
-    wait_for("it is delivered unchanged", || {
+    wait_for("the payload is delivered unchanged", || {
         (lines(&out) == [exact]).then_some(())
     });
     assert_eq!(
         replay(seqs[0], exact).status / 100,
         4,
-        "it is no longer open"
+        "the dead letter is no longer open"
     );
 
     assert_eq!(replay(seqs[1], "still\ntwo").status, 204);
-    let again = wait_for("it to fail again", || {
+    let successor = wait_for("the replay to fail again", || {
         let page = get(&platform, DEAD_LETTERS_PATH);
         Some(page["data"][0].clone()).filter(|entry| entry["seq"].as_u64() > Some(seqs[1]))
     });
     let first = &page["data"][1];
-    let before = json!({
+    let expected_origin = json!({
         "node": node, "seq": seqs[1], "attempts": first["attempts"], "first_ms": first["at_ms"],
     });
-    assert_eq!(again["replay_of"], before);
-    assert_eq!(again["message_id"], page["data"][1]["message_id"]);
-    let entry = get(&platform, &path(again["seq"].as_u64().unwrap()));
+    assert_eq!(successor["replay_of"], expected_origin);
+    assert_eq!(successor["message_id"], page["data"][1]["message_id"]);
+    let entry = get(&platform, &path(successor["seq"].as_u64().unwrap()));
     assert_eq!(entry["content"]["payload"], "still\ntwo");
     platform.node.stop();
 }

@@ -40,13 +40,13 @@ fn run_page(page: &Path, blocks: &[String]) -> Option<String> {
     let name = name.to_str().unwrap().replace('/', "-");
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    for part in REPOSITORY_PATHS {
-        symlink(root().join(part), directory.join(part)).unwrap();
+    for path in REPOSITORY_PATHS {
+        symlink(root().join(path), directory.join(path)).unwrap();
     }
     // `make run` looks for the built binary here.
-    let program = env!("CARGO_BIN_EXE_hermod");
+    let binary = env!("CARGO_BIN_EXE_hermod");
     fs::create_dir_all(directory.join("target/debug")).unwrap();
-    symlink(program, directory.join("target/debug/hermod")).unwrap();
+    symlink(binary, directory.join("target/debug/hermod")).unwrap();
     for (block, number) in blocks.iter().zip(1..) {
         fs::write(directory.join(format!("block-{number}")), block).unwrap();
     }
@@ -72,13 +72,13 @@ fn run_page(page: &Path, blocks: &[String]) -> Option<String> {
         .current_dir(directory)
         .stdin(Stdio::null())
         .env_remove("CARGO_TARGET_DIR")
-        .env("PROGRAM", program)
+        .env("PROGRAM", binary)
         .env("ROOT", root())
         .env("PAGE", name.trim_start_matches("docs-"))
         .env("XDG_CONFIG_HOME", directory.join("config"))
         .output()
         .unwrap();
-    let (out, errors) = (text(&output.stdout), text(&output.stderr));
+    let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
     let tail = |text: &str| {
         let lines: Vec<_> = text.lines().collect();
         lines[lines.len().saturating_sub(15)..].join("\n")
@@ -88,8 +88,8 @@ fn run_page(page: &Path, blocks: &[String]) -> Option<String> {
             "{}: {}\n{}\n{}",
             page.display(),
             output.status,
-            tail(&out),
-            tail(&errors)
+            tail(&stdout),
+            tail(&stderr)
         )
     })
 }
@@ -110,9 +110,9 @@ fn all_documented_commands_succeed() {
         .filter(|(_, blocks)| !blocks.is_empty())
         .collect();
     assert!(with_blocks.len() > 10, "too few commands found");
-    let broken: Vec<_> = with_blocks
+    let failures: Vec<_> = with_blocks
         .iter()
         .filter_map(|(page, blocks)| run_page(page, blocks))
         .collect();
-    assert!(broken.is_empty(), "{}", broken.join("\n\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }

@@ -99,19 +99,21 @@ fn exported_metrics() -> MetricLabels {
 }
 
 /// Collects the dashboard's query expressions.
-fn collect_queries(part: &Value, found: &mut Vec<String>) {
-    match part {
+fn collect_queries(element: &Value, queries: &mut Vec<String>) {
+    match element {
         Value::Object(fields) => {
             for (name, value) in fields {
                 match value {
                     Value::String(text) if ["expr", "query", "definition"].contains(&&**name) => {
-                        found.push(text.clone());
+                        queries.push(text.clone());
                     }
-                    value => collect_queries(value, found),
+                    value => collect_queries(value, queries),
                 }
             }
         }
-        Value::Array(parts) => parts.iter().for_each(|part| collect_queries(part, found)),
+        Value::Array(elements) => elements
+            .iter()
+            .for_each(|element| collect_queries(element, queries)),
         _ => {}
     }
 }
@@ -147,7 +149,7 @@ fn dashboard_and_rules_use_only_exported_metrics() {
             let gauges = value.split('|').filter(|_| label == "gauge");
             for gauge in gauges {
                 if !sources.contains(&format!("Gauge::new(\"{gauge}\"")) {
-                    findings.insert(format!("no source has the figure `{gauge}`"));
+                    findings.insert(format!("no source has the gauge `{gauge}`"));
                 }
             }
         }

@@ -9,13 +9,13 @@ use crate::{
 };
 
 /// Recursively collects the contents of every file under `directory`.
-fn collect_file_contents(directory: &Path, found: &mut Vec<String>) {
+fn collect_file_contents(directory: &Path, contents: &mut Vec<String>) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            collect_file_contents(&path, found);
+            collect_file_contents(&path, contents);
         } else {
-            found.push(fs::read_to_string(path).unwrap());
+            contents.push(fs::read_to_string(path).unwrap());
         }
     }
 }

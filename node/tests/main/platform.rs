@@ -169,8 +169,9 @@ fn workflow_created_via_api_runs_and_survives_restart() {
             (post(node.address, "in", b"two") == 200).then_some(())
         });
         wait_for("both are in the file", || {
-            let found = lines(&directory.path().join("out.ndjson"));
-            (found.contains(&"one".to_owned()) && found.contains(&"two".to_owned())).then_some(())
+            let written = lines(&directory.path().join("out.ndjson"));
+            (written.contains(&"one".to_owned()) && written.contains(&"two".to_owned()))
+                .then_some(())
         });
         let epoch = |response: TestHttpResponse| response.json()["epoch"].as_u64().unwrap();
         let fetched = call(
@@ -324,27 +325,27 @@ fn i10_secrets_are_encrypted_in_store_and_never_exposed() {
     let exported = platform.call("GET", "/api/workflows/orders/export", &Value::Null);
     assert!(!text(&exported.body).contains("hunter2"));
     assert_eq!(post(platform.node.address, "in", b"unsigned"), 401);
-    let errors = platform.node.stderr();
+    let stderr = platform.node.stderr();
     platform.node.stop();
-    assert!(!errors.contains("hunter2"), "{errors}");
+    assert!(!stderr.contains("hunter2"), "{stderr}");
     for path in list_files(directory.path()) {
         let bytes = fs::read(&path).unwrap();
-        let found = bytes.windows(7).any(|part| part == b"hunter2");
-        assert!(!found, "secret found in {}", path.display());
+        let has_secret = bytes.windows(7).any(|window| window == b"hunter2");
+        assert!(!has_secret, "secret found in {}", path.display());
     }
 }
 
 pub(crate) fn list_files(directory: &Path) -> Vec<std::path::PathBuf> {
-    let mut found = Vec::new();
+    let mut files = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            found.extend(list_files(&path));
+            files.extend(list_files(&path));
         } else if path.is_file() {
-            found.push(path);
+            files.push(path);
         }
     }
-    found
+    files
 }
 
 #[test]
@@ -362,10 +363,10 @@ fn rejects_different_store_for_same_data_directory() {
     ];
     let output = run(directory.path(), &arguments);
     assert_eq!(output.status.code(), Some(2));
-    let errors = text(&output.stderr);
+    let stderr = text(&output.stderr);
     assert!(
-        errors.contains("HMD-0020") && errors.contains("is missing or empty"),
-        "{errors}"
+        stderr.contains("HMD-0020") && stderr.contains("is missing or empty"),
+        "{stderr}"
     );
 }
 
@@ -379,8 +380,8 @@ fn changed_document_in_workflows_directory_creates_new_version() {
     let mut platform = TestPlatform::start(directory.path(), &[]);
     assert_eq!(post(platform.node.address, "in", b"one"), 200);
     let versions = |platform: &TestPlatform| {
-        let found = platform.call("GET", "/api/workflows/orders/versions", &Value::Null);
-        found.json()["data"].as_array().unwrap().len()
+        let response = platform.call("GET", "/api/workflows/orders/versions", &Value::Null);
+        response.json()["data"].as_array().unwrap().len()
     };
     platform.restart(directory.path());
     assert_eq!(versions(&platform), 1);
@@ -411,10 +412,10 @@ fn relative_sqlite_path_resolves_against_data_directory_with_legacy_fallback() {
         }
     }
     let node = TestPlatform::start_node(directory, &store);
-    let errors = node.stderr();
+    let stderr = node.stderr();
     assert!(
-        errors.contains(directory.join("meta.db").to_str().unwrap()),
-        "{errors}"
+        stderr.contains(directory.join("meta.db").to_str().unwrap()),
+        "{stderr}"
     );
     node.stop();
     assert!(!directory.join("data/meta.db").exists());
@@ -427,7 +428,7 @@ fn node_reuses_previous_store_without_flags() {
     first.run(&webhook_to_file());
     first.node.stop();
     let node = TestPlatform::start_node(directory.path(), &[]);
-    wait_for("its workflow is running", || {
+    wait_for("the workflow is running", || {
         (post(node.address, "in", b"again") == 200).then_some(())
     });
     node.stop();

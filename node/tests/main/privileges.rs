@@ -74,15 +74,17 @@ impl Installation {
 
     /// Returns every connector as its direction, an example document and its schema.
     fn connectors(&self) -> Vec<(String, Value, Value)> {
-        let all = self.get("/api/connectors");
-        let all = all["data"].as_array().unwrap().iter();
-        all.map(|connector| {
-            let (direction, kind) = (connector["direction"].as_str().unwrap(), &connector["type"]);
-            let id = format!("{direction}-{}", kind.as_str().unwrap());
-            let document = json!({"id": id, "type": kind, "config": connector["example"]});
-            (direction.to_owned(), document, connector["schema"].clone())
-        })
-        .collect()
+        let connectors = self.get("/api/connectors");
+        let connectors = connectors["data"].as_array().unwrap().iter();
+        connectors
+            .map(|connector| {
+                let (direction, kind) =
+                    (connector["direction"].as_str().unwrap(), &connector["type"]);
+                let id = format!("{direction}-{}", kind.as_str().unwrap());
+                let document = json!({"id": id, "type": kind, "config": connector["example"]});
+                (direction.to_owned(), document, connector["schema"].clone())
+            })
+            .collect()
     }
 }
 
@@ -107,31 +109,31 @@ fn assert_rejected(response: &TestHttpResponse, reason: &str, context: &dyn std:
 }
 
 /// Sets a nested key, creating intermediate objects as needed.
-fn set_pointer(mut value: &mut Value, pointer: &str, to: Value) {
+fn set_pointer(mut value: &mut Value, pointer: &str, new_value: Value) {
     for name in pointer.split('/').skip(1) {
         value = &mut value[name];
     }
-    *value = to;
+    *value = new_value;
 }
 
 /// Returns JSON pointers to the schema's keys whose name and subschema satisfy the predicate.
 fn find_keys(schema: &Value, predicate: &dyn Fn(&str, &Value) -> bool) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut pointers = Vec::new();
     for key in ["anyOf", "oneOf"] {
         let branches = schema[key].as_array().into_iter().flatten();
-        found.extend(branches.flat_map(|branch| find_keys(branch, predicate)));
+        pointers.extend(branches.flat_map(|branch| find_keys(branch, predicate)));
     }
     for (name, property) in schema["properties"].as_object().into_iter().flatten() {
         if predicate(name, property) {
-            found.push(format!("/{name}"));
+            pointers.push(format!("/{name}"));
         }
         if predicate(name, &property["additionalProperties"]) && property["type"] == "object" {
-            found.push(format!("/{name}/x-any"));
+            pointers.push(format!("/{name}/x-any"));
         }
         let nested = find_keys(property, predicate).into_iter();
-        found.extend(nested.map(|pointer| format!("/{name}{pointer}")));
+        pointers.extend(nested.map(|pointer| format!("/{name}{pointer}")));
     }
-    found
+    pointers
 }
 
 fn is_secret(_: &str, schema: &Value) -> bool {

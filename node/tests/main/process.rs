@@ -103,7 +103,7 @@ impl NodeProcess {
         // for this one's.
         let stderr_path = (0..10_000)
             .map(|n| directory.join(format!("stderr-{n}")))
-            .find(|p| !p.exists())
+            .find(|path| !path.exists())
             .unwrap();
         command
             .stdout(Stdio::null())

@@ -18,8 +18,8 @@ const GENERATED_END_MARKER: &str =
 
 fn hermod(arguments: &[&str]) -> String {
     let output = run(&std::env::temp_dir(), arguments);
-    let errors = text(&output.stderr);
-    assert!(output.status.success(), "{arguments:?}: {errors}");
+    let stderr = text(&output.stderr);
+    assert!(output.status.success(), "{arguments:?}: {stderr}");
     text(&output.stdout)
 }
 
@@ -34,8 +34,8 @@ fn connector_pages() -> Vec<(PathBuf, String)> {
             let (side, rest) = section.split_once(" `").expect("SIDE `KIND`: TITLE");
             let (kind, _) = rest.split_once('`').expect("SIDE `KIND`: TITLE");
             let page = format!("docs/connectors/{side}-{kind}.md");
-            let (first, others) = side.split_at(1);
-            let title = format!("# {}{others}", first.to_uppercase());
+            let (initial, remainder) = side.split_at(1);
+            let title = format!("# {}{remainder}", initial.to_uppercase());
             let text = section.strip_prefix(side).unwrap();
             (
                 root().join(page),
@@ -74,9 +74,9 @@ fn connector_pages_match_binary_output() {
     for page in find_files(&root().join("docs/connectors"), "md") {
         let name = page.file_stem().unwrap().to_string_lossy();
         let is_connector_page = name.starts_with("source-") || name.starts_with("sink-");
-        let known = connectors.iter().any(|(known, _)| *known == page);
+        let is_known = connectors.iter().any(|(is_known, _)| *is_known == page);
         assert!(
-            known || !is_connector_page,
+            is_known || !is_connector_page,
             "{} does not belong to any connector",
             page.display()
         );

@@ -126,7 +126,7 @@ fn data_directory_of_every_release_opens_intact() {
             let out = directory.join("rows.ndjson");
             let last = r#"{"id":"11","item":"item 11"}"#;
             wait_for("the new row", || {
-                lines(&out).iter().any(|l| l == last).then_some(())
+                lines(&out).iter().any(|line| line == last).then_some(())
             });
             assert_eq!(lines(&out).len(), 11, "{context}: {:?}", lines(&out));
             node.stop();

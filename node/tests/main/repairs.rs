@@ -42,7 +42,7 @@ fn corrupt_log(log: &Path, needle: &str) {
         let path = file.unwrap().path();
         let mut bytes = fs::read(&path).unwrap();
         let mut windows = bytes.windows(needle.len());
-        if let Some(offset) = windows.position(|part| part == needle.as_bytes()) {
+        if let Some(offset) = windows.position(|window| window == needle.as_bytes()) {
             bytes[offset] ^= 1;
             return fs::write(&path, bytes).unwrap();
         }
@@ -56,12 +56,12 @@ fn i6_command_printed_by_wal_repair_activates_repaired_log() {
     let directory = root.path();
     let data_dir_args = ["--data-dir", "it's my data"];
     let lock = lock_sink_file(&directory.join("out.ndjson"));
-    let start = [
+    let start_args = [
         &["run", "w.json", "--drain-timeout", "100ms"][..],
         &data_dir_args,
     ]
     .concat();
-    let node = NodeProcess::start(directory, &start);
+    let node = NodeProcess::start(directory, &start_args);
     for number in 0..5 {
         let payload = format!("payload-{number}");
         assert_eq!(post(node.address, "in", payload.as_bytes()).status, 200);
@@ -120,16 +120,16 @@ fn i6_damaged_store_prints_repair_steps_that_preserve_intact_data() {
 
     corrupt_log(&directory.join("data/store/log"), "an early version");
     assert_eq!(run(directory, &verify_args).status.code(), Some(1));
-    let start = [
+    let start_args = [
         "--mode=standalone",
         "--port=0",
         "--grpc-port=off",
         "--log-format=text",
     ];
-    let failed = run(directory, &start);
-    let errors = text(&failed.stderr);
-    assert!(errors.contains("HMD-0019"), "{errors}");
-    let hint = errors.lines().find(|line| line.contains("hint: ")).unwrap();
+    let failed = run(directory, &start_args);
+    let stderr = text(&failed.stderr);
+    assert!(stderr.contains("HMD-0019"), "{stderr}");
+    let hint = stderr.lines().find(|line| line.contains("hint: ")).unwrap();
     let command = hint.split('`').nth(1).unwrap();
 
     let printed = run_in_shell(directory, command);

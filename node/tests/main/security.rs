@@ -76,8 +76,8 @@ fn unsigned_request_body_is_never_stored() {
     assert!(lines(&directory.path().join("out.ndjson")).is_empty());
     for file in crate::platform::list_files(directory.path()) {
         let bytes = fs::read(&file).unwrap();
-        let found = bytes.windows(body.len()).any(|window| window == body);
-        assert!(!found, "{}", file.display());
+        let has_body = bytes.windows(body.len()).any(|window| window == body);
+        assert!(!has_body, "{}", file.display());
     }
 }
 

@@ -42,7 +42,7 @@ fn second_signal_forces_exit_and_acknowledged_messages_survive() {
         node.signal(signal);
         node.wait_for_log("stopping");
         // While draining, the node rejects pushed messages but still responds to probes.
-        let rejected = wait_for("a refusal", || {
+        let rejected = wait_for("a rejection", || {
             let response = post(node.address, "in", b"late");
             (response.status == 503).then_some(response)
         });

@@ -204,15 +204,15 @@ fn difference(source: &str, target: &str) -> Option<String> {
             "SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) FROM pg_attribute \
              WHERE attrelid = '{table}'::regclass AND attnum > 0 AND NOT attisdropped"
         );
-        let both = sql(source, &columns).and_then(|columns| {
+        let row_sets = sql(source, &columns).and_then(|columns| {
             let columns = columns.replace("large", "length(large), md5(large)");
             Ok((
                 rows(source, table, &columns)?,
                 rows(target, table, &columns)?,
             ))
         });
-        let (expected, actual) = match both {
-            Ok(both) => both,
+        let (expected, actual) = match row_sets {
+            Ok(row_sets) => row_sets,
             Err(error) => return Some(error),
         };
         if expected != actual {
@@ -221,7 +221,7 @@ fn difference(source: &str, target: &str) -> Option<String> {
                 lines.join("\n  ")
             };
             return Some(format!(
-                "{table}: {} rows in place of {}\n missing:\n  {}\n too many:\n  {}",
+                "{table}: {} rows instead of {}\n missing:\n  {}\n unexpected:\n  {}",
                 actual.len(),
                 expected.len(),
                 sample_difference(&expected, &actual),
@@ -286,12 +286,12 @@ fn sweep(server: &mut PostgresTestServer, seed: u64, rounds: u64) {
     while let Some(difference) = difference(&source, &target) {
         if Instant::now() > deadline {
             let status = platform.call("GET", "/api/workflows/shop/status", &Value::Null);
-            let errors = platform.node.stderr();
-            let errors: Vec<_> = errors.lines().rev().take(20).collect();
+            let stderr = platform.node.stderr();
+            let stderr: Vec<_> = stderr.lines().rev().take(20).collect();
             panic!(
                 "seed {seed}: the target differs from the source\n{difference}\n{}\n{}",
                 text(&status.body),
-                errors.join("\n")
+                stderr.join("\n")
             );
         }
         thread::sleep(Duration::from_millis(200));
@@ -312,7 +312,7 @@ fn target_converges_with_source_despite_faults() {
         let started = Instant::now();
         sweep(&mut server, seed, if runs.is_some() { 12 } else { 2 });
         eprintln!(
-            "seed {seed}: the same after {} s",
+            "seed {seed}: converged after {} s",
             started.elapsed().as_secs()
         );
     }

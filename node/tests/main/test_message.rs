@@ -37,7 +37,7 @@ fn i1_test_message_is_accepted_like_any_other_or_rejected_with_reason() {
             .is_some_and(|id| !id.is_empty())
     );
     let file = directory.path().join("out.ndjson");
-    wait_for("only it is delivered", || {
+    wait_for("only the accepted message is delivered", || {
         (lines(&file) == [r#"{"total": 12.50}"#]).then_some(())
     });
 
@@ -85,7 +85,7 @@ fn i1_webhook_and_graphql_accept_test_message_with_separate_ingress_listener() {
         let accepted = send(CREDENTIAL);
         assert_eq!(accepted.status, 200, "{}", text(&accepted.body));
         let file = directory.path().join("out.ndjson");
-        wait_for("only it is delivered", || {
+        wait_for("only the accepted message is delivered", || {
             (lines(&file) == [payload]).then_some(())
         });
 

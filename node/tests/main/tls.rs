@@ -29,7 +29,7 @@ fn issue_certificate(authority: &CertificateAuthority, directory: &Path, name: &
 }
 
 fn start(directory: &Path, extra_args: &[&str]) -> NodeProcess {
-    let all = [
+    let base_args = [
         "--grpc-port=off",
         "--data-dir=data",
         "--tls-cert=node.pem",
@@ -43,7 +43,7 @@ fn start(directory: &Path, extra_args: &[&str]) -> NodeProcess {
     } else {
         &["--mode=standalone"]
     };
-    NodeProcess::start(directory, &[role, &all, extra_args].concat())
+    NodeProcess::start(directory, &[role, &base_args, extra_args].concat())
 }
 
 /// Returns a command that trusts only the given CA file.
@@ -59,8 +59,8 @@ fn command_with_ca(directory: &Path, authority: &str, arguments: &[&str]) -> Com
 /// Runs a command and returns whether it succeeded, along with its combined output.
 fn run_and_capture(mut command: Command) -> (bool, String) {
     let output = command.output().unwrap();
-    let all = text(&output.stdout) + &text(&output.stderr);
-    (output.status.success(), all)
+    let printed = text(&output.stdout) + &text(&output.stderr);
+    (output.status.success(), printed)
 }
 
 #[test]

@@ -47,9 +47,15 @@ fn trace_is_propagated_and_exported_to_collector() {
     assert_eq!(request.header("tracestate"), Some("a=b"));
     let wait_for_export = |target: &str, needle: &[u8]| {
         wait_for(target, || {
-            let seen = collector.seen();
-            let mut seen = seen.iter().filter(|seen| seen.target == target);
-            seen.find(|seen| seen.body.windows(needle.len()).any(|part| part == needle))
+            let recorded = collector.seen();
+            let mut recorded = recorded.iter().filter(|recorded| recorded.target == target);
+            recorded
+                .find(|recorded| {
+                    recorded
+                        .body
+                        .windows(needle.len())
+                        .any(|window| window == needle)
+                })
                 .cloned()
         })
     };
@@ -58,7 +64,7 @@ fn trace_is_propagated_and_exported_to_collector() {
     let count = traces
         .body
         .windows(16)
-        .filter(|part| *part == trace)
+        .filter(|window| *window == trace)
         .count();
     assert_eq!(count, 2, "ingested and sent");
     node.stop();

@@ -28,20 +28,20 @@ pub(super) fn adapt(
         (reader_type, AvroType::Union(branches), document)
             if !matches!(reader_type, AvroType::Union(_)) =>
         {
-            let mut read = branches
+            let mut adapted = branches
                 .iter()
                 .map(|branch| adapt(reader, (writer.0, *branch), document.clone(), budget));
-            let read = read.find_map(Result::ok);
+            let adapted = adapted.find_map(Result::ok);
             budget.check()?;
-            read.ok_or_else(mismatch)?
+            adapted.ok_or_else(mismatch)?
         }
         (AvroType::Union(branches), _, document) => {
-            let mut read = branches
+            let mut adapted = branches
                 .iter()
                 .map(|branch| adapt((reader.0, *branch), writer, document.clone(), budget));
-            let read = read.find_map(Result::ok);
+            let adapted = adapted.find_map(Result::ok);
             budget.check()?;
-            read.ok_or_else(mismatch)?
+            adapted.ok_or_else(mismatch)?
         }
         (AvroType::Record(reader_type), AvroType::Record(writer_type), Value::Object(fields)) => {
             adapt_record(
@@ -94,20 +94,21 @@ fn adapt_record(
     mut fields: Map<String, Value>,
     budget: &mut DecodeBudget,
 ) -> Result<Value, SchemaViolation> {
-    let mut read = Map::new();
+    let mut adapted = Map::new();
     for field in &reader.fields {
         let mut names = std::iter::once(&field.name).chain(&field.aliases);
-        let found = names.find_map(|name| {
+        let writer_field = names.find_map(|name| {
             writer
                 .fields
                 .iter()
                 .find(|candidate| candidate.name == *name)
         });
-        let present = found.and_then(|found| Some((found, fields.remove(&found.name)?)));
-        let value = if let Some((found, value)) = present {
+        let present = writer_field
+            .and_then(|writer_field| Some((writer_field, fields.remove(&writer_field.name)?)));
+        let value = if let Some((writer_field, value)) = present {
             let value = adapt(
                 (types, field.type_id),
-                (writer_types, found.type_id),
+                (writer_types, writer_field.type_id),
                 value,
                 budget,
             );
@@ -123,9 +124,9 @@ fn adapt_record(
             budget.charge(MEMBER_BYTES + field.name.len() + footprint(&default))?;
             default
         };
-        read.insert(field.name.clone(), value);
+        adapted.insert(field.name.clone(), value);
     }
-    Ok(Value::Object(read))
+    Ok(Value::Object(adapted))
 }
 
 /// Estimates the memory use of a value.

@@ -155,13 +155,13 @@ impl AvroTypeArena {
     /// Builds the arena from a schema and the schemas it references.
     pub(super) fn build(
         schema: &Schema,
-        others: &[Schema],
+        referenced: &[Schema],
     ) -> Result<(Self, AvroTypeId), InvalidSchemaError> {
         let mut types = Self::default();
         let mut by_name = HashMap::new();
-        for other in others {
-            if let Some(name) = other.name() {
-                by_name.insert(name.fullname(None), other);
+        for named_schema in referenced {
+            if let Some(name) = named_schema.name() {
+                by_name.insert(name.fullname(None), named_schema);
             }
         }
         let root = types.add(schema, &by_name)?;
@@ -176,7 +176,7 @@ impl AvroTypeArena {
     fn add(
         &mut self,
         schema: &Schema,
-        others: &HashMap<String, &Schema>,
+        referenced: &HashMap<String, &Schema>,
     ) -> Result<AvroTypeId, InvalidSchemaError> {
         if let Some(name) = schema.name()
             && let Some(id) = self.named.get(&name.fullname(None))
@@ -192,18 +192,18 @@ impl AvroTypeArena {
             Schema::Double => AvroType::Double,
             Schema::Bytes => AvroType::Bytes,
             Schema::String => AvroType::String,
-            Schema::Array(list) => AvroType::Array(self.add(&list.items, others)?),
-            Schema::Map(map) => AvroType::Map(self.add(&map.types, others)?),
+            Schema::Array(array) => AvroType::Array(self.add(&array.items, referenced)?),
+            Schema::Map(map) => AvroType::Map(self.add(&map.types, referenced)?),
             Schema::Union(union) => {
                 let branches = union.variants().iter();
                 AvroType::Union(
                     branches
-                        .map(|branch| self.add(branch, others))
+                        .map(|branch| self.add(branch, referenced))
                         .collect::<Result<_, _>>()?,
                 )
             }
-            Schema::Record(record) => return self.add_record(record, others),
-            Schema::Enum(words) => AvroType::Enum(enum_type(words)),
+            Schema::Record(record) => return self.add_record(record, referenced),
+            Schema::Enum(enum_schema) => AvroType::Enum(enum_type(enum_schema)),
             Schema::Fixed(fixed) => AvroType::Fixed(
                 AvroTypeName::new(&fixed.name, fixed.aliases.as_ref()),
                 fixed.size,
@@ -232,10 +232,10 @@ impl AvroTypeArena {
             Schema::Duration(_) => AvroType::Duration,
             Schema::Ref { name } => {
                 let name = name.fullname(None);
-                let other = others.get(&name).copied();
+                let target = referenced.get(&name).copied();
                 let missing =
                     || InvalidSchemaError::new(format!("references the undefined type `{name}`"));
-                return self.add(other.ok_or_else(missing)?, others);
+                return self.add(target.ok_or_else(missing)?, referenced);
             }
         };
         let id = self.push(avro_type);
@@ -249,7 +249,7 @@ impl AvroTypeArena {
     fn add_record(
         &mut self,
         record: &RecordSchema,
-        others: &HashMap<String, &Schema>,
+        referenced: &HashMap<String, &Schema>,
     ) -> Result<AvroTypeId, InvalidSchemaError> {
         let id = self.push(AvroType::Null);
         self.named.insert(record.name.fullname(None), id);
@@ -258,7 +258,7 @@ impl AvroTypeArena {
                 name: field.name.clone(),
                 aliases: field.aliases.clone(),
                 default: field.default.clone(),
-                type_id: self.add(&field.schema, others)?,
+                type_id: self.add(&field.schema, referenced)?,
             })
         });
         let fields = fields.collect::<Result<_, InvalidSchemaError>>()?;
@@ -270,11 +270,11 @@ impl AvroTypeArena {
     }
 }
 
-fn enum_type(enum_type: &EnumSchema) -> AvroEnumType {
+fn enum_type(schema: &EnumSchema) -> AvroEnumType {
     AvroEnumType {
-        name: AvroTypeName::new(&enum_type.name, enum_type.aliases.as_ref()),
-        symbols: enum_type.symbols.clone(),
-        has_default: enum_type.default.is_some(),
+        name: AvroTypeName::new(&schema.name, schema.aliases.as_ref()),
+        symbols: schema.symbols.clone(),
+        has_default: schema.default.is_some(),
     }
 }
 
@@ -296,7 +296,7 @@ impl AvroType {
             Self::Union(_) => "union",
             Self::Record(record) => return record.name.full(),
             Self::Enum(enum_type) => return enum_type.name.full(),
-            Self::Fixed(naming, _) => return naming.full(),
+            Self::Fixed(name, _) => return name.full(),
         }
         .to_owned()
     }

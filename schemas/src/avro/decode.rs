@@ -36,9 +36,9 @@ pub(super) fn decode(
     if decoder.data.is_empty() {
         return Ok(value);
     }
-    let rest = decoder.data.len();
+    let trailing = decoder.data.len();
     Err(SchemaViolation::new(format!(
-        "has {rest} trailing bytes that the schema does not account for"
+        "has {trailing} trailing bytes that the schema does not account for"
     )))
 }
 
@@ -175,7 +175,7 @@ impl<'a> AvroDecoder<'a> {
     /// Decodes the items of an array or map, block by block.
     fn blocks(
         &mut self,
-        mut item: impl FnMut(&mut Self) -> Result<(), SchemaViolation>,
+        mut decode_item: impl FnMut(&mut Self) -> Result<(), SchemaViolation>,
     ) -> Result<(), SchemaViolation> {
         loop {
             let count = match self.long()? {
@@ -188,7 +188,7 @@ impl<'a> AvroDecoder<'a> {
                 count => count.unsigned_abs(),
             };
             for _ in 0..count {
-                item(self)?;
+                decode_item(self)?;
             }
         }
     }

@@ -61,7 +61,7 @@ impl AvroEncoder<'_> {
         let types = self.types;
         match (&types[id], value) {
             (AvroType::Null, Value::Null) => {}
-            (AvroType::Boolean, Value::Bool(is)) => out.push(u8::from(*is)),
+            (AvroType::Boolean, Value::Bool(flag)) => out.push(u8::from(*flag)),
             (AvroType::Array(avro_type), Value::Array(items)) => {
                 if !items.is_empty() {
                     write_long(items.len() as i64, out);
@@ -106,16 +106,16 @@ impl AvroEncoder<'_> {
         depth: usize,
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaViolation> {
-        let mut found = 0;
+        let mut matched_fields = 0;
         for field in &record.fields {
             let value = input.get(&field.name);
-            found += usize::from(value.is_some());
+            matched_fields += usize::from(value.is_some());
             let default_value = match (value, &field.default) {
                 (None, Some(value)) => default::to_document_value(self.types, field.type_id, value),
                 _ => None,
             };
-            let absent = Some(&Value::Null).filter(|_| self.is_nullable(field.type_id));
-            let Some(value) = value.or(default_value.as_ref()).or(absent) else {
+            let implicit_null = Some(&Value::Null).filter(|_| self.is_nullable(field.type_id));
+            let Some(value) = value.or(default_value.as_ref()).or(implicit_null) else {
                 return Err(SchemaViolation::new(format!(
                     "is missing the required field `{}`",
                     field.name
@@ -124,7 +124,7 @@ impl AvroEncoder<'_> {
             let result = self.encode_value(field.type_id, value, depth, out);
             result.map_err(|violation| violation.within(&field.name))?;
         }
-        if found == input.len() {
+        if matched_fields == input.len() {
             return Ok(());
         }
         let is_known = |name: &&String| record.fields.iter().any(|field| field.name == **name);
@@ -272,9 +272,9 @@ fn encode_number(
 ) -> Result<(), SchemaViolation> {
     match avro_type {
         AvroType::Int | AvroType::Date | AvroType::Time(temporal::AvroTimeUnit::Millis) => {
-            let whole = exact_integer(input).filter(|number| i32::try_from(*number).is_ok());
+            let integer = exact_integer(input).filter(|number| i32::try_from(*number).is_ok());
             let violation = || SchemaViolation::new("is not a 32-bit integer");
-            write_long(whole.ok_or_else(violation)?, out);
+            write_long(integer.ok_or_else(violation)?, out);
         }
         AvroType::Long
         | AvroType::Time(_)
@@ -314,8 +314,8 @@ fn encode_number(
 }
 
 fn exact_integer(number: &Number) -> Option<i64> {
-    let written = || Decimal::parse(number.as_str())?.unscaled(0)?.parse().ok();
-    number.as_i64().or_else(written)
+    let parse_decimal = || Decimal::parse(number.as_str())?.unscaled(0)?.parse().ok();
+    number.as_i64().or_else(parse_decimal)
 }
 
 fn encode_decimal(
@@ -334,19 +334,19 @@ fn encode_decimal(
         ))
     };
     let number = number.ok_or_else(violation)?;
-    let written = number.to_signed_bytes_be();
+    let bytes = number.to_signed_bytes_be();
     let Some(size) = size else {
-        write_bytes(&written, out);
+        write_bytes(&bytes, out);
         return Ok(());
     };
-    let missing = size.checked_sub(written.len()).ok_or_else(violation)?;
+    let padding = size.checked_sub(bytes.len()).ok_or_else(violation)?;
     let sign = if number.sign() == num_bigint::Sign::Minus {
         0xff
     } else {
         0
     };
-    out.extend(std::iter::repeat_n(sign, missing));
-    out.extend(written);
+    out.extend(std::iter::repeat_n(sign, padding));
+    out.extend(bytes);
     Ok(())
 }
 
@@ -357,10 +357,11 @@ fn encode_big_decimal(input: &Number, out: &mut Vec<u8>) -> Result<(), SchemaVio
     let places = places.bytes().take_while(u8::is_ascii_digit).count() as u32;
     let unscaled = |scale: u32| Decimal::parse(text)?.unscaled(scale);
     let mut scales = [places, places + 18, Decimal::DIGITS_MAX as u32].into_iter();
-    let found = scales.find_map(|scale| Some((scale, unscaled(scale)?.parse::<BigInt>().ok()?)));
+    let representable =
+        scales.find_map(|scale| Some((scale, unscaled(scale)?.parse::<BigInt>().ok()?)));
     let violation =
         || SchemaViolation::new(format!("has more than {} digits", Decimal::DIGITS_MAX));
-    let (scale, number) = found.ok_or_else(violation)?;
+    let (scale, number) = representable.ok_or_else(violation)?;
     let mut inner = Vec::new();
     write_bytes(&number.to_signed_bytes_be(), &mut inner);
     write_long(i64::from(scale), &mut inner);
@@ -374,7 +375,7 @@ fn encode_string(
     value: &Value,
     out: &mut Vec<u8>,
 ) -> Result<(), SchemaViolation> {
-    let invalid = |what: &str| SchemaViolation::new(format!("is not a valid {what}"));
+    let invalid = |expected: &str| SchemaViolation::new(format!("is not a valid {expected}"));
     let binary = || {
         BASE64_STANDARD
             .decode(input)

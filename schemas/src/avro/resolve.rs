@@ -9,16 +9,16 @@ use crate::BreakingChange;
 /// Returns the changes that prevent the reader schema from reading data produced with the writer
 /// schema.
 pub(super) fn breaking_changes(
-    own: (&AvroTypeArena, AvroTypeId),
+    reader: (&AvroTypeArena, AvroTypeId),
     writer: (&AvroTypeArena, AvroTypeId),
 ) -> Vec<BreakingChange> {
     let mut checker = AvroCompatibilityChecker {
-        reader: own.0,
+        reader: reader.0,
         writer: writer.0,
         seen: HashSet::new(),
         changes: Vec::new(),
     };
-    checker.compare(own.1, writer.1, "");
+    checker.compare(reader.1, writer.1, "");
     checker.changes
 }
 
@@ -101,9 +101,16 @@ impl AvroCompatibilityChecker<'_> {
                 format!("{path}.{}", field.name)
             };
             let mut names = std::iter::once(&field.name).chain(&field.aliases);
-            let found = names.find_map(|name| writer.fields.iter().find(|one| one.name == *name));
-            match found {
-                Some(found) => self.compare(field.type_id, found.type_id, &field_path),
+            let writer_field = names.find_map(|name| {
+                writer
+                    .fields
+                    .iter()
+                    .find(|candidate| candidate.name == *name)
+            });
+            match writer_field {
+                Some(writer_field) => {
+                    self.compare(field.type_id, writer_field.type_id, &field_path);
+                }
                 None if field.default.is_none() => {
                     self.report(
                         &field_path,
@@ -135,13 +142,13 @@ fn is_readable(reader: &AvroType, writer: &AvroType) -> bool {
                 precision, scale, ..
             },
             AvroType::Decimal {
-                precision: digits,
-                scale: places,
+                precision: writer_precision,
+                scale: writer_scale,
                 ..
             },
-        ) => scale == places && precision >= digits,
-        (AvroType::Fixed(reader, size), AvroType::Fixed(writer, bytes)) => {
-            size == bytes && reader.matches_writer(writer)
+        ) => scale == writer_scale && precision >= writer_precision,
+        (AvroType::Fixed(reader, size), AvroType::Fixed(writer, writer_size)) => {
+            size == writer_size && reader.matches_writer(writer)
         }
         (AvroType::Time(reader), AvroType::Time(writer))
         | (AvroType::Timestamp(reader), AvroType::Timestamp(writer))

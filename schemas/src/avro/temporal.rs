@@ -71,18 +71,18 @@ pub(super) fn parse_duration(text: &str) -> Option<[u32; 3]> {
     let months = i64::from(span.get_years()) * 12 + i64::from(span.get_months());
     let days = i64::from(span.get_weeks()) * 7 + i64::from(span.get_days());
     let seconds = i64::from(span.get_hours()) * 3600 + span.get_minutes() * 60 + span.get_seconds();
-    let micros = span.get_microseconds() * 1000 + span.get_nanoseconds();
+    let nanos = span.get_microseconds() * 1000 + span.get_nanoseconds();
     let millis = seconds
         .checked_mul(1000)?
         .checked_add(span.get_milliseconds())?;
-    if micros % 1_000_000 != 0 {
+    if nanos % 1_000_000 != 0 {
         return None;
     }
     let number = |number: i64| u32::try_from(number).ok();
     Some([
         number(months)?,
         number(days)?,
-        number(millis + micros / 1_000_000)?,
+        number(millis + nanos / 1_000_000)?,
     ])
 }
 

@@ -1,4 +1,4 @@
-use apache_avro::{reader::datum::GenericDatumReader, types::Value as Written};
+use apache_avro::{reader::datum::GenericDatumReader, types::Value as AvroValue};
 use serde_json::{Value, json};
 
 use super::CompiledAvroSchema;
@@ -17,7 +17,7 @@ fn parse_json(text: &str) -> Value {
 }
 
 /// Encodes `document` with our encoder and decodes it with the `apache_avro` crate.
-fn decode_with_apache_avro(avro_schema: &Value, document: &Value) -> Written {
+fn decode_with_apache_avro(avro_schema: &Value, document: &Value) -> AvroValue {
     let mut data = Vec::new();
     let codec = CompiledAvroSchema::compile(&definition(avro_schema)).unwrap();
     let result = codec.encode(document, &mut data);
@@ -25,9 +25,9 @@ fn decode_with_apache_avro(avro_schema: &Value, document: &Value) -> Written {
     let schema = apache_avro::Schema::parse(avro_schema.clone()).unwrap();
     let reader = GenericDatumReader::builder(&schema).build().unwrap();
     let mut rest = &data[..];
-    let read = reader.read_value(&mut rest);
+    let decoded = reader.read_value(&mut rest);
     assert!(rest.is_empty());
-    read.unwrap_or_else(|error| panic!("{avro_schema} {document}: {error}"))
+    decoded.unwrap_or_else(|error| panic!("{avro_schema} {document}: {error}"))
 }
 
 #[test]
@@ -40,60 +40,60 @@ fn apache_avro_decodes_our_encoding() {
         {"name": "next", "type": ["null", "R"], "default": null},
     ]});
     let document = json!({"a": -5, "b": 7, "d": {"k": true}, "next": {"a": 1, "b": "text"}});
-    let union = |index, value| Written::Union(index, Box::new(value));
-    let text = |text: &str| Written::String(text.into());
-    let end = union(0, Written::Null);
-    let inner = Written::Record(vec![
-        ("a".into(), Written::Int(1)),
+    let union = |index, value| AvroValue::Union(index, Box::new(value));
+    let text = |text: &str| AvroValue::String(text.into());
+    let end = union(0, AvroValue::Null);
+    let inner = AvroValue::Record(vec![
+        ("a".into(), AvroValue::Int(1)),
         ("b".into(), union(3, text("text"))),
-        ("c".into(), Written::Array(vec![text("x")])),
-        ("d".into(), Written::Map([].into())),
+        ("c".into(), AvroValue::Array(vec![text("x")])),
+        ("d".into(), AvroValue::Map([].into())),
         ("next".into(), end),
     ]);
-    let expected = Written::Record(vec![
-        ("a".into(), Written::Int(-5)),
-        ("b".into(), union(2, Written::Long(7))),
-        ("c".into(), Written::Array(vec![text("x")])),
+    let expected = AvroValue::Record(vec![
+        ("a".into(), AvroValue::Int(-5)),
+        ("b".into(), union(2, AvroValue::Long(7))),
+        ("c".into(), AvroValue::Array(vec![text("x")])),
         (
             "d".into(),
-            Written::Map([("k".to_owned(), Written::Boolean(true))].into()),
+            AvroValue::Map([("k".to_owned(), AvroValue::Boolean(true))].into()),
         ),
         ("next".into(), union(1, inner)),
     ]);
     assert_eq!(decode_with_apache_avro(&record, &document), expected);
     for (avro_schema, document, expected) in [
-        (json!("long"), parse_json("1.0e3"), Written::Long(1000)),
-        (json!("double"), parse_json("1.50"), Written::Double(1.5)),
-        (json!("float"), parse_json("0.1"), Written::Float(0.1)),
+        (json!("long"), parse_json("1.0e3"), AvroValue::Long(1000)),
+        (json!("double"), parse_json("1.50"), AvroValue::Double(1.5)),
+        (json!("float"), parse_json("0.1"), AvroValue::Float(0.1)),
         (
             json!("double"),
             json!("-Infinity"),
-            Written::Double(f64::NEG_INFINITY),
+            AvroValue::Double(f64::NEG_INFINITY),
         ),
         (
             json!("bytes"),
             json!("AAH/"),
-            Written::Bytes(vec![0, 1, 255]),
+            AvroValue::Bytes(vec![0, 1, 255]),
         ),
         (
             json!({"type": "int", "logicalType": "date"}),
             json!("1969-12-31"),
-            Written::Date(-1),
+            AvroValue::Date(-1),
         ),
         (
             json!({"type": "int", "logicalType": "time-millis"}),
             json!("00:00:01.5"),
-            Written::TimeMillis(1500),
+            AvroValue::TimeMillis(1500),
         ),
         (
             json!({"type": "long", "logicalType": "timestamp-micros"}),
             json!("1970-01-01T01:00:00+01:00"),
-            Written::TimestampMicros(0),
+            AvroValue::TimestampMicros(0),
         ),
         (
             json!({"type": "long", "logicalType": "local-timestamp-millis"}),
             json!("1970-01-01T00:00:01"),
-            Written::LocalTimestampMillis(1000),
+            AvroValue::LocalTimestampMillis(1000),
         ),
     ] {
         assert_eq!(
@@ -124,16 +124,16 @@ fn decimals_preserve_precision() {
         ),
         (Some(4), "-0.01", vec![0xff; 4]),
     ] {
-        let Written::Decimal(read) =
+        let AvroValue::Decimal(decoded) =
             decode_with_apache_avro(&decimal_schema(size), &parse_json(text))
         else {
             panic!("{text}")
         };
-        let read: Vec<u8> = (&read).try_into().unwrap();
+        let decoded: Vec<u8> = (&decoded).try_into().unwrap();
         if text.len() < 10 {
-            assert_eq!(read, unscaled, "{text}");
+            assert_eq!(decoded, unscaled, "{text}");
         } else {
-            let digits = num_bigint::BigInt::from_signed_bytes_be(&read).to_string();
+            let digits = num_bigint::BigInt::from_signed_bytes_be(&decoded).to_string();
             assert_eq!(digits, text.replace('.', ""));
         }
     }
@@ -208,7 +208,7 @@ fn union_selects_lossless_branch() {
         // Avro's own JSON encoding of a union.
         (json!(["int", "string"]), json!({"string": "a"}), 1),
     ] {
-        let Written::Union(index, _) = decode_with_apache_avro(&avro_schema, &document) else {
+        let AvroValue::Union(index, _) = decode_with_apache_avro(&avro_schema, &document) else {
             panic!("{avro_schema}")
         };
         assert_eq!(index, branch, "{avro_schema} {document}");
@@ -342,9 +342,9 @@ fn old_data_resolves_with_aliases_defaults_and_new_scale() {
     let data = old
         .encode(&parse_json(r#"{"mail":"a@b","gone":1,"total":1.23,"n":7}"#))
         .unwrap();
-    let read = new.decode_written(&old, &data).unwrap();
+    let decoded = new.decode_written(&old, &data).unwrap();
     assert_eq!(
-        read.to_string(),
+        decoded.to_string(),
         r#"{"email":"a@b","total":1.2300,"n":7,"more":"/w=="}"#
     );
     let strict =

@@ -43,8 +43,8 @@ fn compare(
     writer: &CompiledJsonSchema,
 ) -> Result<(Containment, Option<String>), CanonicalizationError> {
     let (reader, writer) = (canonical(reader)?, canonical(writer)?);
-    let contained = reader.covers(&writer)?;
-    let uncovered = (contained == Containment::No).then(|| writer.subtract(&reader));
+    let containment = reader.covers(&writer)?;
+    let uncovered = (containment == Containment::No).then(|| writer.subtract(&reader));
     let uncovered = uncovered.and_then(Result::ok).map(|uncovered| {
         let mut schema = uncovered.to_json_schema();
         if let Some(schema) = schema.as_object_mut() {
@@ -52,7 +52,7 @@ fn compare(
         }
         format!("`{}`", excerpt(&schema.to_string()))
     });
-    Ok((contained, uncovered))
+    Ok((containment, uncovered))
 }
 
 fn canonical(schema: &CompiledJsonSchema) -> Result<CanonicalSchema, CanonicalizationError> {
@@ -78,7 +78,7 @@ fn with_recursion_markers(document: &Value) -> Value {
 
 fn mark_root_references(value: &mut Value) {
     match value {
-        Value::Object(fields) if fields.get("$ref").is_some_and(|to| to == "#") => {
+        Value::Object(fields) if fields.get("$ref").is_some_and(|target| target == "#") => {
             *value = json!({"const": {"#": "the whole document"}});
         }
         Value::Object(fields) => fields.values_mut().for_each(mark_root_references),

@@ -105,7 +105,7 @@ fn references_resolve_from_definition_and_are_never_fetched() {
 
 #[test]
 fn invalid_schema_error_reports_location() {
-    for (text, part) in [
+    for (text, fragment) in [
         ("{\"type\": ", "line 1"),
         ("{\"type\": \"text\"}", "`/type`"),
         (
@@ -115,7 +115,7 @@ fn invalid_schema_error_reports_location() {
         ("[]", ""),
     ] {
         let error = Schema::compile(&SchemaDefinition::new(SchemaKind::Json, text)).unwrap_err();
-        assert!(error.message.contains(part), "{error}");
+        assert!(error.message.contains(fragment), "{error}");
     }
 }
 

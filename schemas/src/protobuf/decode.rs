@@ -19,14 +19,14 @@ pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, 
         return Err(SchemaViolation::new("is too deeply nested to decode"));
     }
     if message.descriptor().package_name() == "google.protobuf" {
-        return well_known(message);
+        return decode_well_known(message);
     }
     let mut fields = Map::new();
     for descriptor in message.descriptor().fields() {
         if descriptor.supports_presence() && !message.has_field(&descriptor) {
             continue;
         }
-        let value = field(&descriptor, &message.get_field(&descriptor), depth);
+        let value = decode_field(&descriptor, &message.get_field(&descriptor), depth);
         let value = value.map_err(|violation| violation.within(descriptor.name()))?;
         fields.insert(descriptor.json_name().to_owned(), value);
     }
@@ -45,7 +45,7 @@ pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, 
 
 /// Converts well-known types, which have their own JSON mappings: timestamps, durations and
 /// wrappers.
-fn well_known(message: &DynamicMessage) -> Result<Value, SchemaViolation> {
+fn decode_well_known(message: &DynamicMessage) -> Result<Value, SchemaViolation> {
     let json = serde_json::to_value(message);
     json.map_err(|_| {
         SchemaViolation::new(format!(
@@ -55,7 +55,7 @@ fn well_known(message: &DynamicMessage) -> Result<Value, SchemaViolation> {
     })
 }
 
-fn field(
+fn decode_field(
     descriptor: &FieldDescriptor,
     value: &Field,
     depth: usize,

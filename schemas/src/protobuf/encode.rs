@@ -33,7 +33,7 @@ pub(super) fn message(
         return Err(SchemaViolation::new("is too deeply nested to validate"));
     }
     if descriptor.package_name() == "google.protobuf" {
-        return well_known(descriptor, document);
+        return encode_well_known(descriptor, document);
     }
     let Value::Object(fields) = document else {
         return Err(SchemaViolation::type_mismatch(document, "an object"));
@@ -51,17 +51,22 @@ pub(super) fn message(
             }
             continue;
         }
-        let found = descriptor.get_field_by_json_name(name);
-        let Some(field) = found.or_else(|| descriptor.get_field_by_name(name)) else {
+        let by_json_name = descriptor.get_field_by_json_name(name);
+        let Some(field) = by_json_name.or_else(|| descriptor.get_field_by_name(name)) else {
             let reason = format!("has the field `{name}`, which is not in the schema");
             return Err(SchemaViolation::new(reason));
         };
         if value.is_null() && !accepts_null(&field) {
             continue;
         }
-        if let Some(other) = field.containing_oneof().filter(|one| !one.is_synthetic()) {
-            let mut others = other.fields().filter(|one| one.number() != field.number());
-            if let Some(other) = others.find(|other| message.has_field(other)) {
+        if let Some(other) = field
+            .containing_oneof()
+            .filter(|candidate| !candidate.is_synthetic())
+        {
+            let mut siblings = other
+                .fields()
+                .filter(|candidate| candidate.number() != field.number());
+            if let Some(other) = siblings.find(|other| message.has_field(other)) {
                 let reason = format!(
                     "sets both `{}` and `{name}`, which belong to the same `oneof`",
                     other.name()
@@ -70,9 +75,9 @@ pub(super) fn message(
             }
         }
         let value =
-            self::field(&field, value, depth).map_err(|violation| violation.within(name))?;
-        let set = message.try_set_field(&field, value);
-        set.map_err(|error| SchemaViolation::new(error.to_string()).within(name))?;
+            self::encode_field(&field, value, depth).map_err(|violation| violation.within(name))?;
+        let result = message.try_set_field(&field, value);
+        result.map_err(|error| SchemaViolation::new(error.to_string()).within(name))?;
     }
     let mut required = descriptor.fields().filter(FieldDescriptor::is_required);
     match required.find(|field| !message.has_field(field)) {
@@ -96,7 +101,7 @@ fn accepts_null(field: &FieldDescriptor) -> bool {
 
 /// Converts well-known types, which have their own JSON mappings: timestamps, durations and
 /// wrappers.
-fn well_known(
+fn encode_well_known(
     descriptor: &MessageDescriptor,
     document: &Value,
 ) -> Result<DynamicMessage, SchemaViolation> {
@@ -132,7 +137,7 @@ fn normalize_numbers(value: &Value) -> Result<Value, SchemaViolation> {
     })
 }
 
-fn field(
+fn encode_field(
     descriptor: &FieldDescriptor,
     value: &Value,
     depth: usize,

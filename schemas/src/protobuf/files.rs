@@ -9,7 +9,7 @@ use protox::{
 use crate::{InvalidSchemaError, ReferencedSchema};
 
 /// File name given to the schema itself, alongside its imports.
-const OWN: &str = "schema.proto";
+const MAIN_FILE: &str = "schema.proto";
 
 struct InMemoryFileResolver {
     text: String,
@@ -18,15 +18,15 @@ struct InMemoryFileResolver {
 
 impl FileResolver for InMemoryFileResolver {
     fn open_file(&self, name: &str) -> Result<File, Error> {
-        if name == OWN {
+        if name == MAIN_FILE {
             return File::from_source(name, &self.text);
         }
-        let found = self
+        let referenced = self
             .references
             .iter()
             .find(|reference| reference.name == name);
-        let found = found.ok_or_else(|| Error::file_not_found(name))?;
-        File::from_source(name, &found.text)
+        let referenced = referenced.ok_or_else(|| Error::file_not_found(name))?;
+        File::from_source(name, &referenced.text)
     }
 }
 
@@ -43,11 +43,11 @@ pub(super) fn compile(
     });
     files.add(GoogleFileResolver::new());
     let mut compiler = Compiler::with_file_resolver(files);
-    if let Err(error) = compiler.include_imports(true).open_file(OWN) {
+    if let Err(error) = compiler.include_imports(true).open_file(MAIN_FILE) {
         return Err(InvalidSchemaError::new(describe_error(&error)));
     }
     let pool = compiler.descriptor_pool();
-    let file = pool.get_file_by_name(OWN);
+    let file = pool.get_file_by_name(MAIN_FILE);
     let file = file.ok_or_else(|| InvalidSchemaError::new("is empty"))?;
     Ok((pool, file))
 }
@@ -57,7 +57,7 @@ fn describe_error(error: &Error) -> String {
     // The debug output starts with the file name, line and column, if known.
     let debug_text = format!("{error:?}");
     let location = debug_text
-        .strip_prefix(OWN)
+        .strip_prefix(MAIN_FILE)
         .and_then(|rest| rest.strip_prefix(':'));
     let located = location.and_then(|rest| {
         let (line, rest) = rest.split_once(':')?;

@@ -42,7 +42,7 @@ pub(super) fn charge(
     depth: usize,
     budget: &mut DecodeBudget,
 ) -> Result<(), SchemaViolation> {
-    match message(Some(descriptor), &mut data, depth, budget) {
+    match measure_message(Some(descriptor), &mut data, depth, budget) {
         Ok(()) if data.is_empty() => Ok(()),
         Err(MeasureError::Limit(violation)) => Err(violation),
         Ok(()) | Err(MeasureError::Malformed) => Err(malformed(descriptor)),
@@ -68,14 +68,14 @@ pub(super) fn charge_any(
         let name = url
             .as_ref()
             .and_then(|url| url.as_str()?.rsplit('/').next());
-        let compressed = name.and_then(|name| descriptor.parent_pool().get_message_by_name(name));
+        let packed_type = name.and_then(|name| descriptor.parent_pool().get_message_by_name(name));
         // An unknown type is reported later, when the message is converted to JSON.
-        let Some((compressed, data)) =
-            compressed.zip(data.as_ref().and_then(|data| data.as_bytes()))
+        let Some((packed_type, data)) =
+            packed_type.zip(data.as_ref().and_then(|data| data.as_bytes()))
         else {
             return Ok(());
         };
-        let content = decode_within(&compressed, data, depth + 1, budget)?;
+        let content = decode_within(&packed_type, data, depth + 1, budget)?;
         return charge_any(&content, depth + 1, budget);
     }
     let fields = message.fields().map(|(_, value)| value);
@@ -113,7 +113,7 @@ impl From<SchemaViolation> for MeasureError {
 }
 
 /// Measures fields up to the end of the data or of a group. An unknown group has no descriptor.
-fn message(
+fn measure_message(
     descriptor: Option<&MessageDescriptor>,
     data: &mut &[u8],
     depth: usize,
@@ -136,12 +136,13 @@ fn message(
         let (kind, name_bytes) = descriptor.map_or((None, 0), |of| field_info(of, number));
         budget.charge(name_bytes)?;
         has_message |= matches!(kind, Some(Kind::Message(_)));
-        value(kind.as_ref(), wire_type, data, depth, budget)?;
+        measure_value(kind.as_ref(), wire_type, data, depth, budget)?;
     }
     // A map entry without a value decodes to a message with all of its defaults.
     let entry = descriptor.filter(|descriptor| !has_message && descriptor.is_map_entry());
-    if let Some(Kind::Message(absent)) = entry.map(|entry| entry.map_entry_value_field().kind()) {
-        charge_defaults(&absent, budget)?;
+    if let Some(Kind::Message(value_type)) = entry.map(|entry| entry.map_entry_value_field().kind())
+    {
+        charge_defaults(&value_type, budget)?;
     }
     Ok(())
 }
@@ -173,7 +174,7 @@ fn charge_defaults(
 }
 
 /// Measures one occurrence of a field.
-fn value(
+fn measure_value(
     kind: Option<&Kind>,
     wire_type: u64,
     data: &mut &[u8],
@@ -185,16 +186,18 @@ fn value(
         VARINT => return Ok(budget.charge(symbol_bytes(kind, varint(data)?))?),
         FIXED_64 => return take(data, 8).map(drop),
         FIXED_32 => return take(data, 4).map(drop),
-        GROUP_START => return message(kind.and_then(Kind::as_message), data, depth + 1, budget),
+        GROUP_START => {
+            return measure_message(kind.and_then(Kind::as_message), data, depth + 1, budget);
+        }
         DELIMITED => {
             let length = varint(data)?;
             take(data, length)?
         }
         _ => return Err(MeasureError::Malformed),
     };
-    let compressed = match kind {
+    let packed_wire_type = match kind {
         Some(Kind::Message(nested)) => {
-            message(Some(nested), &mut content, depth + 1, budget)?;
+            measure_message(Some(nested), &mut content, depth + 1, budget)?;
             return content
                 .is_empty()
                 .then_some(())
@@ -206,7 +209,7 @@ fn value(
         Some(_) => VARINT,
     };
     while !content.is_empty() {
-        value(kind, compressed, &mut content, depth, budget)?;
+        measure_value(kind, packed_wire_type, &mut content, depth, budget)?;
     }
     Ok(())
 }

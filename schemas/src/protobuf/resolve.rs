@@ -10,11 +10,11 @@ use crate::BreakingChange;
 /// Returns the changes that prevent the reader version from reading data written with the writer
 /// version.
 pub(super) fn breaking_changes(
-    own: &MessageDescriptor,
+    reader: &MessageDescriptor,
     writer: &MessageDescriptor,
 ) -> Vec<BreakingChange> {
     let mut checker = ProtobufCompatibilityChecker::default();
-    checker.compare(own, writer);
+    checker.compare(reader, writer);
     checker.changes
 }
 
@@ -34,7 +34,7 @@ impl ProtobufCompatibilityChecker {
         for field in reader.fields() {
             let path = format!("{}.{}", reader.name(), field.name());
             match writer.get_field(field.number()) {
-                Some(other) => self.compare_fields(&path, &field, &other),
+                Some(writer_field) => self.compare_fields(&path, &field, &writer_field),
                 None if field.is_required() => {
                     self.report(&path, "is required, but is not in the writer schema");
                 }
@@ -42,11 +42,11 @@ impl ProtobufCompatibilityChecker {
             }
         }
         for oneof in reader.oneofs().filter(|oneof| !oneof.is_synthetic()) {
-            let others = oneof
+            let writer_fields = oneof
                 .fields()
                 .filter_map(|field| writer.get_field(field.number()));
-            let outside_oneof = others.filter(|other| {
-                let containing = other.containing_oneof();
+            let outside_oneof = writer_fields.filter(|writer_field| {
+                let containing = writer_field.containing_oneof();
                 containing.is_none_or(|containing| {
                     containing.is_synthetic() || containing.name() != oneof.name()
                 })

@@ -118,7 +118,7 @@ fn imports_resolve_from_definition() {
     assert_eq!(order.find_violation(&json!({"price": {"units": 5}})), None);
     let other = Schema::compile(&with_imports.clone().with_message("Other")).unwrap();
     assert_eq!(other.find_violation(&json!({"a": 5})), None);
-    for (definition, part) in [
+    for (definition, fragment) in [
         (proto(text), "money.proto"),
         (with_imports.with_message("Nobody"), "`Order`, `Other`"),
         (proto("message A {\n  strin a = 1;\n}"), "line 3"),
@@ -127,7 +127,7 @@ fn imports_resolve_from_definition() {
         (proto(&"// much\n".repeat(1 << 18)), "the limit of 512"),
     ] {
         let error = Schema::compile(&definition).unwrap_err();
-        assert!(error.message.contains(part), "{part}: {error}");
+        assert!(error.message.contains(fragment), "{fragment}: {error}");
     }
 }
 

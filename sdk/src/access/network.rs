@@ -157,8 +157,8 @@ mod tests {
             ),
         ] {
             for address in addresses.split(' ') {
-                let found = AddressClass::of(address.parse().unwrap());
-                assert_eq!(found, class, "{address}");
+                let actual = AddressClass::of(address.parse().unwrap());
+                assert_eq!(actual, class, "{address}");
             }
         }
         let name = AddressClass::of_name("Metadata.Google.Internal.");

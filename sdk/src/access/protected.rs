@@ -152,7 +152,8 @@ impl ProtectedResources {
             let target = fs::read_link(&path).unwrap_or_default();
             return !target.to_string_lossy().starts_with("pipe:");
         }
-        let in_layout = |layout: DataLayout| path.ancestors().any(|part| layout.contains(part));
+        let in_layout =
+            |layout: DataLayout| path.ancestors().any(|ancestor| layout.contains(ancestor));
         if self.layout.is_some_and(in_layout) {
             return true;
         }
@@ -172,10 +173,10 @@ impl ProtectedPath {
         match self.scope {
             PathScope::ReadOnly if access == FileAccess::Read => false,
             PathScope::Exact | PathScope::ReadOnly => {
-                contains(&self.path) || path.ancestors().any(|part| self.is_named(part))
+                contains(&self.path) || path.ancestors().any(|ancestor| self.is_named(ancestor))
             }
             PathScope::WithSidecars => {
-                let matches = |part| self.is_named(part) || self.has_sidecar(part);
+                let matches = |ancestor| self.is_named(ancestor) || self.has_sidecar(ancestor);
                 contains(&self.path) || path.ancestors().any(matches)
             }
             PathScope::Extensions(extensions) => {
@@ -183,8 +184,8 @@ impl ProtectedPath {
                     let extension = file.extension().and_then(OsStr::to_str);
                     extension.is_some_and(|extension| extensions.contains(&extension))
                 };
-                if path.ancestors().any(|part| {
-                    matches(part) && part.parent() == Some(real_path(&self.path).as_path())
+                if path.ancestors().any(|ancestor| {
+                    matches(ancestor) && ancestor.parent() == Some(real_path(&self.path).as_path())
                 }) {
                     return true;
                 }
@@ -263,23 +264,23 @@ mod tests {
     #[test]
     fn i10_protected_files_are_recognized_under_every_name() {
         let directory = tempfile::tempdir().unwrap();
-        let at = |name: &str| directory.path().join(name);
+        let path_of = |name: &str| directory.path().join(name);
         for name in ["data/log", "workflows", "mounted"] {
-            fs::create_dir_all(at(name)).unwrap();
+            fs::create_dir_all(path_of(name)).unwrap();
         }
         for name in ["data/store.key", "cert.pem", "mounted/a.yaml"] {
-            fs::write(at(name), "x").unwrap();
+            fs::write(path_of(name), "x").unwrap();
         }
-        symlink("data", at("alias")).unwrap();
-        symlink("data/log/new", at("dangling")).unwrap();
-        symlink("../mounted/a.yaml", at("workflows/a.yaml")).unwrap();
-        fs::hard_link(at("data/store.key"), at("hard")).unwrap();
+        symlink("data", path_of("alias")).unwrap();
+        symlink("data/log/new", path_of("dangling")).unwrap();
+        symlink("../mounted/a.yaml", path_of("workflows/a.yaml")).unwrap();
+        fs::hard_link(path_of("data/store.key"), path_of("hard")).unwrap();
         let mut protected = ProtectedResources::default();
-        protected.add_path(at("data/log"));
-        protected.add_path(at("hermod.toml"));
-        protected.add_path_with_sidecars(at("data/store.key"));
-        protected.add_read_only_path(at("cert.pem"));
-        protected.add_files_in(at("workflows"), &["yaml"]);
+        protected.add_path(path_of("data/log"));
+        protected.add_path(path_of("hermod.toml"));
+        protected.add_path_with_sidecars(path_of("data/store.key"));
+        protected.add_read_only_path(path_of("cert.pem"));
+        protected.add_files_in(path_of("workflows"), &["yaml"]);
         for name in [
             "data/store.key",
             "data/store.key.new",
@@ -297,7 +298,10 @@ mod tests {
             "/proc/thread-self/mem",
         ] {
             for access in [Read, Write] {
-                assert!(protected.covers(&at(name), access), "{name}, {access:?}");
+                assert!(
+                    protected.covers(&path_of(name), access),
+                    "{name}, {access:?}"
+                );
             }
         }
         for name in [
@@ -309,9 +313,9 @@ mod tests {
             "workflows/out/a.yaml",
             "/proc/meminfo",
         ] {
-            assert!(!protected.covers(&at(name), Write), "{name}");
+            assert!(!protected.covers(&path_of(name), Write), "{name}");
         }
-        assert!(!protected.covers(&at("cert.pem"), Read));
-        assert!(protected.covers(&at("cert.pem"), Write));
+        assert!(!protected.covers(&path_of("cert.pem"), Read));
+        assert!(protected.covers(&path_of("cert.pem"), Write));
     }
 }

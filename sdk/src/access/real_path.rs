@@ -72,17 +72,17 @@ mod tests {
         symlink("a/b", root.join("link")).unwrap();
         symlink(root.join("a/missing"), root.join("dangling")).unwrap();
         symlink("loop", root.join("loop")).unwrap();
-        for (given, expected) in [
+        for (input, expected) in [
             ("a/./b/../x", "a/x"),
             ("link/../x", "a/x"),
             ("dangling", "a/missing"),
             ("missing/../link/x", "a/b/x"),
             ("loop", "loop"),
         ] {
-            assert_eq!(real_path(&root.join(given)), root.join(expected), "{given}");
+            assert_eq!(real_path(&root.join(input)), root.join(expected), "{input}");
         }
-        let here = std::env::current_dir().unwrap().canonicalize().unwrap();
-        assert_eq!(real_path(Path::new("x")), here.join("x"));
-        assert_eq!(real_path(Path::new("/proc/self/cwd/x")), here.join("x"));
+        let cwd = std::env::current_dir().unwrap().canonicalize().unwrap();
+        assert_eq!(real_path(Path::new("x")), cwd.join("x"));
+        assert_eq!(real_path(Path::new("/proc/self/cwd/x")), cwd.join("x"));
     }
 }

@@ -55,23 +55,23 @@ impl ResourceUse {
 ///
 /// `pointer` is the location of `value` in its document.
 pub fn embedded_resources(value: &Value, pointer: &str) -> Vec<ResourceUse> {
-    let mut found = Vec::new();
-    collect(value, pointer, &mut found);
-    found
+    let mut resources = Vec::new();
+    collect(value, pointer, &mut resources);
+    resources
 }
 
-fn collect(value: &Value, pointer: &str, found: &mut Vec<ResourceUse>) {
+fn collect(value: &Value, pointer: &str, resources: &mut Vec<ResourceUse>) {
     match value {
         Value::String(text) => {
             let resource = SecretReference::parse(text).map(|reference| match reference {
                 SecretReference::Variable(name) => ExternalResource::Variable(name.to_owned()),
                 SecretReference::File(path) => ExternalResource::SecretFile(path.into()),
             });
-            found.extend(resource.map(|resource| ResourceUse::new(pointer, resource)));
+            resources.extend(resource.map(|resource| ResourceUse::new(pointer, resource)));
         }
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                collect(item, &format!("{pointer}/{index}"), found);
+                collect(item, &format!("{pointer}/{index}"), resources);
             }
         }
         Value::Object(members) => {
@@ -81,9 +81,9 @@ fn collect(value: &Value, pointer: &str, found: &mut Vec<ResourceUse>) {
                 if matches!(name.as_str(), "decode" | "encode")
                     && let Some(address) = registry_address(member)
                 {
-                    found.push(ResourceUse::new(format!("{pointer}/url"), address));
+                    resources.push(ResourceUse::new(format!("{pointer}/url"), address));
                 }
-                collect(member, &pointer, found);
+                collect(member, &pointer, resources);
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}

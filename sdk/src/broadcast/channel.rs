@@ -19,8 +19,9 @@ const RETENTION_AFTER_CLOSE: Duration = Duration::from_mins(10);
 /// How long a subscriber still counts as connected between two reads.
 const READER_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Number of buffers to remember. A sink typically alternates between one or two.
-const BUFFERS: usize = 8;
+/// Number of workflow buffers whose fingerprint is remembered. A sink typically alternates between
+/// one or two.
+const BUFFERS_MAX: usize = 8;
 
 /// The shared state of a broadcast stream.
 pub(super) struct BroadcastChannel {
@@ -72,15 +73,15 @@ impl Drop for SubscriberGuard<'_> {
 
 impl BroadcastChannel {
     /// Creates a channel without a publisher.
-    pub(super) fn new(offer: &BroadcastOptions) -> Self {
+    pub(super) fn new(options: &BroadcastOptions) -> Self {
         let state = BroadcastChannelState {
             publisher: (Text::new(), Text::new()),
             open_handles: 0,
             closed_at: Instant::now(),
-            authorizer: Arc::clone(&offer.admits),
+            authorizer: Arc::clone(&options.admits),
             origins: Vec::new(),
             buffers: VecDeque::new(),
-            ring: EventRing::new(offer.messages_max, offer.bytes_max),
+            ring: EventRing::new(options.messages_max, options.bytes_max),
         };
         Self {
             state: Mutex::new(state),
@@ -96,7 +97,7 @@ impl BroadcastChannel {
     /// Registers a sink as the publisher, unless a different sink already is.
     pub(super) fn join(
         &self,
-        offer: &BroadcastOptions,
+        options: &BroadcastOptions,
         cx: &SinkContext,
     ) -> Result<(), ConnectorError> {
         let mut state = self.lock();
@@ -105,7 +106,7 @@ impl BroadcastChannel {
             let (workflow, sink) = &state.publisher;
             let message = format!(
                 "the stream `{}` is already published by sink `{sink}` of workflow `{workflow}`",
-                offer.name
+                options.name
             );
             return Err(ConnectorError::new(ErrorKind::Unavailable, message)
                 .with_remedy("give each sink a unique `stream`"));
@@ -115,18 +116,20 @@ impl BroadcastChannel {
             // Another node may have published events in the meantime, so the retained events may be
             // stale.
             if state.open_handles == 0 {
-                state.ring = EventRing::new(offer.messages_max, offer.bytes_max);
+                state.ring = EventRing::new(options.messages_max, options.bytes_max);
             }
             state.buffers.push_back(buffer);
-            if state.buffers.len() > BUFFERS {
+            if state.buffers.len() > BUFFERS_MAX {
                 state.buffers.pop_front();
             }
         }
-        state.ring.set_limits(offer.messages_max, offer.bytes_max);
+        state
+            .ring
+            .set_limits(options.messages_max, options.bytes_max);
         state.open_handles += 1;
         state.publisher = publisher;
-        state.authorizer = Arc::clone(&offer.admits);
-        state.origins.clone_from(&offer.origins);
+        state.authorizer = Arc::clone(&options.admits);
+        state.origins.clone_from(&options.origins);
         drop(state);
         self.changes.send_replace(());
         Ok(())
@@ -141,13 +144,13 @@ impl BroadcastChannel {
         self.changes.send_replace(());
     }
 
-    pub(super) fn is_offered(&self) -> bool {
+    pub(super) fn has_publisher(&self) -> bool {
         self.lock().open_handles > 0
     }
 
     /// Returns whether the same sink of the same workflow is publishing the stream, as the
     /// workflow's owner.
-    pub(super) fn is_offered_by(&self, cx: &SinkContext) -> bool {
+    pub(super) fn is_published_by(&self, cx: &SinkContext) -> bool {
         let state = self.lock();
         state.open_handles > 0 && state.publisher.0 == cx.workflow && state.publisher.1 == cx.sink
     }
@@ -184,20 +187,20 @@ impl BroadcastChannel {
 
     pub(super) async fn next(&self, after: Option<&str>) -> ReceivedEvents {
         self.readers.send_modify(|readers| readers.waiting += 1);
-        let _listening = SubscriberGuard(self);
+        let _subscriber = SubscriberGuard(self);
         let mut changes = self.changes.subscribe();
-        let mut was_offered = false;
+        let mut had_publisher = false;
         loop {
             changes.borrow_and_update();
             {
                 let state = self.lock();
                 let received = state.ring.read(after);
-                let has_closed = was_offered && state.open_handles == 0;
+                let has_closed = had_publisher && state.open_handles == 0;
                 let has_update = received.gap.is_some() || !received.events.is_empty();
                 if has_update || has_closed || after.is_none() {
                     return received;
                 }
-                was_offered = state.open_handles > 0;
+                had_publisher = state.open_handles > 0;
             }
             // The sender lives as long as `self`.
             if changes.changed().await.is_err() {

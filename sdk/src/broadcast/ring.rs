@@ -8,7 +8,7 @@ use std::{
 use super::{BroadcastEvent, EventId, ReceivedEvents};
 
 /// Maximum bytes of events returned per read. A larger event is returned on its own.
-const READ_BYTES: usize = 64 << 10;
+const READ_BYTES_MAX: usize = 64 << 10;
 
 /// Memory overhead of an event, in addition to its text.
 const OVERHEAD_BYTES: usize = 128;
@@ -21,7 +21,7 @@ pub(super) struct EventRing {
     events: VecDeque<BroadcastEvent>,
     bytes: usize,
     /// Index of the oldest event.
-    first: u64,
+    first_index: u64,
     /// Index of each event, by ID.
     indexes: HashMap<EventId, u64>,
     /// The position immediately before the oldest event, under every ID that a subscriber may have
@@ -39,7 +39,7 @@ impl EventRing {
             bytes_max,
             events: VecDeque::new(),
             bytes: 0,
-            first: 0,
+            first_index: 0,
             indexes: HashMap::new(),
             predecessors: vec![EventId::before(start, 0)],
         }
@@ -54,7 +54,8 @@ impl EventRing {
     /// Records where the first batch starts, so that a subscriber resuming from the preceding
     /// record sees no gap.
     pub(super) fn mark_start(&mut self, buffer: u64, first: u64) {
-        let is_fresh = self.first == 0 && self.events.is_empty() && self.predecessors.len() == 1;
+        let is_fresh =
+            self.first_index == 0 && self.events.is_empty() && self.predecessors.len() == 1;
         if let Some(last) = first.checked_sub(1).filter(|_| is_fresh) {
             self.predecessors.push(EventId::before(buffer, last));
         }
@@ -80,24 +81,24 @@ impl EventRing {
             };
             self.bytes -= size(&oldest);
             self.indexes.remove(&oldest.id);
-            self.first += 1;
+            self.first_index += 1;
             self.predecessors = vec![oldest.id];
         }
     }
 
     fn end(&self) -> u64 {
-        self.first + self.events.len() as u64
+        self.first_index + self.events.len() as u64
     }
 
     /// Returns the index of the event that follows `id`, or `None` if there may be a gap.
     fn index_after(&self, id: &EventId) -> Option<u64> {
-        let number = self.indexes.get(id).map(|number| number + 1);
+        let index = self.indexes.get(id).map(|index| index + 1);
         let is_before = || {
             self.predecessors
                 .iter()
-                .any(|before| before.has_same_position(id))
+                .any(|predecessor| predecessor.has_same_position(id))
         };
-        number.or_else(|| is_before().then_some(self.first))
+        index.or_else(|| is_before().then_some(self.first_index))
     }
 
     /// Returns the events after an ID, or the starting position for a new subscriber.
@@ -112,17 +113,17 @@ impl EventRing {
         };
         let resume_from = after.parse().ok();
         let resume_from = resume_from.and_then(|id| Some((id, self.index_after(&id)?)));
-        let (position, number) = resume_from.unwrap_or((self.predecessors[0], self.first));
+        let (position, index) = resume_from.unwrap_or((self.predecessors[0], self.first_index));
         let mut bytes = 0;
         let fits = |event: &&BroadcastEvent| {
             let is_first = bytes == 0;
             bytes += event.text.len().max(1);
-            is_first || bytes <= READ_BYTES
+            is_first || bytes <= READ_BYTES_MAX
         };
-        let from = (number - self.first) as usize;
+        let offset = (index - self.first_index) as usize;
         let events: Vec<_> = self
             .events
-            .range(from..)
+            .range(offset..)
             .take_while(fits)
             .cloned()
             .collect();
@@ -248,12 +249,18 @@ mod tests {
 
     #[test]
     fn event_ids_round_trip_and_reject_other_strings() {
-        let one = id("a", 7);
-        assert_eq!(one.to_string().parse(), Ok(one));
-        let same = one.to_string();
-        for text in ["", "7", "1-2-3", &format!("{same}-1"), &same.to_uppercase()] {
-            let is_itself = text == same;
-            assert_eq!(text.parse::<EventId>().is_ok(), is_itself, "{text}");
+        let event_id = id("a", 7);
+        assert_eq!(event_id.to_string().parse(), Ok(event_id));
+        let canonical = event_id.to_string();
+        for text in [
+            "",
+            "7",
+            "1-2-3",
+            &format!("{canonical}-1"),
+            &canonical.to_uppercase(),
+        ] {
+            let is_canonical = text == canonical;
+            assert_eq!(text.parse::<EventId>().is_ok(), is_canonical, "{text}");
         }
     }
 }

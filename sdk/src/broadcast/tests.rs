@@ -42,27 +42,29 @@ fn rejection_reason(offered: Result<BroadcastPublisher, ConnectorError>) -> Stri
 
 #[tokio::test]
 async fn stream_belongs_to_one_sink_and_conflict_names_owner() {
-    let hub = BroadcastRegistry::default();
-    let offer = || BroadcastOptions::new("orders");
-    let first = hub.offer(offer(), &context("a", "a/1")).unwrap();
-    let again = hub.offer(offer(), &context("a", "dead-letters/1")).unwrap();
-    let error = rejection_reason(hub.offer(offer(), &context("b", "b/1")));
+    let registry = BroadcastRegistry::default();
+    let options = || BroadcastOptions::new("orders");
+    let first = registry.offer(options(), &context("a", "a/1")).unwrap();
+    let second = registry
+        .offer(options(), &context("a", "dead-letters/1"))
+        .unwrap();
+    let error = rejection_reason(registry.offer(options(), &context("b", "b/1")));
     assert!(error.contains("sink `sink` of workflow `a`"), "{error}");
     drop(first);
-    assert!(hub.find("orders").is_some(), "another handle remains");
-    drop(again);
-    assert!(hub.find("orders").is_none() && hub.find_last("orders").is_some());
-    hub.offer(offer(), &context("b", "b/1")).unwrap();
+    assert!(registry.find("orders").is_some(), "another handle remains");
+    drop(second);
+    assert!(registry.find("orders").is_none() && registry.find_last("orders").is_some());
+    registry.offer(options(), &context("b", "b/1")).unwrap();
 }
 
 #[tokio::test]
 async fn reader_wakes_on_new_events_and_on_close() {
-    let hub = BroadcastRegistry::default();
-    let sink = hub
+    let registry = BroadcastRegistry::default();
+    let sink = registry
         .offer(BroadcastOptions::new("orders"), &context("a", "a/1"))
         .unwrap();
     assert!(!sink.has_reader());
-    let subscription = hub.find("orders").unwrap();
+    let subscription = registry.find("orders").unwrap();
     let position = subscription.next(None).await.place.to_string();
     let mut next = pin!(subscription.next(Some(&position)));
     assert!(matches!(poll_once(next.as_mut()), Poll::Pending));
@@ -83,14 +85,15 @@ fn poll_once<F: Future>(future: std::pin::Pin<&mut F>) -> Poll<F::Output> {
 
 #[tokio::test]
 async fn retained_events_survive_sink_reopen_but_not_owner_change() {
-    let hub = BroadcastRegistry::default();
+    let registry = BroadcastRegistry::default();
     let open = |stream| {
-        hub.offer(BroadcastOptions::new("orders"), &context("a", stream))
+        registry
+            .offer(BroadcastOptions::new("orders"), &context("a", stream))
             .unwrap()
     };
     let sink = open("a/1");
     publish(&sink, "a/1", 0).unwrap();
-    let subscription = hub.find("orders").unwrap();
+    let subscription = registry.find("orders").unwrap();
     let first = subscription.next(None).await.place.to_string();
     publish(&sink, "a/1", 1).unwrap();
     drop(sink);
@@ -106,12 +109,12 @@ async fn retained_events_survive_sink_reopen_but_not_owner_change() {
 
 #[test]
 fn i3_orphaned_backlog_is_published_only_on_owner_node() {
-    let hub = BroadcastRegistry::default();
-    let offer = || BroadcastOptions::new("orders");
-    let error = rejection_reason(hub.offer(offer(), &draining_context("a")));
+    let registry = BroadcastRegistry::default();
+    let options = || BroadcastOptions::new("orders");
+    let error = rejection_reason(registry.offer(options(), &draining_context("a")));
     assert!(error.contains("runs workflow `a`"), "{error}");
-    let owner = hub.offer(offer(), &context("a", "a/1")).unwrap();
-    let drain = hub.offer(offer(), &draining_context("a")).unwrap();
+    let owner = registry.offer(options(), &context("a", "a/1")).unwrap();
+    let drain = registry.offer(options(), &draining_context("a")).unwrap();
     publish(&drain, "old", 7).unwrap();
     drop(owner);
     publish(&drain, "old", 8).unwrap_err();

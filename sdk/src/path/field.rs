@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{PathError, index, set_path, syntax};
 
 /// Wildcard that matches every element of an array and every field of an object.
-const ANY: &str = "*";
+const WILDCARD: &str = "*";
 
 /// How keys are compared.
 #[derive(Clone, Copy)]
@@ -39,12 +39,12 @@ pub struct FieldPath {
 impl FieldPath {
     /// Creates a target path for computed or constant values.
     pub fn new(path: &str) -> Self {
-        let plain = syntax::normalize(path);
-        let names = plain.as_deref().unwrap_or(path);
+        let normalized = syntax::normalize(path);
+        let names = normalized.as_deref().unwrap_or(path);
         Self {
-            has_wildcard: !names.starts_with('/') && names.split('.').any(|name| name == ANY),
+            has_wildcard: !names.starts_with('/') && names.split('.').any(|name| name == WILDCARD),
             raw: path.to_owned(),
-            normalized: plain,
+            normalized,
             scope: OverwriteScope::CaseInsensitive,
         }
     }
@@ -74,9 +74,9 @@ impl FieldPath {
         if self.raw.starts_with('/') {
             return root.pointer_mut(&self.raw).map(change).is_some();
         }
-        let plain = self.normalized.as_ref().unwrap_or(&self.raw);
-        let unprefixed = syntax::strip_legacy_prefix(root, plain).map(str::to_owned);
-        let candidates = [Some(&self.raw), Some(plain), unprefixed.as_ref()];
+        let normalized = self.normalized.as_ref().unwrap_or(&self.raw);
+        let unprefixed = syntax::strip_legacy_prefix(root, normalized).map(str::to_owned);
+        let candidates = [Some(&self.raw), Some(normalized), unprefixed.as_ref()];
         for case in [CaseSensitivity::Sensitive, CaseSensitivity::Insensitive] {
             for path in candidates.into_iter().flatten() {
                 if visit(root, path, case, change) {
@@ -99,11 +99,11 @@ impl FieldPath {
             let name = name.replace("~1", "/").replace("~0", "~");
             return parent.is_some_and(|parent| remove_children(parent, &name));
         }
-        let plain = self.normalized.as_ref().unwrap_or(&self.raw);
-        if remove(root, &self.raw) || (self.normalized.is_some() && remove(root, plain)) {
+        let normalized = self.normalized.as_ref().unwrap_or(&self.raw);
+        if remove(root, &self.raw) || (self.normalized.is_some() && remove(root, normalized)) {
             return true;
         }
-        let unprefixed = syntax::strip_legacy_prefix(root, plain).map(str::to_owned);
+        let unprefixed = syntax::strip_legacy_prefix(root, normalized).map(str::to_owned);
         unprefixed.is_some_and(|unprefixed| remove(root, &unprefixed))
     }
 
@@ -116,14 +116,14 @@ impl FieldPath {
         if self.raw.starts_with('/') {
             return set_path(root, &self.raw, value);
         }
-        let plain = self.normalized.as_ref().unwrap_or(&self.raw);
+        let normalized = self.normalized.as_ref().unwrap_or(&self.raw);
         if overwrite(root, &self.raw, &value, CaseSensitivity::Sensitive)
             || (self.normalized.is_some()
-                && overwrite(root, plain, &value, CaseSensitivity::Sensitive))
+                && overwrite(root, normalized, &value, CaseSensitivity::Sensitive))
         {
             return Ok(());
         }
-        let unprefixed = syntax::strip_legacy_prefix(root, plain)
+        let unprefixed = syntax::strip_legacy_prefix(root, normalized)
             .filter(|_| self.scope != OverwriteScope::Literal);
         let ignores_case = self.scope == OverwriteScope::CaseInsensitive;
         if let Some(unprefixed) = unprefixed
@@ -134,18 +134,20 @@ impl FieldPath {
             return Ok(());
         }
         if ignores_case {
-            overwrite(root, plain, &value, CaseSensitivity::Insensitive);
+            overwrite(root, normalized, &value, CaseSensitivity::Insensitive);
         }
         if self.has_wildcard {
             return Ok(());
         }
-        set_path(root, plain, value)
+        set_path(root, normalized, value)
     }
 }
 
 /// Replaces every value that a path matches. Returns whether there was a match.
-fn overwrite(value: &mut Value, path: &str, new: &Value, case: CaseSensitivity) -> bool {
-    visit(value, path, case, &mut |target| target.clone_from(new))
+fn overwrite(value: &mut Value, path: &str, replacement: &Value, case: CaseSensitivity) -> bool {
+    visit(value, path, case, &mut |target| {
+        target.clone_from(replacement);
+    })
 }
 
 /// Modifies every value that a path matches. Returns whether there was a match.
@@ -187,20 +189,20 @@ fn remove(value: &mut Value, path: &str) -> bool {
 /// Removes the direct children that match a segment.
 fn remove_children(value: &mut Value, name: &str) -> bool {
     match value {
-        Value::Object(fields) if name == ANY => {
+        Value::Object(fields) if name == WILDCARD => {
             let was_nonempty = !fields.is_empty();
             fields.clear();
             was_nonempty
         }
-        Value::Array(items) if name == ANY => {
+        Value::Array(items) if name == WILDCARD => {
             let was_nonempty = !items.is_empty();
             items.clear();
             was_nonempty
         }
         Value::Object(fields) => fields.shift_remove(name).is_some(),
         Value::Array(items) => {
-            let at = index(name).filter(|at| *at < items.len());
-            at.map(|at| items.remove(at)).is_some()
+            let position = index(name).filter(|position| *position < items.len());
+            position.map(|position| items.remove(position)).is_some()
         }
         _ => false,
     }
@@ -214,8 +216,8 @@ fn for_each_child(
     visit: &mut dyn FnMut(&mut Value),
 ) {
     match value {
-        Value::Object(fields) if name == ANY => fields.values_mut().for_each(visit),
-        Value::Array(items) if name == ANY => items.iter_mut().for_each(visit),
+        Value::Object(fields) if name == WILDCARD => fields.values_mut().for_each(visit),
+        Value::Array(items) if name == WILDCARD => items.iter_mut().for_each(visit),
         Value::Object(fields) => match case {
             CaseSensitivity::Sensitive => fields.get_mut(name).into_iter().for_each(visit),
             CaseSensitivity::Insensitive => {
@@ -234,16 +236,16 @@ fn for_each_child(
 }
 
 /// Returns whether two keys are equal, ignoring case.
-fn eq_ignore_case(one: &str, other: &str) -> bool {
-    if one.is_ascii() && other.is_ascii() {
-        return one.eq_ignore_ascii_case(other);
+fn eq_ignore_case(a: &str, b: &str) -> bool {
+    if a.is_ascii() && b.is_ascii() {
+        return a.eq_ignore_ascii_case(b);
     }
     let lower = |text: &str| {
         text.chars()
             .flat_map(char::to_lowercase)
             .collect::<String>()
     };
-    lower(one) == lower(other)
+    lower(a) == lower(b)
 }
 
 #[cfg(test)]
@@ -349,14 +351,14 @@ mod tests {
             ),
         ] {
             let target = FieldPath::new(path);
-            let (mut one, mut other) = (root.clone(), root.clone());
-            assert!(target.change(&mut one, &mut |value| *value = json!(0)));
-            assert!(target.remove(&mut other));
-            assert_eq!((one, other), (changed, removed), "{path}");
+            let (mut after_change, mut after_remove) = (root.clone(), root.clone());
+            assert!(target.change(&mut after_change, &mut |value| *value = json!(0)));
+            assert!(target.remove(&mut after_remove));
+            assert_eq!((after_change, after_remove), (changed, removed), "{path}");
         }
         let mut root = root;
-        let nowhere = FieldPath::new("x.y");
-        assert!(!nowhere.change(&mut root, &mut |_| {}) && !nowhere.remove(&mut root));
+        let unmatched = FieldPath::new("x.y");
+        assert!(!unmatched.change(&mut root, &mut |_| {}) && !unmatched.remove(&mut root));
         // Masking ignores the case of field names.
         assert!(FieldPath::new("l.0.M").change(&mut root, &mut |value| *value = json!(0)));
         assert_eq!(root["L"][0]["m"], 0);

@@ -25,8 +25,8 @@ pub(super) fn strip_legacy_prefix<'a>(root: &Value, path: &'a str) -> Option<&'a
 
 /// Returns a path's canonical form for comparison: lowercase, without a prefix or brackets.
 pub(super) fn comparison_key(path: &str) -> String {
-    let plain = normalize(path);
-    let path = plain.as_deref().unwrap_or(path);
+    let normalized = normalize(path);
+    let path = normalized.as_deref().unwrap_or(path);
     let unprefixed = path_prefix(path).map_or(path, |(_, unprefixed)| unprefixed);
     unprefixed.to_lowercase()
 }

@@ -42,9 +42,12 @@ impl Position {
     pub fn of_part<T: TypedPosition>(
         generation: u64,
         part: impl Into<Text>,
-        at: &T,
+        position: &T,
     ) -> Result<Self, serde_json::Error> {
-        let body = serde_json::to_vec(&VersionedPosition { v: T::VERSION, at })?;
+        let body = serde_json::to_vec(&VersionedPosition {
+            v: T::VERSION,
+            position,
+        })?;
         Ok(Self {
             generation,
             body: Bytes::new(),
@@ -65,19 +68,19 @@ impl Position {
     /// [`below`](Self::below) is the inverse.
     #[must_use]
     pub fn under(&self, source: &str) -> Self {
-        let name = |part: &str| {
+        let qualify = |part: &str| {
             Text::from(format!(
                 "{SOURCE_DELIMITER}{source}{SOURCE_DELIMITER}{part}"
             ))
         };
-        let whole = (!self.body.is_empty() || self.parts.0.is_none()).then(|| self.body.clone());
-        let whole = whole.map(|body| (name(""), Some(body)));
+        let root = (!self.body.is_empty() || self.parts.0.is_none()).then(|| self.body.clone());
+        let root = root.map(|body| (qualify(""), Some(body)));
         let parts = self.parts.iter();
-        let parts = parts.map(|(part, body)| (name(part), body.cloned()));
+        let parts = parts.map(|(part, body)| (qualify(part), body.cloned()));
         Self {
             generation: self.generation,
             body: Bytes::new(),
-            parts: PositionParts(Some(Arc::new(whole.into_iter().chain(parts).collect()))),
+            parts: PositionParts(Some(Arc::new(root.into_iter().chain(parts).collect()))),
         }
     }
 
@@ -144,9 +147,9 @@ impl Position {
     pub fn merge(&mut self, later: &Self) {
         if later.generation != self.generation || later.parts.0.is_none() {
             let parts = std::mem::take(&mut self.parts);
-            let same = later.generation == self.generation;
+            let is_same_generation = later.generation == self.generation;
             *self = later.clone();
-            if same {
+            if is_same_generation {
                 self.parts = parts;
             }
             return;
@@ -163,9 +166,9 @@ impl Position {
     /// Returns the position without tombstones, or `None` if nothing else remains.
     #[must_use]
     pub fn settled(&self) -> Option<Self> {
-        let ended = |(_, body): (&Text, Option<&Bytes>)| body.is_none();
+        let is_tombstone = |(_, body): (&Text, Option<&Bytes>)| body.is_none();
         let mut settled = self.clone();
-        if self.parts.iter().any(ended) {
+        if self.parts.iter().any(is_tombstone) {
             let mut parts = self.parts.0.as_deref().cloned().unwrap_or_default();
             parts.retain(|_, body| body.is_some());
             settled.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
@@ -176,7 +179,7 @@ impl Position {
     /// Splits the position into the rows it is stored as: one per part, and one with an empty name
     /// for the source as a whole. A part that has ended has no position.
     pub fn rows(&self) -> impl Iterator<Item = (Text, Option<Self>)> {
-        let whole = (!self.body.is_empty() || self.parts.0.is_none()).then(|| {
+        let root_row = (!self.body.is_empty() || self.parts.0.is_none()).then(|| {
             (
                 Text::new(),
                 Some(Self::from_body(self.generation, self.body.clone())),
@@ -190,7 +193,7 @@ impl Position {
             });
             (name.clone(), single)
         };
-        whole.into_iter().chain(self.parts.iter().map(row))
+        root_row.into_iter().chain(self.parts.iter().map(row))
     }
 
     /// Compares with another position, as a whole and part by part. A part that only the other has
@@ -203,8 +206,8 @@ impl Position {
         if self.generation != other.generation {
             return Ok(false);
         }
-        let whole = !other.body.is_empty() || other.parts.0.is_none();
-        if whole && !compare(&self.decode()?, &other.decode()?) {
+        let has_body = !other.body.is_empty() || other.parts.0.is_none();
+        if has_body && !compare(&self.decode()?, &other.decode()?) {
             return Ok(false);
         }
         for (name, _) in other.parts.iter() {
@@ -241,10 +244,10 @@ impl Position {
         bytes: &Bytes,
     ) -> Option<Result<Self, PositionError>> {
         (bytes.first() == Some(&HAS_PARTS)).then(|| {
-            let short = PositionError::Short {
+            let truncated = PositionError::Short {
                 length: bytes.len() + 8,
             };
-            read(generation, &mut &bytes[1..]).ok_or(short)
+            read(generation, &mut &bytes[1..]).ok_or(truncated)
         })
     }
 }
@@ -294,7 +297,7 @@ mod tests {
         }
     }
 
-    fn at(part: &str, offset: u64) -> Position {
+    fn part_at(part: &str, offset: u64) -> Position {
         Position::of_part(1, part.to_owned(), &Offset(offset)).unwrap()
     }
 
@@ -305,21 +308,21 @@ mod tests {
 
     #[test]
     fn each_part_keeps_its_last_position() {
-        let mut all = at("a/0", 3);
-        all.merge(&at("a/1", 7));
-        all.merge(&at("a/0", 5));
+        let mut merged = part_at("a/0", 3);
+        merged.merge(&part_at("a/1", 7));
+        merged.merge(&part_at("a/0", 5));
         assert_eq!(
-            (offset(&all, "a/0"), offset(&all, "a/1")),
+            (offset(&merged, "a/0"), offset(&merged, "a/1")),
             (Some(5), Some(7))
         );
-        assert!(all.covers::<Offset>(&at("a/0", 4)).unwrap());
-        assert!(!all.covers::<Offset>(&at("a/1", 8)).unwrap());
-        assert!(!all.covers::<Offset>(&at("a/2", 0)).unwrap());
-        let back = Position::from_bytes(&Bytes::from(all.to_bytes())).unwrap();
-        assert_eq!(back, all);
-        for length in 0..all.to_bytes().len() {
+        assert!(merged.covers::<Offset>(&part_at("a/0", 4)).unwrap());
+        assert!(!merged.covers::<Offset>(&part_at("a/1", 8)).unwrap());
+        assert!(!merged.covers::<Offset>(&part_at("a/2", 0)).unwrap());
+        let decoded = Position::from_bytes(&Bytes::from(merged.to_bytes())).unwrap();
+        assert_eq!(decoded, merged);
+        for length in 0..merged.to_bytes().len() {
             assert!(
-                Position::from_bytes(&Bytes::from(all.to_bytes()).slice(..length)).is_err()
+                Position::from_bytes(&Bytes::from(merged.to_bytes()).slice(..length)).is_err()
                     || length == 8
             );
         }
@@ -328,36 +331,36 @@ mod tests {
     /// A position is long-lived, and the buffer it was read from may be large.
     #[test]
     fn parts_do_not_keep_their_source_buffer_alive() {
-        let write = Bytes::from(at("orders/7", 5).to_bytes());
-        let read = Position::from_bytes(&write).unwrap();
-        assert!(write.is_unique());
-        assert_eq!(offset(&read, "orders/7"), Some(5));
+        let buffer = Bytes::from(part_at("orders/7", 5).to_bytes());
+        let decoded = Position::from_bytes(&buffer).unwrap();
+        assert!(buffer.is_unique());
+        assert_eq!(offset(&decoded, "orders/7"), Some(5));
     }
 
     #[test]
     fn ended_part_is_removed() {
-        let mut all = at("a/0", 3);
-        all.merge(&at("a/1", 7));
-        all.merge(&Position::end_of_part(1, "a/0"));
-        let rows: Vec<_> = all
+        let mut merged = part_at("a/0", 3);
+        merged.merge(&part_at("a/1", 7));
+        merged.merge(&Position::end_of_part(1, "a/0"));
+        let rows: Vec<_> = merged
             .rows()
             .map(|(name, row)| (name.to_string(), row.is_some()))
             .collect();
         assert_eq!(rows, [("a/0".to_owned(), false), ("a/1".to_owned(), true)]);
-        let settled = all.settled().unwrap();
+        let settled = merged.settled().unwrap();
         assert_eq!(settled.parts().count(), 1);
         assert_eq!(Position::end_of_part(1, "a/0").settled(), None);
     }
 
     #[test]
     fn whole_position_replaces_previous_one_and_keeps_parts() {
-        let mut all = Position::encode(1, &Offset(1));
-        all.merge(&at("snapshot", 2));
-        all.merge(&Position::encode(1, &Offset(9)));
-        assert_eq!(all.decode::<Offset>().unwrap().0, 9);
-        assert_eq!(offset(&all, "snapshot"), Some(2));
-        assert!(!all.is_of_parts());
-        all.merge(&Position::encode(2, &Offset(0)));
-        assert_eq!(all, Position::encode(2, &Offset(0)));
+        let mut merged = Position::encode(1, &Offset(1));
+        merged.merge(&part_at("snapshot", 2));
+        merged.merge(&Position::encode(1, &Offset(9)));
+        assert_eq!(merged.decode::<Offset>().unwrap().0, 9);
+        assert_eq!(offset(&merged, "snapshot"), Some(2));
+        assert!(!merged.is_of_parts());
+        merged.merge(&Position::encode(2, &Offset(0)));
+        assert_eq!(merged, Position::encode(2, &Offset(0)));
     }
 }

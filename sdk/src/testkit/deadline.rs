@@ -13,9 +13,13 @@ pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// # Panics
 /// Panics if the call times out.
-pub(super) async fn within<T>(limit: Duration, what: &str, call: impl Future<Output = T>) -> T {
+pub(super) async fn within<T>(
+    limit: Duration,
+    operation: &str,
+    call: impl Future<Output = T>,
+) -> T {
     let Ok(output) = tokio::time::timeout(limit, call).await else {
-        panic!("{what} did not return within {limit:?}");
+        panic!("{operation} did not return within {limit:?}");
     };
     output
 }
@@ -35,11 +39,11 @@ impl TaskLeakCheck {
     pub(super) async fn assert_no_leaks(self, owner: &str) {
         let deadline = Instant::now() + CLOSE_TIMEOUT;
         loop {
-            let now = Handle::current().metrics().num_alive_tasks();
-            if now <= self.0 {
+            let alive = Handle::current().metrics().num_alive_tasks();
+            if alive <= self.0 {
                 return;
             }
-            let leaked = now - self.0;
+            let leaked = alive - self.0;
             assert!(
                 Instant::now() < deadline,
                 "{owner} leaves {leaked} tasks behind"

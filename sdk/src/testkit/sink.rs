@@ -140,18 +140,19 @@ async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
         .any(|outcome| matches!(outcome, RecordOutcome::Retry { .. }))
     {
         let needs_retry = |outcome: &RecordOutcome| matches!(outcome, RecordOutcome::Retry { .. });
-        let mut rest = batch.clone();
-        let mut left = outcomes.iter();
-        rest.records
-            .retain(|_| left.next().is_some_and(needs_retry));
-        rest.token.first = rest.records.first().map_or(0, |record| record.seq);
-        let again = write_once(sink, &rest).await;
-        if again.iter().all(needs_retry) {
+        let mut retry_batch = batch.clone();
+        let mut pending = outcomes.iter();
+        retry_batch
+            .records
+            .retain(|_| pending.next().is_some_and(needs_retry));
+        retry_batch.token.first = retry_batch.records.first().map_or(0, |record| record.seq);
+        let retried = write_once(sink, &retry_batch).await;
+        if retried.iter().all(needs_retry) {
             break;
         }
-        let left = outcomes.iter_mut().filter(|outcome| needs_retry(outcome));
-        for (outcome, again) in left.zip(again) {
-            *outcome = again;
+        let pending = outcomes.iter_mut().filter(|outcome| needs_retry(outcome));
+        for (outcome, retried) in pending.zip(retried) {
+            *outcome = retried;
         }
     }
     outcomes
@@ -164,10 +165,10 @@ async fn write_once(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
     match written {
         SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
         SinkWriteResult::Each(outcomes) => {
-            let (requested, answered) = (batch.records.len(), outcomes.len());
+            let (requested, returned) = (batch.records.len(), outcomes.len());
             assert_eq!(
-                answered, requested,
-                "a batch of {requested} has {answered} outcomes"
+                returned, requested,
+                "a batch of {requested} has {returned} outcomes"
             );
             outcomes
         }
@@ -203,20 +204,24 @@ fn expected(driver: &dyn SinkDriver, messages: &[Message], has_ids: bool) -> Vec
 }
 
 /// Asserts that the target contains each message exactly once.
-async fn assert_target_contains(driver: &mut dyn SinkDriver, messages: &[Message], what: &str) {
-    let mut found = driver.effects().await;
-    let has_ids = found.iter().any(|effect| !effect.id.is_empty());
+async fn assert_target_contains(driver: &mut dyn SinkDriver, messages: &[Message], scenario: &str) {
+    let mut actual = driver.effects().await;
+    let has_ids = actual.iter().any(|effect| !effect.id.is_empty());
     let mut expected = expected(driver, messages, has_ids);
     if !driver.keeps_order() {
-        found.sort();
+        actual.sort();
         expected.sort();
     }
-    for (index, (found, expected)) in found.iter().zip(&expected).enumerate() {
+    for (index, (actual, expected)) in actual.iter().zip(&expected).enumerate() {
         let show = |effect: &TargetEffect| String::from_utf8_lossy(&effect.payload).into_owned();
-        assert_eq!(show(found), show(expected), "{what}: effect {index}");
-        assert_eq!(found, expected, "{what}: effect {index}");
+        assert_eq!(show(actual), show(expected), "{scenario}: effect {index}");
+        assert_eq!(actual, expected, "{scenario}: effect {index}");
     }
-    assert_eq!(found.len(), expected.len(), "{what}: number of effects");
+    assert_eq!(
+        actual.len(),
+        expected.len(),
+        "{scenario}: number of effects"
+    );
 }
 
 fn messages_of(batches: &[&Batch]) -> Vec<Message> {
@@ -235,13 +240,18 @@ async fn writes_all_messages_in_order(driver: &mut dyn SinkDriver) {
         write_all(&mut *sink, batch).await;
     }
     close(sink).await;
-    let [one, two, three] = &batches;
-    assert_target_contains(driver, &messages_of(&[one, two, three]), "three batches").await;
+    let [first, second, third] = &batches;
+    assert_target_contains(
+        driver,
+        &messages_of(&[first, second, third]),
+        "three batches",
+    )
+    .await;
     let mut sink = open(&*factory, 1).await;
     let more = numbered(43..45);
     write_all(&mut *sink, &more).await;
     close(sink).await;
-    let all = messages_of(&[one, two, three, &more]);
+    let all = messages_of(&[first, second, third, &more]);
     assert_target_contains(driver, &all, "after reopening").await;
     scan_returns_target_contents(driver, &*factory).await;
 }
@@ -257,27 +267,27 @@ async fn scan_returns_target_contents(driver: &mut dyn SinkDriver, factory: &dyn
     let Some(mut scan) = scan else {
         return;
     };
-    let mut found = Vec::new();
+    let mut scanned = Vec::new();
     loop {
         let next = within(CALL_TIMEOUT, "`next`", scan.next()).await;
         let next = next.unwrap_or_else(|error| panic!("`next` failed: {}", error.report()));
         if next.is_empty() {
             break;
         }
-        found.extend(next);
+        scanned.extend(next);
     }
     let mut stored = driver.effects().await;
     if !driver.keeps_order() {
-        found.sort();
-        stored.sort_by(|one, other| one.payload.cmp(&other.payload));
+        scanned.sort();
+        stored.sort_by(|a, b| a.payload.cmp(&b.payload));
     }
-    assert_eq!(found.len(), stored.len(), "number of scanned messages");
-    for (found, stored) in found.iter().zip(&stored) {
+    assert_eq!(scanned.len(), stored.len(), "number of scanned messages");
+    for (scanned, stored) in scanned.iter().zip(&stored) {
         // The payload may be wrapped in the whole message.
-        let is_present = found
+        let is_present = scanned
             .windows(stored.payload.len().max(1))
             .any(|part| part == stored.payload);
-        assert!(is_present, "{found:?} is read back for {stored:?}");
+        assert!(is_present, "{scanned:?} is read back for {stored:?}");
     }
 }
 
@@ -298,12 +308,12 @@ async fn payloads_round_trip(driver: &mut dyn SinkDriver) {
     for (message, outcome) in messages.iter().zip(outcomes) {
         let payload = message.payload.bytes();
         let shown = String::from_utf8_lossy(&payload);
-        let fits = match &outcome {
+        let is_expected = match &outcome {
             RecordOutcome::Written => driver.form(&payload).is_some(),
             RecordOutcome::Rejected { .. } => driver.form(&payload).is_none(),
             RecordOutcome::Retry { .. } => false,
         };
-        assert!(fits, "{shown} has the outcome {outcome:?}");
+        assert!(is_expected, "{shown} has the outcome {outcome:?}");
     }
     assert_target_contains(driver, &messages, "edge-case payloads").await;
 }
@@ -404,8 +414,8 @@ async fn truncate_empties_target_if_supported(driver: &mut dyn SinkDriver) {
     let mut sink = open(&*factory, 1).await;
     write_all(&mut *sink, &numbered(0..5)).await;
     write_all(&mut *sink, &batch(5, [truncate()])).await;
-    let around = [message(6), truncate(), message(8), message(9)];
-    write_all(&mut *sink, &batch(6, around)).await;
+    let with_truncate = [message(6), truncate(), message(8), message(9)];
+    write_all(&mut *sink, &batch(6, with_truncate)).await;
     close(sink).await;
     assert_target_contains(driver, &[message(8), message(9)], "after a truncate").await;
 }
@@ -434,8 +444,8 @@ async fn transactional_sink_fences_stale_owner(driver: &mut dyn SinkDriver) {
     }
     drop(within(CLOSE_TIMEOUT, "`close`", stale.close()).await);
     close(owner).await;
-    let again = within(CALL_TIMEOUT, "`open`", factory.open(context(1))).await;
-    let kind = again.err().map(|error| error.kind());
+    let reopened = within(CALL_TIMEOUT, "`open`", factory.open(context(1))).await;
+    let kind = reopened.err().map(|error| error.kind());
     assert_eq!(
         kind,
         Some(ErrorKind::Fenced),

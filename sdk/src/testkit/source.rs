@@ -92,12 +92,12 @@ fn has_parts(messages: &[Message]) -> bool {
     positions.any(|position| !position.is_whole())
 }
 
-struct OpenSourceHarness {
+struct SourceHarness {
     source: Box<dyn Source>,
     position: Option<Position>,
 }
 
-impl OpenSourceHarness {
+impl SourceHarness {
     async fn open_at(factory: &dyn SourceFactory, position: Option<Position>) -> Self {
         // Round-trip the position through its stored form, as the engine does.
         let stored = position
@@ -142,7 +142,7 @@ impl OpenSourceHarness {
     }
 
     /// Reads until a batch contains messages. A batch may carry only a position.
-    async fn batch(&mut self, limit: ReadLimit) -> SourceBatch {
+    async fn next_batch(&mut self, limit: ReadLimit) -> SourceBatch {
         loop {
             match within(CALL_TIMEOUT, "`read`", self.source.read(limit)).await {
                 Ok(ReadOutcome::Batch(batch)) => {
@@ -173,7 +173,7 @@ impl OpenSourceHarness {
                 messages: max_per_read.min(count - messages.len()),
                 ..LIMIT
             };
-            messages.extend(self.batch(limit).await.messages);
+            messages.extend(self.next_batch(limit).await.messages);
         }
         messages
     }
@@ -198,7 +198,7 @@ async fn respects_read_limit(driver: &mut dyn SourceDriver) {
         .await
         .unwrap_or_else(|error| panic!("`probe` failed: {}", error.report()));
     driver.produce(20).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
     let limit = ReadLimit {
         messages: 3,
         ..LIMIT
@@ -206,7 +206,7 @@ async fn respects_read_limit(driver: &mut dyn SourceDriver) {
     let mut total = 0;
     // However the batches are split, at least one message remains for testing the byte limit.
     while total < 17 {
-        let batch = opened.batch(limit).await;
+        let batch = harness.next_batch(limit).await;
         let count = batch.messages.len();
         assert!(
             (1..=3).contains(&count),
@@ -226,18 +226,18 @@ async fn respects_read_limit(driver: &mut dyn SourceDriver) {
         messages: 1000,
         bytes: 1,
     };
-    let count = opened.batch(limit).await.messages.len();
+    let count = harness.next_batch(limit).await.messages.len();
     assert_eq!(count, 1, "only a single message may exceed the byte limit");
-    opened.close().await;
+    harness.close().await;
 }
 
 async fn resumes_after_every_position_without_gap(driver: &mut dyn SourceDriver) {
     const COUNT: usize = 12;
     let factory = driver.reset().await;
     driver.produce(COUNT).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let messages = opened.read(COUNT, 5).await;
-    opened.close().await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let messages = harness.read(COUNT, 5).await;
+    harness.close().await;
     let all = identities(driver, &messages);
     for (index, (id, _)) in all.iter().enumerate() {
         let is_first = all[..index].iter().all(|(other, _)| other != id);
@@ -260,9 +260,9 @@ async fn resumes_after_every_position_without_gap(driver: &mut dyn SourceDriver)
         if index + 1 == COUNT {
             continue;
         }
-        let mut opened = OpenSourceHarness::open_at(&*factory, resume_at.clone()).await;
-        let rest = opened.read(COUNT - index - 1, 4).await;
-        opened.close().await;
+        let mut harness = SourceHarness::open_at(&*factory, resume_at.clone()).await;
+        let rest = harness.read(COUNT - index - 1, 4).await;
+        harness.close().await;
         let mut rest = identities(driver, &rest);
         let mut expected = all[index + 1..].to_vec();
         if has_parts(&messages) {
@@ -276,15 +276,15 @@ async fn resumes_after_every_position_without_gap(driver: &mut dyn SourceDriver)
 async fn redelivers_unacknowledged_messages(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(6).await;
-    let mut all: Vec<Vec<MessageIdentity>> = Vec::new();
+    let mut runs: Vec<Vec<MessageIdentity>> = Vec::new();
     for _ in 0..2 {
-        let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-        let messages = opened.read(6, 4).await;
-        all.push(identities(driver, &messages));
-        opened.close().await;
+        let mut harness = SourceHarness::open_at(&*factory, None).await;
+        let messages = harness.read(6, 4).await;
+        runs.push(identities(driver, &messages));
+        harness.close().await;
     }
     assert_eq!(
-        all[0], all[1],
+        runs[0], runs[1],
         "unacknowledged messages must be redelivered unchanged"
     );
 }
@@ -293,30 +293,34 @@ async fn redelivers_unacknowledged_messages(driver: &mut dyn SourceDriver) {
 async fn queue_redelivers_all_unacknowledged_messages(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(6).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let messages = opened.read(6, 2).await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let messages = harness.read(6, 2).await;
     let position = messages[2].position.clone();
     let position = position.expect("a source that redelivers gives each message a position");
     let acknowledged = within(
         CALL_TIMEOUT,
         "`acknowledge`",
-        opened.source.acknowledge(&position),
+        harness.source.acknowledge(&position),
     )
     .await;
     acknowledged.unwrap_or_else(|error| panic!("`acknowledge` failed: {}", error.report()));
-    opened.close().await;
+    harness.close().await;
     let mut missing = identities(driver, &messages[3..]);
     let previous = identities(driver, &messages);
     // The source must tolerate being given the position stored by an earlier instance.
-    let mut opened = OpenSourceHarness::open_at(&*factory, Some(position)).await;
+    let mut harness = SourceHarness::open_at(&*factory, Some(position)).await;
     while !missing.is_empty() {
-        let again = opened.read(1, 1).await;
-        for again in identities(driver, &again) {
-            assert!(previous.contains(&again), "`{}` is new", again.0);
-            missing.retain(|missing| *missing != again);
+        let redelivered = harness.read(1, 1).await;
+        for redelivered in identities(driver, &redelivered) {
+            assert!(
+                previous.contains(&redelivered),
+                "`{}` is new",
+                redelivered.0
+            );
+            missing.retain(|missing| *missing != redelivered);
         }
     }
-    opened.close().await;
+    harness.close().await;
 }
 
 /// A position whose data has expired must produce a gap error. Messages must never be skipped
@@ -324,10 +328,10 @@ async fn queue_redelivers_all_unacknowledged_messages(driver: &mut dyn SourceDri
 async fn reports_gap_instead_of_skipping(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(4).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    opened.read(2, 1).await;
-    let position = opened.position.clone();
-    opened.close().await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    harness.read(2, 1).await;
+    let position = harness.position.clone();
+    harness.close().await;
     if !driver.forget().await {
         return;
     }
@@ -345,8 +349,8 @@ async fn reports_gap_instead_of_skipping(driver: &mut dyn SourceDriver) {
 async fn acknowledgment_does_not_cover_later_messages(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(8).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let messages = opened.read(8, 8).await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let messages = harness.read(8, 8).await;
     let all = identities(driver, &messages);
     let Some((index, position)) = messages[..7]
         .iter()
@@ -354,19 +358,19 @@ async fn acknowledgment_does_not_cover_later_messages(driver: &mut dyn SourceDri
         .filter_map(|(index, message)| Some((index, message.position.clone()?)))
         .nth(2)
     else {
-        return opened.close().await;
+        return harness.close().await;
     };
     let acknowledged = within(
         CALL_TIMEOUT,
         "`acknowledge`",
-        opened.source.acknowledge(&position),
+        harness.source.acknowledge(&position),
     )
     .await;
     acknowledged.unwrap_or_else(|error| panic!("`acknowledge` failed: {}", error.report()));
-    opened.close().await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, Some(position)).await;
-    let rest = opened.read(8 - index - 1, 8).await;
-    opened.close().await;
+    harness.close().await;
+    let mut harness = SourceHarness::open_at(&*factory, Some(position)).await;
+    let rest = harness.read(8 - index - 1, 8).await;
+    harness.close().await;
     if has_parts(&messages) {
         // Other parts are redelivered in full, so the remainder cannot be compared.
         return;
@@ -382,21 +386,24 @@ async fn acknowledgment_does_not_cover_later_messages(driver: &mut dyn SourceDri
 async fn positions_are_ordered(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(5).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let messages = opened.read(5, 5).await;
-    opened.close().await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let messages = harness.read(5, 5).await;
+    harness.close().await;
     if has_parts(&messages) {
         return;
     }
-    let positions: Vec<_> = messages.iter().filter_map(|m| m.position.clone()).collect();
+    let positions: Vec<_> = messages
+        .iter()
+        .filter_map(|message| message.position.clone())
+        .collect();
     for (index, position) in positions.iter().enumerate() {
-        for (earlier, other) in positions.iter().enumerate() {
+        for (other_index, other) in positions.iter().enumerate() {
             let covers = factory.covers(position, other);
             let covers = covers.expect("positions of the source can be compared");
             assert_eq!(
                 covers,
-                index >= earlier,
-                "position {index} covers position {earlier}: {covers}"
+                index >= other_index,
+                "position {index} covers position {other_index}: {covers}"
             );
         }
     }
@@ -429,22 +436,22 @@ async fn unreadable_position_is_corrupt(driver: &mut dyn SourceDriver) {
 async fn read_is_cancel_safe(driver: &mut dyn SourceDriver) {
     const COUNT: usize = 40;
     let factory = driver.reset().await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let (mut found, mut produced) = (Vec::new(), 0);
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let (mut received, mut produced) = (Vec::new(), 0);
     let deadline = Instant::now() + CALL_TIMEOUT;
     let mut polls = 0_usize;
-    while found.len() < COUNT {
+    while received.len() < COUNT {
         assert!(
             Instant::now() < deadline,
             "received {} of {COUNT} messages",
-            found.len()
+            received.len()
         );
         let limit = ReadLimit {
-            messages: 7.min(COUNT - found.len()),
+            messages: 7.min(COUNT - received.len()),
             ..LIMIT
         };
-        if let Some(batch) = poll_then_cancel(&mut *opened.source, limit, polls % 4).await {
-            found.extend(identities(driver, &batch.messages));
+        if let Some(batch) = poll_then_cancel(&mut *harness.source, limit, polls % 4).await {
+            received.extend(identities(driver, &batch.messages));
         }
         if polls.is_multiple_of(3) && produced < COUNT {
             driver.produce(4).await;
@@ -452,12 +459,15 @@ async fn read_is_cancel_safe(driver: &mut dyn SourceDriver) {
         }
         polls += 1;
     }
-    opened.close().await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let all = opened.read(COUNT, COUNT).await;
-    opened.close().await;
-    let all = identities(driver, &all);
-    assert_eq!(found, all, "messages read with canceled reads in between");
+    harness.close().await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let expected = harness.read(COUNT, COUNT).await;
+    harness.close().await;
+    let expected = identities(driver, &expected);
+    assert_eq!(
+        received, expected,
+        "messages read with canceled reads in between"
+    );
 }
 
 /// Polls a read a few times with short pauses, and drops it if it has not completed.
@@ -488,66 +498,68 @@ async fn waits_when_idle_and_closes_while_waiting(driver: &mut dyn SourceDriver)
     }
     let factory = driver.reset().await;
     driver.produce(3).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    opened.read(3, 3).await;
-    let dropped = tokio::time::timeout(Duration::from_millis(50), opened.source.read(LIMIT)).await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    harness.read(3, 3).await;
+    let idle_read =
+        tokio::time::timeout(Duration::from_millis(50), harness.source.read(LIMIT)).await;
     assert!(
-        dropped.is_err(),
-        "a read with nothing to return must wait: {dropped:?}"
+        idle_read.is_err(),
+        "a read with nothing to return must wait: {idle_read:?}"
     );
     driver.produce(1).await;
-    let more = opened.batch(LIMIT).await.messages.len();
-    assert_eq!(more, 1, "the record produced in the meantime");
-    let dropped = tokio::time::timeout(Duration::from_millis(50), opened.source.read(LIMIT)).await;
+    let count = harness.next_batch(LIMIT).await.messages.len();
+    assert_eq!(count, 1, "the record produced in the meantime");
+    let idle_read =
+        tokio::time::timeout(Duration::from_millis(50), harness.source.read(LIMIT)).await;
     assert!(
-        dropped.is_err(),
-        "a read with nothing to return must wait: {dropped:?}"
+        idle_read.is_err(),
+        "a read with nothing to return must wait: {idle_read:?}"
     );
-    opened.close().await;
+    harness.close().await;
 }
 
 async fn survives_external_system_restart(driver: &mut dyn SourceDriver) {
     const COUNT: usize = 10;
     let factory = driver.reset().await;
     driver.produce(COUNT / 2).await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let first = opened.read(2, 2).await;
-    let mut found = identities(driver, &first);
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let first = harness.read(2, 2).await;
+    let mut received = identities(driver, &first);
     if !driver.restart().await {
-        return opened.close().await;
+        return harness.close().await;
     }
     driver.produce(COUNT / 2).await;
     let deadline = Instant::now() + CALL_TIMEOUT;
-    while found.len() < COUNT {
+    while received.len() < COUNT {
         assert!(
             Instant::now() < deadline,
             "received {} of {COUNT} messages",
-            found.len()
+            received.len()
         );
-        match within(CALL_TIMEOUT, "`read`", opened.source.read(LIMIT)).await {
+        match within(CALL_TIMEOUT, "`read`", harness.source.read(LIMIT)).await {
             Ok(ReadOutcome::Batch(batch)) => {
-                found.extend(identities(driver, &batch.messages));
-                opened.move_to(&batch.position);
+                received.extend(identities(driver, &batch.messages));
+                harness.move_to(&batch.position);
             }
             Ok(ReadOutcome::End) => panic!("the source ended because its server went down"),
             Err(error) => {
-                let pauses = error.kind().policy() == ErrorPolicy::Pause;
+                let is_pause = error.kind().policy() == ErrorPolicy::Pause;
                 assert!(
-                    pauses,
+                    is_pause,
                     "an outage must have the policy `Pause`: {}",
                     error.report()
                 );
-                drop(within(CLOSE_TIMEOUT, "`close`", opened.source.close()).await);
-                opened = OpenSourceHarness::reopen(&*factory, opened.position, deadline).await;
+                drop(within(CLOSE_TIMEOUT, "`close`", harness.source.close()).await);
+                harness = SourceHarness::reopen(&*factory, harness.position, deadline).await;
             }
         }
     }
-    opened.close().await;
-    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
-    let all = opened.read(COUNT, COUNT).await;
-    opened.close().await;
-    let all = identities(driver, &all);
-    assert_eq!(found, all, "messages read across a restart");
+    harness.close().await;
+    let mut harness = SourceHarness::open_at(&*factory, None).await;
+    let expected = harness.read(COUNT, COUNT).await;
+    harness.close().await;
+    let expected = identities(driver, &expected);
+    assert_eq!(received, expected, "messages read across a restart");
 }
 
 #[cfg(test)]

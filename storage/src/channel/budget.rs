@@ -33,8 +33,8 @@ pub(super) struct RpcMemoryBudget {
 
 impl RpcMemoryBudget {
     fn try_reserve(&self, bytes: usize) -> bool {
-        let before = self.used.fetch_add(bytes, Ordering::Relaxed);
-        let fits = before + bytes <= BYTES_MAX;
+        let used = self.used.fetch_add(bytes, Ordering::Relaxed);
+        let fits = used + bytes <= BYTES_MAX;
         if !fits {
             self.used.fetch_sub(bytes, Ordering::Relaxed);
         }

@@ -34,7 +34,7 @@ const ATTEMPTS: usize = 2;
 /// A pool of connections to other nodes. Dropping it closes them.
 pub struct RpcConnectionPool {
     identity: NodeTlsIdentity,
-    dial: Arc<dyn PeerDialer>,
+    dialer: Arc<dyn PeerDialer>,
     /// Keyed by address and by whether the link carries bulk traffic.
     links: Mutex<HashMap<(String, bool), Arc<PeerLink>>>,
     tasks: RpcTaskGroup,
@@ -47,18 +47,18 @@ impl RpcConnectionPool {
     }
 
     /// Creates a pool that connects through a custom dialer.
-    pub fn with_dialer(identity: &NodeTlsIdentity, dial: Arc<dyn PeerDialer>) -> Self {
+    pub fn with_dialer(identity: &NodeTlsIdentity, dialer: Arc<dyn PeerDialer>) -> Self {
         Self {
             identity: identity.clone(),
-            dial,
+            dialer,
             links: Mutex::default(),
             tasks: RpcTaskGroup::default(),
         }
     }
 
-    fn link(&self, address: &str, bulk: bool) -> Option<Arc<PeerLink>> {
+    fn link(&self, address: &str, is_bulk: bool) -> Option<Arc<PeerLink>> {
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = (address.to_owned(), bulk);
+        let key = (address.to_owned(), is_bulk);
         if let Some(link) = links.get(&key) {
             return Some(Arc::clone(link));
         }
@@ -68,7 +68,7 @@ impl RpcConnectionPool {
         if links.len() >= LINKS_MAX {
             return None;
         }
-        let link = Arc::new(PeerLink::new(address, &self.identity, self.dial.clone()));
+        let link = Arc::new(PeerLink::new(address, &self.identity, self.dialer.clone()));
         links.insert(key, Arc::clone(&link));
         Some(link)
     }
@@ -102,7 +102,7 @@ impl RpcChannel for RpcConnectionPool {
                 "a call of {} bytes exceeds the limit of {BODY_BYTES_MAX} and was not sent",
                 call.body.len()
             );
-            return Err(refused(address, reason));
+            return Err(rejected(address, reason));
         }
         let Some(link) = self.link(address, call.topic.is_bulk()) else {
             return Err(unreachable(address, "too many nodes are connected"));
@@ -154,27 +154,27 @@ pub(super) async fn exchange(
         NodeClient::with_origin(connection, Uri::from_static("https://node.hermod.internal"))
             .max_encoding_message_size(BODY_BYTES_MAX + OVERHEAD_BYTES)
             .max_decoding_message_size(BODY_BYTES_MAX + OVERHEAD_BYTES);
-    let unknown = |reason: String| {
+    let outcome_unknown = |reason: String| {
         ExchangeError::Call(RpcError::Unknown {
             address: address.to_owned(),
             reason,
         })
     };
     let reply = match timeout_at(deadline, client.call(request)).await {
-        Err(_) => return Err(unknown("timed out".to_owned())),
+        Err(_) => return Err(outcome_unknown("timed out".to_owned())),
         Ok(Err(status)) if is_unsent(&status) => {
             return Err(ExchangeError::NotSent(status.message().to_owned()));
         }
         Ok(Err(status)) if status.metadata().contains_key(REJECTED_METADATA_KEY) => {
-            return Err(ExchangeError::Call(refused(address, status.message())));
+            return Err(ExchangeError::Call(rejected(address, status.message())));
         }
-        Ok(Err(status)) => return Err(unknown(status.message().to_owned())),
+        Ok(Err(status)) => return Err(outcome_unknown(status.message().to_owned())),
         Ok(Ok(reply)) => reply.into_inner(),
     };
     match reply.answer {
         Some(Answer::Body(body)) => Ok(body),
-        Some(Answer::Refusal(reason)) => Err(ExchangeError::Call(refused(address, reason))),
-        None => Err(unknown("the response is empty".to_owned())),
+        Some(Answer::Refusal(reason)) => Err(ExchangeError::Call(rejected(address, reason))),
+        None => Err(outcome_unknown("the response is empty".to_owned())),
     }
 }
 
@@ -199,7 +199,7 @@ pub(super) fn unreachable(address: &str, reason: impl Into<String>) -> RpcError 
     }
 }
 
-fn refused(address: &str, reason: impl Into<String>) -> RpcError {
+fn rejected(address: &str, reason: impl Into<String>) -> RpcError {
     RpcError::Refused {
         address: address.to_owned(),
         reason: reason.into(),

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug, Default)]
 pub struct RpcListenerCounters {
     connections: AtomicU64,
-    refused_connections: AtomicU64,
+    rejected_connections: AtomicU64,
     calls: AtomicU64,
-    refused_calls: AtomicU64,
+    rejected_calls: AtomicU64,
     panics: AtomicU64,
 }
 
@@ -21,7 +21,7 @@ impl RpcListenerCounters {
     /// Returns the number of connections closed before any HTTP was read, because they lacked a
     /// cluster certificate, did not use TLS, were too slow, or exceeded the connection limit.
     pub fn refused_connections(&self) -> u64 {
-        self.refused_connections.load(Ordering::Relaxed)
+        self.rejected_connections.load(Ordering::Relaxed)
     }
 
     /// Returns the number of calls passed to the handler.
@@ -31,7 +31,7 @@ impl RpcListenerCounters {
 
     /// Returns the number of calls rejected by a limit or by the handler.
     pub fn refused_calls(&self) -> u64 {
-        self.refused_calls.load(Ordering::Relaxed)
+        self.rejected_calls.load(Ordering::Relaxed)
     }
 
     /// Returns the number of calls in which the handler panicked.
@@ -45,7 +45,7 @@ impl RpcListenerCounters {
 
     /// Counts a rejected connection and returns the new total.
     pub(super) fn record_rejected_connection(&self) -> u64 {
-        self.refused_connections.fetch_add(1, Ordering::Relaxed) + 1
+        self.rejected_connections.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     pub(super) fn record_call(&self) {
@@ -53,7 +53,7 @@ impl RpcListenerCounters {
     }
 
     pub(super) fn record_rejected_call(&self) {
-        self.refused_calls.fetch_add(1, Ordering::Relaxed);
+        self.rejected_calls.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn record_panic(&self) {

@@ -51,7 +51,7 @@ enum PeerLinkState {
 pub(super) struct PeerLink {
     address: String,
     identity: NodeTlsIdentity,
-    dial: Arc<dyn PeerDialer>,
+    dialer: Arc<dyn PeerDialer>,
     state: Mutex<PeerLinkState>,
     /// Limits concurrent calls (I9). The limit is below the peer's, so that calls never queue
     /// invisibly inside HTTP/2.
@@ -62,12 +62,12 @@ impl PeerLink {
     pub(super) fn new(
         address: &str,
         identity: &NodeTlsIdentity,
-        dial: Arc<dyn PeerDialer>,
+        dialer: Arc<dyn PeerDialer>,
     ) -> Self {
         Self {
             address: address.to_owned(),
             identity: identity.clone(),
-            dial,
+            dialer,
             state: Mutex::new(PeerLinkState::Closed),
             calls: Semaphore::new(STREAMS_MAX as usize - 24),
         }
@@ -78,7 +78,7 @@ impl PeerLink {
         match &*self.state() {
             PeerLinkState::Closed => true,
             PeerLinkState::Connecting(_) => false,
-            PeerLinkState::Open(wire) => wire.is_closed(),
+            PeerLinkState::Open(connection) => connection.is_closed(),
         }
     }
 
@@ -95,7 +95,9 @@ impl PeerLink {
         let mut attempt = {
             let mut state = self.state();
             match &*state {
-                PeerLinkState::Open(wire) if !wire.is_closed() => return Ok(wire.clone()),
+                PeerLinkState::Open(connection) if !connection.is_closed() => {
+                    return Ok(connection.clone());
+                }
                 // If an attempt ended without a result, its sender has been dropped.
                 PeerLinkState::Connecting(attempt) if attempt.has_changed().is_ok() => {
                     attempt.clone()
@@ -117,11 +119,11 @@ impl PeerLink {
     fn start_attempt(self: &Arc<Self>, tasks: &RpcTaskGroup) -> watch::Receiver<ConnectAttempt> {
         let (result_tx, attempt) = watch::channel(None);
         let link = Arc::clone(self);
-        let connections = tasks.clone();
+        let connection_tasks = tasks.clone();
         tasks.spawn(async move {
-            let connect_timeout = link.dial.patience();
-            let connected = match timeout(connect_timeout, link.connect(connections)).await {
-                Ok(Ok(wire)) => Ok(wire),
+            let connect_timeout = link.dialer.patience();
+            let connected = match timeout(connect_timeout, link.connect(connection_tasks)).await {
+                Ok(Ok(connection)) => Ok(connection),
                 Ok(Err(error)) => Err(format_error_chain(&*error)),
                 Err(_) => Err(format!(
                     "connection timed out after {} s",
@@ -130,7 +132,7 @@ impl PeerLink {
                 .into()),
             };
             *link.state() = match &connected {
-                Ok(wire) => PeerLinkState::Open(wire.clone()),
+                Ok(connection) => PeerLinkState::Open(connection.clone()),
                 Err(_) => PeerLinkState::Closed,
             };
             result_tx.send_replace(Some(connected));
@@ -142,7 +144,7 @@ impl PeerLink {
         &self,
         tasks: RpcTaskGroup,
     ) -> Result<PeerConnection, Box<dyn Error + Send + Sync>> {
-        let stream = self.dial.dial(&self.address).await?;
+        let stream = self.dialer.dial(&self.address).await?;
         let stream = ConnectionSide::Dialled
             .tls_handshake(stream, &self.identity)
             .await?;
@@ -227,9 +229,9 @@ impl Service<Request<Body>> for PeerConnection {
         Box::pin(async move {
             sent.await.map_err(|mut error| {
                 // hyper returns the request if and only if none of it was written.
-                let unsent = error.take_message().is_some();
+                let is_unsent = error.take_message().is_some();
                 let error = error.into_error();
-                if unsent {
+                if is_unsent {
                     io::Error::other(RequestNotSent(error))
                 } else {
                     io::Error::other(error)

@@ -45,8 +45,8 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// After the first few, only one in this many rejected connections is logged, so that outsiders
 /// cannot flood the log (I9).
-const LOGGED_ONE_IN: u64 = 1000;
-const LOGGED_FIRST: u64 = 10;
+const LOG_EVERY_NTH: u64 = 1000;
+const LOG_FIRST_N: u64 = 10;
 
 /// Error returned when the listener cannot bind its address.
 #[derive(Debug, thiserror::Error)]
@@ -77,12 +77,12 @@ impl RpcListener {
         identity: &NodeTlsIdentity,
         handler: Arc<dyn RpcHandler>,
     ) -> Result<Self, ListenError> {
-        let failed = |source| ListenError {
+        let listen_error = |source| ListenError {
             address: address.to_owned(),
             source,
         };
-        let socket = TcpListener::bind(address).await.map_err(failed)?;
-        let local_addr = socket.local_addr().map_err(failed)?;
+        let socket = TcpListener::bind(address).await.map_err(listen_error)?;
+        let local_addr = socket.local_addr().map_err(listen_error)?;
         let counters = Arc::new(RpcListenerCounters::default());
         Ok(Self {
             socket,
@@ -196,7 +196,7 @@ fn record_rejection(
     reason: &dyn std::fmt::Display,
 ) {
     let total = counters.record_rejected_connection();
-    if total <= LOGGED_FIRST || total.is_multiple_of(LOGGED_ONE_IN) {
+    if total <= LOG_FIRST_N || total.is_multiple_of(LOG_EVERY_NTH) {
         debug!(%peer, %reason, total, "connection refused");
     }
 }

@@ -39,7 +39,7 @@ pub struct RpcRouter {
 
 #[derive(Default)]
 struct RpcRoutes {
-    gate: Option<Arc<dyn RpcAuthorizer>>,
+    authorizer: Option<Arc<dyn RpcAuthorizer>>,
     relay: Option<Arc<dyn RpcRelay>>,
     handlers: BTreeMap<RpcTopic, Arc<dyn RpcHandler>>,
 }
@@ -58,9 +58,9 @@ impl RpcRouter {
     }
 
     /// Sets the authorizer for all topics. Calls that it rejects never reach a handler.
-    pub fn admit_by(&self, gate: Arc<dyn RpcAuthorizer>) {
+    pub fn admit_by(&self, authorizer: Arc<dyn RpcAuthorizer>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
-        routes.gate = Some(gate);
+        routes.authorizer = Some(authorizer);
     }
 
     /// Sets the relay for nodes that are connected through this one.
@@ -81,24 +81,24 @@ impl RpcRouter {
     /// Rejects all further calls and releases the handlers. In-flight calls continue.
     pub fn clear(&self) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
-        let before = std::mem::take(&mut *routes);
+        let previous = std::mem::take(&mut *routes);
         drop(routes);
         // Drop outside the lock, because this may be the last reference to a handler.
-        drop(before);
+        drop(previous);
     }
 
     fn find(&self, call: &RpcRequest) -> Result<Arc<dyn RpcHandler>, String> {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
-        let Some(gate) = &routes.gate else {
+        let Some(authorizer) = &routes.authorizer else {
             return Err("the node is starting or stopping".to_owned());
         };
         let relay_handler = routes.relay.as_ref().and_then(|relay| relay.way(call.to));
         let Some(relay_handler) = relay_handler else {
-            gate.admit(call)?;
+            authorizer.admit(call)?;
             return routes.handler(call.topic);
         };
         // The call is addressed to a node behind this one, but this node authorizes the sender.
-        gate.admit(&RpcRequest {
+        authorizer.admit(&RpcRequest {
             to: 0,
             ..call.clone()
         })?;
@@ -125,7 +125,7 @@ impl fmt::Debug for RpcRouter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         f.debug_struct("Router")
-            .field("open", &routes.gate.is_some())
+            .field("open", &routes.authorizer.is_some())
             .field("topics", &routes.handlers.keys())
             .finish()
     }
@@ -148,8 +148,8 @@ mod tests {
 
     impl RpcAuthorizer for ClusterIdAuthorizer {
         fn admit(&self, call: &RpcRequest) -> Result<(), String> {
-            let known = call.cluster == self.0;
-            known.then_some(()).ok_or_else(|| "a stranger".into())
+            let is_member = call.cluster == self.0;
+            is_member.then_some(()).ok_or_else(|| "a stranger".into())
         }
     }
 
@@ -199,10 +199,10 @@ mod tests {
         router.admit_by(Arc::new(ClusterIdAuthorizer(7)));
         assert_eq!(send(&router, 7, RpcTopic::Submit).await.unwrap(), "store");
         assert_eq!(send(&router, 7, RpcTopic::Push).await.unwrap(), "node");
-        let refused = send(&router, 8, RpcTopic::Push).await.unwrap_err();
-        assert_eq!(refused, "a stranger");
-        let refused = send(&router, 7, RpcTopic::Question).await.unwrap_err();
-        assert_eq!(refused, "this node has no handler for `Question`");
+        let rejection = send(&router, 8, RpcTopic::Push).await.unwrap_err();
+        assert_eq!(rejection, "a stranger");
+        let rejection = send(&router, 7, RpcTopic::Question).await.unwrap_err();
+        assert_eq!(rejection, "this node has no handler for `Question`");
         router.clear();
         send(&router, 7, RpcTopic::Submit).await.unwrap_err();
     }

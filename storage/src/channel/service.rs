@@ -30,7 +30,7 @@ const CALLS_MAX: usize = 4096;
 const TIMEOUT_MAX: Duration = Duration::from_mins(5);
 
 /// Maximum length of a rejection reason, in bytes.
-const REFUSAL_BYTES_MAX: usize = 1 << 10;
+const REJECTION_BYTES_MAX: usize = 1 << 10;
 
 /// Metadata key that marks a status as a rejection, meaning that the call had no effect. A status
 /// code is not enough, because clients generate some codes themselves.
@@ -54,12 +54,12 @@ pub(super) struct RpcService {
 
 impl RpcService {
     pub(super) fn new(handler: Arc<dyn RpcHandler>, counters: Arc<RpcListenerCounters>) -> Self {
-        let calls = RpcCallDispatcher {
+        let dispatcher = RpcCallDispatcher {
             handler,
             counters,
             permits: Semaphore::new(CALLS_MAX),
         };
-        let server = NodeServer::new(calls)
+        let server = NodeServer::new(dispatcher)
             // `BudgetedBody` enforces a stricter limit and marks its error as a rejection.
             .max_decoding_message_size(2 * BODY_BYTES_MAX)
             .max_encoding_message_size(BODY_BYTES_MAX + OVERHEAD_BYTES);
@@ -98,7 +98,7 @@ struct RpcCallDispatcher {
 impl RpcCallDispatcher {
     fn reject(&self, mut reason: String) -> Response<CallReply> {
         self.counters.record_rejected_call();
-        reason.truncate(reason.floor_char_boundary(REFUSAL_BYTES_MAX));
+        reason.truncate(reason.floor_char_boundary(REJECTION_BYTES_MAX));
         Response::new(CallReply {
             answer: Some(Answer::Refusal(reason)),
         })

@@ -15,10 +15,10 @@ pub(super) struct RpcTaskGroup {
 impl RpcTaskGroup {
     /// Spawns a task. It is dropped at its current await point when the group is aborted.
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let end = self.cancel.clone();
+        let cancel = self.cancel.clone();
         self.tracker.spawn(async move {
             // Completion and cancellation are treated alike; there is no result to report.
-            end.run_until_cancelled(task).await.unwrap_or_default();
+            cancel.run_until_cancelled(task).await.unwrap_or_default();
         });
     }
 

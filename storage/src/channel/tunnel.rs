@@ -23,7 +23,7 @@ use super::{
 /// An RPC client for one connection. Dropping it closes the connection.
 pub struct RpcTunnelClient {
     name: String,
-    wire: PeerConnection,
+    connection: PeerConnection,
     calls: Semaphore,
     tasks: RpcTaskGroup,
 }
@@ -43,10 +43,10 @@ impl RpcTunnelClient {
                 .await
                 .map_err(io::Error::other)
         };
-        let wire = timeout(HANDSHAKE_TIMEOUT, opened).await??;
+        let connection = timeout(HANDSHAKE_TIMEOUT, opened).await??;
         Ok(Self {
             name: name.to_owned(),
-            wire,
+            connection,
             calls: Semaphore::new(STREAMS_MAX as usize - 24),
             tasks,
         })
@@ -54,7 +54,7 @@ impl RpcTunnelClient {
 
     /// Returns whether the connection is closed.
     pub fn is_closed(&self) -> bool {
-        self.wire.is_closed()
+        self.connection.is_closed()
     }
 
     /// Waits until the connection closes.
@@ -68,7 +68,7 @@ impl RpcTunnelClient {
         let Ok(Ok(_permit)) = timeout_at(deadline, self.calls.acquire()).await else {
             return Err(unreachable(&self.name, "too many calls are queued"));
         };
-        match exchange(self.wire.clone(), &self.name, &call, deadline).await {
+        match exchange(self.connection.clone(), &self.name, &call, deadline).await {
             Ok(body) => Ok(body),
             Err(ExchangeError::NotSent(reason)) => Err(unreachable(&self.name, reason)),
             Err(ExchangeError::Call(error)) => Err(error),
@@ -107,9 +107,9 @@ impl RpcTunnelServer {
     ) -> io::Result<()> {
         let stream = timeout(HANDSHAKE_TIMEOUT, side.tls_handshake(io, &self.identity)).await??;
         let tasks = RpcTaskGroup::default();
-        let ended = serve_connection(stream, self.service.clone(), tasks.clone(), cancel).await;
+        let result = serve_connection(stream, self.service.clone(), tasks.clone(), cancel).await;
         tasks.abort();
         tasks.join().await;
-        ended.map_err(io::Error::other)
+        result.map_err(io::Error::other)
     }
 }

@@ -23,10 +23,10 @@ const QUEUED_JOBS_MAX: usize = 1_024;
 const JOB_BYTES: usize = 256;
 
 /// Maximum number of operations per transaction, unless a single call has more.
-const BATCH_OPERATIONS: usize = 1_024;
+const BATCH_OPERATIONS_MAX: usize = 1_024;
 
 /// Maximum number of bytes per transaction, unless a single call has more.
-const BATCH_BYTES: usize = 4 << 20;
+const BATCH_BYTES_MAX: usize = 4 << 20;
 
 /// A queued call to `submit`.
 #[derive(Debug)]
@@ -95,28 +95,31 @@ impl DatabaseWriteQueue {
         operations: Vec<StoreOperation>,
     ) -> Result<Vec<OperationOutcome>, StoreError> {
         check_submission(&operations)?;
-        let bytes: usize = operations.iter().map(|o| o.weight() + JOB_BYTES).sum();
-        let since = Instant::now();
+        let bytes: usize = operations
+            .iter()
+            .map(|operation| operation.weight() + JOB_BYTES)
+            .sum();
+        let queued_at = Instant::now();
         // I9: the queue is bounded in calls and bytes. A call that gets no capacity in time fails.
-        let full =
+        let queue_full =
             || StoreError::unavailable("too many writes are waiting for the database", RETRY_AFTER);
         let capacity = self
             .capacity
             .clone()
             .acquire_many_owned(bytes.min(QUEUED_BYTES_MAX) as u32);
         let Ok(Ok(capacity)) = tokio::time::timeout(self.enqueue_timeout, capacity).await else {
-            return Err(full());
+            return Err(queue_full());
         };
         let (reply, response) = oneshot::channel();
         let job = DatabaseWriteJob {
             operations,
             reply,
-            queued_at: since,
+            queued_at,
             permit: capacity,
         };
         match self.jobs.send_timeout(job, self.enqueue_timeout).await {
             Ok(()) => {}
-            Err(mpsc::error::SendTimeoutError::Timeout(_)) => return Err(full()),
+            Err(mpsc::error::SendTimeoutError::Timeout(_)) => return Err(queue_full()),
             Err(mpsc::error::SendTimeoutError::Closed(_)) => {
                 let message = "the store's writer has stopped";
                 return Err(StoreError::new(StoreErrorKind::Stopped, message));
@@ -147,18 +150,18 @@ impl DatabaseWriteReceiver {
                 return Some(Vec::new());
             }
         }?;
-        let weigh = |job: &DatabaseWriteJob| -> usize {
+        let job_bytes = |job: &DatabaseWriteJob| -> usize {
             job.operations.iter().map(StoreOperation::weight).sum()
         };
         let mut operations = first.operations.len();
-        let mut bytes = weigh(&first);
+        let mut bytes = job_bytes(&first);
         let mut batch = vec![first];
-        while operations < BATCH_OPERATIONS
-            && bytes < BATCH_BYTES
+        while operations < BATCH_OPERATIONS_MAX
+            && bytes < BATCH_BYTES_MAX
             && let Ok(job) = self.jobs.try_recv()
         {
             operations += job.operations.len();
-            bytes += weigh(&job);
+            bytes += job_bytes(&job);
             batch.push(job);
         }
         Some(batch)

@@ -136,12 +136,12 @@ impl SharedDatabaseState {
             reason = format!("{reason}: {source}");
         }
         self.stopped.send_if_modified(|stopped| {
-            let first = stopped.is_none();
-            if first {
+            let is_first = stopped.is_none();
+            if is_first {
                 tracing::error!(store = self.name, reason, "the store has stopped");
                 *stopped = Some(reason);
             }
-            first
+            is_first
         });
     }
 

@@ -61,16 +61,16 @@ pub enum KeyFileError {
 impl StoreKey {
     /// Reads a key file. Returns `None` if it does not exist.
     pub fn load(path: &Path) -> Result<Option<Self>, KeyFileError> {
-        let failed = |source| KeyFileError::Io {
+        let io_error = |source| KeyFileError::Io {
             path: path.to_owned(),
             source,
         };
         let file = match File::open(path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(failed(error)),
+            Err(error) => return Err(io_error(error)),
         };
-        let mode = file.metadata().map_err(failed)?.permissions().mode() & 0o777;
+        let mode = file.metadata().map_err(io_error)?.permissions().mode() & 0o777;
         // I10: a key that other users can read is not secret, and one they can modify cannot be
         // trusted.
         if mode & 0o077 != 0 {
@@ -80,7 +80,7 @@ impl StoreKey {
         let mut text = Zeroizing::new(String::new());
         file.take(FILE_BYTES_MAX)
             .read_to_string(&mut text)
-            .map_err(failed)?;
+            .map_err(io_error)?;
         let key = Self::from_text(&text).map_err(|source| KeyFileError::Malformed {
             path: path.to_owned(),
             source,
@@ -123,14 +123,14 @@ impl StoreKey {
             Err(error) => error,
         };
         if source.kind() == io::ErrorKind::AlreadyExists
-            && let Some(found) = Self::load(path)?
+            && let Some(existing) = Self::load(path)?
         {
-            if found == *self {
+            if existing == *self {
                 return Ok(());
             }
             return Err(KeyFileError::Other {
                 path: path.to_owned(),
-                found: found.fingerprint(),
+                found: existing.fingerprint(),
                 expected: self.fingerprint(),
             });
         }
@@ -144,25 +144,25 @@ impl StoreKey {
             .parent()
             .filter(|parent| !parent.as_os_str().is_empty());
         let directory = directory.unwrap_or(Path::new("."));
-        let mut part = path.as_os_str().to_owned();
-        part.push(format!(".{}.part", std::process::id()));
-        let part = PathBuf::from(part);
-        let written = self.write_temp_file(&part).and_then(|()| {
+        let mut temp_path = path.as_os_str().to_owned();
+        temp_path.push(format!(".{}.part", std::process::id()));
+        let temp_path = PathBuf::from(temp_path);
+        let written = self.write_temp_file(&temp_path).and_then(|()| {
             // A hard link fails if the name exists, whereas a rename would replace the file.
-            fs::hard_link(&part, path)
+            fs::hard_link(&temp_path, path)
         });
-        let removed = fs::remove_file(&part);
+        let removed = fs::remove_file(&temp_path);
         written.and(removed)?;
         File::open(directory)?.sync_all()
     }
 
-    fn write_temp_file(&self, part: &Path) -> io::Result<()> {
+    fn write_temp_file(&self, temp_path: &Path) -> io::Result<()> {
         let mut file = OpenOptions::new()
             .write(true)
             .create(true)
             .truncate(true)
             .mode(0o600)
-            .open(part)?;
+            .open(temp_path)?;
         let text = Zeroizing::new(hex(self.expose()) + "\n");
         file.write_all(text.as_bytes())?;
         file.sync_all()

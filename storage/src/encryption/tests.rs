@@ -27,8 +27,8 @@ proptest! {
         bytes[at] ^= 1 << bit;
         let error = key(1).open(CONTEXT, &format!("v1:{}", BASE64.encode(bytes))).unwrap_err();
         match at {
-            0..8 => prop_assert!(matches!(error, EncryptionError::OtherKey { .. }), "another error"),
-            8..16 => prop_assert!(matches!(error, EncryptionError::OtherContext { .. }), "another error"),
+            0..8 => prop_assert!(matches!(error, EncryptionError::OtherKey { .. }), "unexpected error"),
+            8..16 => prop_assert!(matches!(error, EncryptionError::OtherContext { .. }), "unexpected error"),
             _ => prop_assert_eq!(error, EncryptionError::Damaged),
         }
     }
@@ -36,15 +36,15 @@ proptest! {
 
 #[test]
 fn i10_decryption_requires_same_key_and_context() {
-    let sealed = key(1).encrypt(CONTEXT, b"hunter2").unwrap();
-    let error = key(2).open(CONTEXT, &sealed).unwrap_err();
+    let ciphertext = key(1).encrypt(CONTEXT, b"hunter2").unwrap();
+    let error = key(2).open(CONTEXT, &ciphertext).unwrap_err();
     let expected = key(2).fingerprint()[..16].to_owned();
     let found = key(1).fingerprint()[..16].to_owned();
     assert_eq!(error, EncryptionError::OtherKey { found, expected });
-    let error = key(1).open("sink/other", &sealed).unwrap_err();
+    let error = key(1).open("sink/other", &ciphertext).unwrap_err();
     let context = "sink/other".to_owned();
     assert_eq!(error, EncryptionError::OtherContext { context });
-    for text in ["", "hunter2", "v1:", "v1:?", "v2:AAAA", &sealed[..30]] {
+    for text in ["", "hunter2", "v1:", "v1:?", "v2:AAAA", &ciphertext[..30]] {
         assert_eq!(
             key(1).open(CONTEXT, text),
             Err(EncryptionError::Malformed),
@@ -52,7 +52,7 @@ fn i10_decryption_requires_same_key_and_context() {
         );
     }
     assert_eq!(
-        key(1).open(CONTEXT, &sealed[..sealed.len() - 4]),
+        key(1).open(CONTEXT, &ciphertext[..ciphertext.len() - 4]),
         Err(EncryptionError::Damaged)
     );
 }
@@ -60,16 +60,16 @@ fn i10_decryption_requires_same_key_and_context() {
 #[test]
 fn decrypts_v1_ciphertext() {
     // Never change this fixture: existing stores contain ciphertexts in this format.
-    let sealed = include_str!("../../testdata/sealed-v1.txt").trim();
-    let plain = key(7).open(CONTEXT, sealed).unwrap();
-    assert_eq!(**plain, *b"\"correct horse\"");
+    let ciphertext = include_str!("../../testdata/sealed-v1.txt").trim();
+    let plaintext = key(7).open(CONTEXT, ciphertext).unwrap();
+    assert_eq!(**plaintext, *b"\"correct horse\"");
     assert_eq!(key(7).fingerprint(), "19683ed75a1a3c2c84140d0dbb9a85d6");
 }
 
 #[test]
 fn same_secret_encrypts_differently_each_time() {
-    let seal = || key(1).encrypt(CONTEXT, b"hunter2").unwrap();
-    assert_ne!(seal(), seal());
+    let encrypt = || key(1).encrypt(CONTEXT, b"hunter2").unwrap();
+    assert_ne!(encrypt(), encrypt());
 }
 
 #[test]
@@ -135,16 +135,16 @@ fn encrypts_and_decrypts_document_values_in_place() {
         (&json!("http://x"), &Value::Null)
     );
     // Values that are already encrypted are left unchanged.
-    let sealed = document.clone();
+    let encrypted = document.clone();
     assert_eq!(
         key(1).encrypt_at(&mut document, pointers, CONTEXT).unwrap(),
         0
     );
-    assert_eq!(document, sealed);
+    assert_eq!(document, encrypted);
     assert_eq!(key(1).decrypt_all(&mut document, CONTEXT).unwrap(), 7);
     // Number formatting and field order are preserved.
     assert_eq!(document.to_string(), original.to_string());
-    let mut document = sealed;
+    let mut document = encrypted;
     let error = key(2).decrypt_all(&mut document, CONTEXT).unwrap_err();
     assert!(
         error

@@ -29,7 +29,7 @@ const LEARNER_JOIN_WAIT: Duration = Duration::from_secs(10);
 
 /// Bootstraps or joins the group, as needed.
 pub(crate) async fn run(node: Arc<RaftNode>) {
-    let mut list_mismatch = node.list_mismatch.subscribe();
+    let mut list_mismatch = node.peer_list_mismatch.subscribe();
     let formed = tokio::select! {
         formed = bootstrap_or_join(&node) => formed,
         Ok(Some(RaftPeer { name, address })) = async {
@@ -44,11 +44,11 @@ pub(crate) async fn run(node: Arc<RaftNode>) {
 }
 
 async fn bootstrap_or_join(node: &RaftNode) -> Result<(), RaftError> {
-    let stored = node.identity.record();
-    if stored.cluster != 0 {
+    let identity_record = node.identity.record();
+    if identity_record.cluster != 0 {
         // The node may have crashed after storing the peer list but before initializing the log.
-        if node.log.is_pristine() && !stored.founders.is_empty() {
-            initialize(node, &stored.founders).await?;
+        if node.log.is_pristine() && !identity_record.founders.is_empty() {
+            initialize(node, &identity_record.founders).await?;
         }
         return await_membership(node).await;
     }
@@ -125,7 +125,7 @@ async fn discover_founders(node: &RaftNode) -> Result<(), RaftError> {
             }
             if hello.cluster != 0 {
                 clusters.push((hello.cluster, peer.address.clone()));
-            } else if hello.list != own_hello.list {
+            } else if hello.peer_list_hash != own_hello.peer_list_hash {
                 // Differing lists could produce two separate clusters.
                 return Err(RaftError::ListsDiffer {
                     name: peer.name.clone(),
@@ -231,12 +231,12 @@ async fn request_join(node: &RaftNode, address: &str) -> Result<JoinOutcome, Raf
 
 /// Waits for a leader, and ensures that the membership has this node's current name and address.
 async fn await_membership(node: &RaftNode) -> Result<(), RaftError> {
-    let pause = if node.wants_vote {
+    let join_wait = if node.wants_vote {
         Duration::ZERO
     } else {
         LEARNER_JOIN_WAIT
     };
-    let mut retry_at = Instant::now() + pause;
+    let mut retry_at = Instant::now() + join_wait;
     loop {
         let metrics = node.metrics();
         let members = metrics.membership_config.membership();
@@ -251,8 +251,8 @@ async fn await_membership(node: &RaftNode) -> Result<(), RaftError> {
             Some(_) if is_only_member => {
                 if node.leader() == KnownLeader::Local {
                     let deadline = Instant::now() + node.options.write_timeout;
-                    let moved = membership::update_sole_member(&node.raft, node.id, node.peer());
-                    if let Ok(Err(error)) = timeout_at(deadline, moved).await {
+                    let updated = membership::update_sole_member(&node.raft, node.id, node.peer());
+                    if let Ok(Err(error)) = timeout_at(deadline, updated).await {
                         tracing::warn!(%error, "could not update the address yet");
                     }
                 }
@@ -269,7 +269,7 @@ async fn await_membership(node: &RaftNode) -> Result<(), RaftError> {
                     && Instant::now() >= retry_at
                 {
                     request_join(node, address).await?;
-                    retry_at = Instant::now() + pause;
+                    retry_at = Instant::now() + join_wait;
                 }
             }
         }

@@ -22,12 +22,12 @@ const HELLO_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) enum LeaderClockState {
     /// The clock has not been compared with the other members' since the election.
     Unknown,
-    /// The clock read `ms` at `at`. Later times are derived from the monotonic clock, so that a
-    /// clock jump cannot expire leases.
+    /// The clock read `clock_ms` at `verified_at`. Later times are derived from the monotonic
+    /// clock, so that a clock jump cannot expire leases.
     Verified {
         vote: RaftVote,
-        at: Instant,
-        ms: u64,
+        verified_at: Instant,
+        clock_ms: u64,
     },
     /// The clock is skewed relative to the other members'.
     Skewed { vote: RaftVote },
@@ -47,10 +47,14 @@ impl LeaderClockState {
     /// Reads the clock under a vote. A check made under an earlier vote no longer counts.
     pub(crate) fn read(&self, current_vote: RaftVote) -> LeaderClockReading {
         match *self {
-            Self::Verified { vote, at, ms } if vote == current_vote => {
+            Self::Verified {
+                vote,
+                verified_at,
+                clock_ms,
+            } if vote == current_vote => {
                 // Both terms are rounded down, so add 1 ms to keep the sum from lagging behind the
                 // clock.
-                LeaderClockReading::Ms(ms + at.elapsed().as_millis() as u64 + 1)
+                LeaderClockReading::Ms(clock_ms + verified_at.elapsed().as_millis() as u64 + 1)
             }
             Self::Skewed { vote } if vote == current_vote => LeaderClockReading::Skewed,
             Self::Verified { .. } | Self::Skewed { .. } | Self::Unknown => {
@@ -88,15 +92,15 @@ async fn check_skew(node: &Arc<RaftNode>, vote: RaftVote) {
     if skew.unsigned_abs() <= node.options.clock_skew_max.as_millis() as u64 {
         node.clock_state.send_replace(LeaderClockState::Verified {
             vote,
-            at: Instant::now(),
-            ms: node.now_ms(),
+            verified_at: Instant::now(),
+            clock_ms: node.now_ms(),
         });
         return;
     }
-    let before = node
+    let previous = node
         .clock_state
         .send_replace(LeaderClockState::Skewed { vote });
-    if before.read(vote) != LeaderClockReading::Skewed {
+    if previous.read(vote) != LeaderClockReading::Skewed {
         tracing::error!(
             skew_ms = skew,
             "the leader's clock is skewed relative to the other members; it will grant no \
@@ -119,7 +123,7 @@ async fn measure_skew(node: &RaftNode) -> i64 {
     let own_hello = handler::hello(node);
     let others = members.nodes().filter(|(id, _)| **id != node.id);
     let requests = others.map(|(id, peer)| async {
-        let before = node.now_ms();
+        let sent_ms = node.now_ms();
         let requests = node.request::<_, RaftHello>(
             *id,
             &peer.address,
@@ -128,8 +132,8 @@ async fn measure_skew(node: &RaftNode) -> i64 {
             HELLO_TIMEOUT,
         );
         let hello = requests.await.ok()?;
-        let middle = before.midpoint(node.now_ms());
-        Some(hello.clock_ms as i64 - middle as i64)
+        let midpoint_ms = sent_ms.midpoint(node.now_ms());
+        Some(hello.clock_ms as i64 - midpoint_ms as i64)
     });
     let mut skews = vec![0];
     skews.extend(

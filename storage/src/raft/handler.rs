@@ -45,7 +45,7 @@ async fn handle_call(
     match call.topic {
         RpcTopic::Hello => {
             let (theirs, ours) = (decode_request::<RaftHello>(&call)?, hello(node));
-            let lists = [theirs.list, ours.list];
+            let lists = [theirs.peer_list_hash, ours.peer_list_hash];
             if theirs.cluster == 0
                 && ours.cluster == 0
                 && lists[0] != lists[1]
@@ -53,7 +53,7 @@ async fn handle_call(
             {
                 // Record the mismatch on this side too: the peer may exit before this node queries
                 // it.
-                node.list_mismatch.send_replace(Some(theirs.peer));
+                node.peer_list_mismatch.send_replace(Some(theirs.peer));
             }
             encode_response(&ours)
         }
@@ -138,7 +138,7 @@ pub(crate) fn hello(node: &RaftNode) -> RaftHello {
         id: node.id,
         peer: node.peer(),
         cluster: node.cluster(),
-        list: if founders.is_empty() {
+        peer_list_hash: if founders.is_empty() {
             0
         } else {
             identity::list_hash(&node.options.founder_peers())

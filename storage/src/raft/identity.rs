@@ -40,7 +40,7 @@ impl RaftIdentityFile {
     /// Reads the file, or creates it. It is durable on return.
     pub(crate) fn open(dir: &Path) -> Result<Self, RaftError> {
         let path = dir.join(FILE);
-        let (record, new) = match fs::read(&path) {
+        let (record, is_new) = match fs::read(&path) {
             Ok(bytes) => (parse(&path, &bytes)?, false),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let record = RaftIdentityRecord {
@@ -57,7 +57,7 @@ impl RaftIdentityFile {
             dir: dir.into(),
             record: Mutex::new(record.clone()),
         };
-        if new {
+        if is_new {
             identity.write(&record)?;
         }
         Ok(identity)
@@ -99,17 +99,17 @@ impl RaftIdentityFile {
     fn write(&self, record: &RaftIdentityRecord) -> Result<(), RaftError> {
         let (path, temp_path) = (self.dir.join(FILE), self.dir.join("identity.unfinished"));
         let body = codec::encode(record).map_err(|error| malformed(&path, &error))?;
-        let io = |source| RaftError::Io {
+        let io_error = |source| RaftError::Io {
             path: path.clone(),
             source,
         };
-        let mut file = File::create(&temp_path).map_err(io)?;
+        let mut file = File::create(&temp_path).map_err(io_error)?;
         file.write_all(&crc32fast::hash(&body).to_le_bytes())
-            .map_err(io)?;
-        file.write_all(&body).map_err(io)?;
-        file.sync_all().map_err(io)?;
-        fs::rename(&temp_path, &path).map_err(io)?;
-        state_machine::sync_dir(&self.dir).map_err(io)
+            .map_err(io_error)?;
+        file.write_all(&body).map_err(io_error)?;
+        file.sync_all().map_err(io_error)?;
+        fs::rename(&temp_path, &path).map_err(io_error)?;
+        state_machine::sync_dir(&self.dir).map_err(io_error)
     }
 
     fn lock(&self) -> MutexGuard<'_, RaftIdentityRecord> {
@@ -168,7 +168,7 @@ fn hash_peer(hash: &mut Sha256, peer: &RaftPeer) {
 /// Truncates a hash to a nonzero ID, since 0 means none.
 fn nonzero_id(hash: Sha256) -> u64 {
     let digest = hash.finalize();
-    let mut first = [0; 8];
-    first.copy_from_slice(&digest[..8]);
-    u64::from_be_bytes(first).max(1)
+    let mut prefix = [0; 8];
+    prefix.copy_from_slice(&digest[..8]);
+    u64::from_be_bytes(prefix).max(1)
 }

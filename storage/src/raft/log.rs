@@ -20,7 +20,7 @@ use hermod_wal::{
     Seq, StreamId,
 };
 use openraft::{
-    LogState, OptionalSend, StorageError as Failure,
+    LogState, OptionalSend, StorageError,
     storage::{LogFlushed, RaftLogStorage},
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -40,9 +40,9 @@ const PURGED: &str = "purged";
 /// An entry is at most 2 MiB, so a segment fits two of them plus its table.
 const SEGMENT_BYTES: u32 = 4 << 20;
 /// Bytes of recent entries cached in memory, which followers and the state machine read next.
-const TAIL_BYTES: usize = 16 << 20;
-/// Interval in bytes between the index marks used by [`RaftLogStore::purge_index`].
-const MARK_BYTES: u64 = 1 << 20;
+const TAIL_BYTES_MAX: usize = 16 << 20;
+/// Interval in bytes between the size checkpoints used by [`RaftLogStore::purge_index`].
+const CHECKPOINT_INTERVAL_BYTES: u64 = 1 << 20;
 
 /// The Raft log storage. Clones share the same log.
 #[derive(Clone, Debug)]
@@ -75,9 +75,9 @@ struct RaftLogState {
     tail: VecDeque<(RaftLogEntry, usize)>,
     tail_bytes: usize,
     /// Bytes appended since the log was opened.
-    bytes: u64,
+    appended_bytes: u64,
     /// Pairs of a total byte count and the first index after it.
-    marks: VecDeque<(u64, u64)>,
+    size_checkpoints: VecDeque<(u64, u64)>,
 }
 
 impl RaftLogStore {
@@ -161,13 +161,13 @@ impl RaftLogStore {
     /// lagging followers.
     pub(crate) fn purge_index(&self, keep_bytes: u64) -> Option<u64> {
         let mut inner = self.shared.inner();
-        let limit = inner.bytes.checked_sub(keep_bytes)?;
+        let limit = inner.appended_bytes.checked_sub(keep_bytes)?;
         let mut purge_index = None;
-        while let Some(&(bytes, index)) = inner.marks.front()
+        while let Some(&(bytes, index)) = inner.size_checkpoints.front()
             && bytes <= limit
         {
             purge_index = Some(index);
-            inner.marks.pop_front();
+            inner.size_checkpoints.pop_front();
         }
         purge_index.and_then(|index| index.checked_sub(1))
     }
@@ -269,7 +269,7 @@ impl SharedRaftLog {
 impl RaftLogStorage<Group> for RaftLogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<Group>, Failure<u64>> {
+    async fn get_log_state(&mut self) -> Result<LogState<Group>, StorageError<u64>> {
         let inner = self.shared.inner();
         Ok(LogState {
             last_purged_log_id: inner.purged,
@@ -281,7 +281,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), Failure<u64>> {
+    async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), StorageError<u64>> {
         let value = encode(&Some(*vote)).map_err(RaftStorageIoError::write_vote)?;
         let write = self.shared.write(|batch| batch.set(VOTE, &value)).await;
         let ticket = write.map_err(|error| RaftStorageIoError::write_vote(&error))?;
@@ -292,7 +292,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<RaftVote>, Failure<u64>> {
+    async fn read_vote(&mut self) -> Result<Option<RaftVote>, StorageError<u64>> {
         let inner = self.shared.inner();
         let mut vote = inner.vote;
         if inner.start_as_follower
@@ -305,14 +305,17 @@ impl RaftLogStorage<Group> for RaftLogStore {
         Ok(vote)
     }
 
-    async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), Failure<u64>> {
+    async fn save_committed(
+        &mut self,
+        committed: Option<RaftLogId>,
+    ) -> Result<(), StorageError<u64>> {
         let mut inner = self.shared.inner();
         inner.committed = committed;
         inner.committed_pending = true;
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<RaftLogId>, Failure<u64>> {
+    async fn read_committed(&mut self) -> Result<Option<RaftLogId>, StorageError<u64>> {
         let inner = self.shared.inner();
         Ok(inner.committed.min(inner.last))
     }
@@ -321,7 +324,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         &mut self,
         entries: I,
         callback: LogFlushed<Group>,
-    ) -> Result<(), Failure<u64>>
+    ) -> Result<(), StorageError<u64>>
     where
         I: IntoIterator<Item = RaftLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -338,7 +341,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         };
         let first = first.log_id.index;
         self.shared.await_pending_trim().await;
-        let committed = self.shared.inner().pending_committed()?;
+        let committed = self.shared.inner().take_pending_committed()?;
         let (stream, next) = (self.shared.stream, self.shared.next_append_index());
         let written = self.shared.write(|batch| {
             if first != next {
@@ -362,7 +365,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         Ok(())
     }
 
-    async fn truncate(&mut self, id: RaftLogId) -> Result<(), Failure<u64>> {
+    async fn truncate(&mut self, id: RaftLogId) -> Result<(), StorageError<u64>> {
         let stream = self.shared.stream;
         let write = self
             .shared
@@ -383,7 +386,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         Ok(())
     }
 
-    async fn purge(&mut self, id: RaftLogId) -> Result<(), Failure<u64>> {
+    async fn purge(&mut self, id: RaftLogId) -> Result<(), StorageError<u64>> {
         {
             let mut inner = self.shared.inner();
             inner.purged = inner.purged.max(Some(id));
@@ -398,7 +401,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
 
 impl RaftLogState {
     /// Takes the encoded `committed` value if it has not been written yet.
-    fn pending_committed(&mut self) -> Result<Option<Vec<u8>>, Failure<u64>> {
+    fn take_pending_committed(&mut self) -> Result<Option<Vec<u8>>, StorageError<u64>> {
         if !std::mem::take(&mut self.committed_pending) {
             return Ok(None);
         }
@@ -409,15 +412,16 @@ impl RaftLogState {
     fn push(&mut self, encoded: Vec<(RaftLogEntry, Vec<u8>)>) {
         for (entry, bytes) in encoded {
             self.last = Some(entry.log_id);
-            self.bytes += bytes.len() as u64;
-            let marked = self.marks.back().map_or(0, |(bytes, _)| *bytes);
-            if self.bytes - marked >= MARK_BYTES {
-                self.marks.push_back((self.bytes, entry.log_id.index + 1));
+            self.appended_bytes += bytes.len() as u64;
+            let checkpointed_bytes = self.size_checkpoints.back().map_or(0, |(bytes, _)| *bytes);
+            if self.appended_bytes - checkpointed_bytes >= CHECKPOINT_INTERVAL_BYTES {
+                self.size_checkpoints
+                    .push_back((self.appended_bytes, entry.log_id.index + 1));
             }
             self.tail_bytes += bytes.len();
             self.tail.push_back((entry, bytes.len()));
         }
-        while self.tail_bytes > TAIL_BYTES && self.tail.len() > 1 {
+        while self.tail_bytes > TAIL_BYTES_MAX && self.tail.len() > 1 {
             self.pop_front();
         }
     }

@@ -100,7 +100,7 @@ async fn join(
     peer: RaftPeer,
     deadline: Instant,
 ) -> RaftMembershipResponse {
-    let Ok(_one_at_a_time) = timeout_at(deadline, node.membership_lock.lock()).await else {
+    let Ok(_membership_guard) = timeout_at(deadline, node.membership_lock.lock()).await else {
         return busy("another membership change is in progress");
     };
     let metrics = node.metrics();
@@ -179,7 +179,7 @@ async fn remove(node: &Arc<RaftNode>, name: &str, deadline: Instant) -> RaftMemb
             other => other,
         };
     }
-    let Ok(_one_at_a_time) = timeout_at(deadline, node.membership_lock.lock()).await else {
+    let Ok(_membership_guard) = timeout_at(deadline, node.membership_lock.lock()).await else {
         return busy("another membership change is in progress");
     };
     let ids = BTreeSet::from([id]);
@@ -230,7 +230,7 @@ pub(crate) async fn transfer(
     to: Option<&str>,
     deadline: Instant,
 ) -> RaftMembershipResponse {
-    let Ok(_one_at_a_time) = timeout_at(deadline, node.membership_lock.lock()).await else {
+    let Ok(_membership_guard) = timeout_at(deadline, node.membership_lock.lock()).await else {
         return busy("another membership change is in progress");
     };
     let metrics = node.metrics();
@@ -239,7 +239,9 @@ pub(crate) async fn transfer(
     }
     let members = metrics.membership_config.membership();
     if let Some(name) = to
-        && members.get_node(&node.id).is_some_and(|p| p.name == name)
+        && members
+            .get_node(&node.id)
+            .is_some_and(|member| member.name == name)
     {
         return RaftMembershipResponse::Done;
     }
@@ -250,16 +252,16 @@ pub(crate) async fn transfer(
         .filter_map(|id| Some((id, members.get_node(&id)?)))
         .filter(|(_, peer)| to.is_none_or(|name| peer.name == name))
         .max_by_key(|(id, _)| {
-            let silent = node
+            let is_silent = node
                 .last_seen
                 .age(*id)
                 .is_none_or(|age| age > node.options.timings.election_max);
-            (!silent, replication.get(id).copied().flatten())
+            (!is_silent, replication.get(id).copied().flatten())
         });
     let Some((id, peer)) = best else {
         return rejected(&"there is no other voter with that name");
     };
-    let _resume = LeaderPauseGuard::new(node);
+    let _pause_guard = LeaderPauseGuard::new(node);
     // The leader lease must have expired on the followers, or they will reject every other
     // candidate.
     sleep(node.options.timings.election_max + RETRY_INTERVAL).await;
@@ -274,14 +276,14 @@ pub(crate) async fn transfer(
     if let Err(error) = pending.await {
         return busy(&error.to_string());
     }
-    let until = deadline.min(Instant::now() + node.options.timings.election_max * 3);
+    let election_deadline = deadline.min(Instant::now() + node.options.timings.election_max * 3);
     let mut metrics = node.raft.metrics();
     let new_leader = metrics.wait_for(|metrics| {
         metrics
             .current_leader
             .is_some_and(|leader| leader != node.id)
     });
-    match timeout_at(until, new_leader).await {
+    match timeout_at(election_deadline, new_leader).await {
         Ok(Ok(_)) => RaftMembershipResponse::Done,
         Ok(Err(_)) | Err(_) => busy("no other member was elected"),
     }

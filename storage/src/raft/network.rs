@@ -33,7 +33,7 @@ const BACKOFF: Duration = Duration::from_millis(200);
 /// When each member was last heard from. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeerLastSeen {
-    at: Arc<Mutex<BTreeMap<u64, Instant>>>,
+    times: Arc<Mutex<BTreeMap<u64, Instant>>>,
 }
 
 impl PeerLastSeen {
@@ -51,7 +51,7 @@ impl PeerLastSeen {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Instant>> {
-        self.at.lock().unwrap_or_else(PoisonError::into_inner)
+        self.times.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

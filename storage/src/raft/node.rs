@@ -51,7 +51,7 @@ pub(crate) struct RaftNode {
     /// When each follower last responded, or each leader last sent a request.
     pub(crate) last_seen: PeerLastSeen,
     /// The vote under which this node, as leader, has committed an entry of its own.
-    pub(crate) announced: watch::Sender<Option<RaftVote>>,
+    pub(crate) established_vote: watch::Sender<Option<RaftVote>>,
     /// The highest clock reading so far.
     pub(crate) latest_ms: AtomicU64,
     pub(crate) queue: ProposalQueue,
@@ -61,7 +61,7 @@ pub(crate) struct RaftNode {
     /// State of the clock that entries are timestamped with.
     pub(crate) clock_state: watch::Sender<LeaderClockState>,
     /// A peer that was started with a different list of founding members.
-    pub(crate) list_mismatch: watch::Sender<Option<RaftPeer>>,
+    pub(crate) peer_list_mismatch: watch::Sender<Option<RaftPeer>>,
     /// The result of forming the group, once known.
     pub(crate) formed: watch::Sender<Option<Result<(), Arc<RaftError>>>>,
     /// The reason the member stopped on its own, if it has.
@@ -167,9 +167,9 @@ impl RaftNode {
     }
 
     /// Waits until all entries before an index are applied locally. Returns `false` on timeout.
-    pub(crate) async fn wait_applied(&self, next: u64, deadline: Instant) -> bool {
+    pub(crate) async fn wait_applied(&self, end_index: u64, deadline: Instant) -> bool {
         let mut applied = self.machine.applied();
-        let wait = timeout_at(deadline, applied.wait_for(|applied| *applied >= next));
+        let wait = timeout_at(deadline, applied.wait_for(|applied| *applied >= end_index));
         matches!(wait.await, Ok(Ok(_)))
     }
 
@@ -254,8 +254,11 @@ impl RaftNode {
             KnownLeader::Local => (self.quorum_age(&metrics), self.write_rejection_reason()),
             KnownLeader::Remote { id, .. } => {
                 let age = self.last_seen.age(id).unwrap_or(Duration::MAX);
-                let silent = age > self.options.timings.election_max * 2;
-                (age, silent.then(|| "the leader is not responding".into()))
+                let is_silent = age > self.options.timings.election_max * 2;
+                (
+                    age,
+                    is_silent.then(|| "the leader is not responding".into()),
+                )
             }
             KnownLeader::Unknown => {
                 let members = metrics.membership_config.membership();

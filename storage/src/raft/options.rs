@@ -32,16 +32,16 @@ impl RaftTimings {
         founders: &[(String, String)],
         id: u64,
     ) -> Duration {
-        let earlier = founders.iter().filter(|founder| *founder.0 < *name).count();
-        let share = match founders.len() {
+        let rank = founders.iter().filter(|founder| *founder.0 < *name).count();
+        let fraction = match founders.len() {
             0 | 1 => id as f64 / u64::MAX as f64,
-            count => earlier as f64 / (count - 1) as f64,
+            count => rank as f64 / (count - 1) as f64,
         };
         self.election_min
             + self
                 .election_max
                 .saturating_sub(self.election_min)
-                .mul_f64(share)
+                .mul_f64(fraction)
     }
 }
 

@@ -27,9 +27,9 @@ pub(crate) const OPERATIONS_MAX: usize = 1_024;
 /// Maximum number of queued submissions.
 const QUEUE_CAPACITY: usize = 4_096;
 /// Maximum size of queued submissions, in KiB.
-const QUEUE_KIB: usize = 64 << 10;
+const QUEUE_KIB_MAX: usize = 64 << 10;
 /// Maximum size of an entry, in bytes.
-const ENTRY_BYTES: usize = 2 << 20;
+const ENTRY_BYTES_MAX: usize = 2 << 20;
 /// Maximum number of entries in flight. More would make each entry smaller and reduce throughput.
 const IN_FLIGHT_MAX: usize = 2;
 /// Number of times the proposer yields before it closes a batch. The callers that the last entry
@@ -46,12 +46,12 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// Commands waiting to be appended to the log.
 pub(crate) struct ProposalJob {
     commands: Vec<RaftCommand>,
-    weight: usize,
+    bytes: usize,
     deadline: Instant,
     /// Whether the job originated on this node. Jobs from other nodes are never forwarded.
-    local: bool,
+    is_local: bool,
     /// Whether the job may have reached a log.
-    sent: bool,
+    maybe_sent: bool,
     reply: oneshot::Sender<RaftSubmitResponse>,
     /// Held until the job can no longer be retried.
     _serials: Option<serials::SerialReservation>,
@@ -71,7 +71,7 @@ impl ProposalQueue {
         let (jobs, receiver) = mpsc::channel(QUEUE_CAPACITY);
         let queue = Self {
             jobs,
-            capacity: Arc::new(Semaphore::new(QUEUE_KIB)),
+            capacity: Arc::new(Semaphore::new(QUEUE_KIB_MAX)),
             serials: serials::SerialAllocator::new(),
         };
         (queue, receiver)
@@ -116,8 +116,8 @@ impl ProposalQueue {
                 }
             }
             Ok(Ok(RaftSubmitResponse::Busy { retry_ms, reason })) => {
-                let retry = Duration::from_millis(retry_ms);
-                Err(StoreError::unavailable(reason, retry))
+                let retry_after = Duration::from_millis(retry_ms);
+                Err(StoreError::unavailable(reason, retry_after))
             }
             Ok(Ok(RaftSubmitResponse::NotLeader)) => Err(StoreError::unavailable(
                 "no leader accepted the write",
@@ -151,9 +151,9 @@ impl ProposalQueue {
 
     /// Waits, up to a timeout, until no jobs are queued or in flight.
     pub(crate) async fn drain(&self, timeout: Duration) {
-        let all = self.capacity.acquire_many(QUEUE_KIB as u32);
-        let all = timeout_at(Instant::now() + timeout, all).await;
-        if all.is_err() {
+        let all_permits = self.capacity.acquire_many(QUEUE_KIB_MAX as u32);
+        let all_permits = timeout_at(Instant::now() + timeout, all_permits).await;
+        if all_permits.is_err() {
             tracing::warn!("writes were still in flight when the store was closed");
         }
         // Close while holding all permits, so that waiting callers are rejected and no job can
@@ -168,8 +168,8 @@ impl ProposalQueue {
         enqueue_deadline: Instant,
         deadline: Instant,
     ) -> Result<oneshot::Receiver<RaftSubmitResponse>, StoreError> {
-        let weight = commands.iter().map(RaftCommand::weight).sum::<usize>();
-        let permits = (weight.div_ceil(1024)).min(QUEUE_KIB) as u32;
+        let bytes = commands.iter().map(RaftCommand::weight).sum::<usize>();
+        let permits = (bytes.div_ceil(1024)).min(QUEUE_KIB_MAX) as u32;
         let capacity = Arc::clone(&self.capacity).acquire_many_owned(permits);
         let capacity = timeout_at(enqueue_deadline, capacity)
             .await
@@ -178,10 +178,10 @@ impl ProposalQueue {
         let (reply, response) = oneshot::channel();
         let job = ProposalJob {
             commands,
-            weight,
+            bytes,
             deadline,
-            local: serials.is_some(),
-            sent: false,
+            is_local: serials.is_some(),
+            maybe_sent: false,
             reply,
             _serials: serials,
             _permit: capacity,
@@ -234,14 +234,14 @@ pub(crate) async fn run(node: Arc<RaftNode>, mut jobs: mpsc::Receiver<ProposalJo
         for _ in 0..BATCH_YIELDS {
             tokio::task::yield_now().await;
         }
-        let mut weight = first.weight;
+        let mut bytes = first.bytes;
         let mut batch = vec![first];
         while let Ok(job) = jobs.try_recv() {
-            if weight + job.weight > ENTRY_BYTES {
+            if bytes + job.bytes > ENTRY_BYTES_MAX {
                 carried_over.push_back(job);
                 break;
             }
-            weight += job.weight;
+            bytes += job.bytes;
             batch.push(job);
         }
         let node = Arc::clone(&node);
@@ -257,7 +257,7 @@ pub(crate) async fn run(node: Arc<RaftNode>, mut jobs: mpsc::Receiver<ProposalJo
 /// out.
 async fn commit_batch(node: &RaftNode, mut jobs: Vec<ProposalJob>) {
     loop {
-        jobs.retain(|job| !job.reply.is_closed() || job.sent);
+        jobs.retain(|job| !job.reply.is_closed() || job.maybe_sent);
         let now = Instant::now();
         let (expired, rest): (Vec<_>, _) = jobs.into_iter().partition(|job| job.deadline <= now);
         expired.into_iter().for_each(ProposalJob::give_up);
@@ -300,7 +300,7 @@ impl ProposalJob {
     }
 
     fn give_up(self) {
-        let response = if self.sent {
+        let response = if self.maybe_sent {
             RaftSubmitResponse::Unknown
         } else {
             RaftSubmitResponse::NotLeader
@@ -312,7 +312,7 @@ impl ProposalJob {
 /// Rejects jobs forwarded by other nodes, because forwarding is limited to one hop. Returns the
 /// local jobs.
 fn reject_forwarded(jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
-    let (local, others): (Vec<_>, _) = jobs.into_iter().partition(|job| job.local);
+    let (local, others): (Vec<_>, _) = jobs.into_iter().partition(|job| job.is_local);
     for job in others {
         // The sender retries with the same serials.
         job.give_up();
@@ -338,7 +338,7 @@ async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
             reason: reason.into(),
         };
         for job in jobs {
-            let response = if job.sent {
+            let response = if job.maybe_sent {
                 RaftSubmitResponse::Unknown
             } else {
                 busy(&reason)
@@ -357,7 +357,7 @@ async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
         commands: Arc::new(commands.collect()),
     };
     for job in &mut jobs {
-        job.sent = true;
+        job.maybe_sent = true;
     }
     let written = timeout_at(latest_deadline(&jobs), node.raft.client_write(proposal));
     let written = tokio::select! {
@@ -370,7 +370,9 @@ async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
         }
     };
     match written {
-        Ok(Ok(done)) => respond_all(jobs, done.log_id.index + 1, done.data),
+        Ok(Ok(write_response)) => {
+            respond_all(jobs, write_response.log_id.index + 1, write_response.data);
+        }
         Ok(Err(CoreError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
             let retry_jobs = retry_jobs.into_iter().chain(jobs);
             return reject_forwarded(retry_jobs.collect());
@@ -400,17 +402,17 @@ fn assign_timestamp(
         LeaderClockReading::Ms(now_ms) => (jobs, Vec::new(), now_ms),
         LeaderClockReading::Skewed => (reject_lease_jobs(jobs), Vec::new(), 0),
         LeaderClockReading::Pending => {
-            let (leases, rest) = jobs.into_iter().partition(ProposalJob::has_lease);
-            (rest, leases, 0)
+            let (lease_jobs, rest) = jobs.into_iter().partition(ProposalJob::has_lease);
+            (rest, lease_jobs, 0)
         }
     }
 }
 
 /// Rejects lease grants and renewals because this leader's clock is skewed.
 fn reject_lease_jobs(jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
-    let (leases, rest): (Vec<_>, _) = jobs.into_iter().partition(ProposalJob::has_lease);
-    for job in leases {
-        let response = if job.sent {
+    let (lease_jobs, rest): (Vec<_>, _) = jobs.into_iter().partition(ProposalJob::has_lease);
+    for job in lease_jobs {
+        let response = if job.maybe_sent {
             RaftSubmitResponse::Unknown
         } else {
             RaftSubmitResponse::Busy {
@@ -425,7 +427,7 @@ fn reject_lease_jobs(jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
 
 impl ProposalJob {
     fn has_lease(&self) -> bool {
-        let mut operations = self.commands.iter().flat_map(|c| &c.operations);
+        let mut operations = self.commands.iter().flat_map(|command| &command.operations);
         operations.any(|operation| {
             matches!(
                 operation,
@@ -462,7 +464,7 @@ async fn forward_to_leader(
                 respond_all(jobs, next, outcomes);
             } else {
                 for job in &mut jobs {
-                    job.sent = true;
+                    job.maybe_sent = true;
                 }
                 jobs.into_iter().for_each(ProposalJob::give_up);
             }
@@ -472,7 +474,7 @@ async fn forward_to_leader(
         Ok(RaftSubmitResponse::Busy { retry_ms, reason }) => {
             for job in jobs {
                 let reason = reason.clone();
-                let response = if job.sent {
+                let response = if job.maybe_sent {
                     RaftSubmitResponse::Unknown
                 } else {
                     RaftSubmitResponse::Busy { retry_ms, reason }
@@ -483,7 +485,7 @@ async fn forward_to_leader(
         }
         Ok(RaftSubmitResponse::Unknown) | Err(crate::channel::RpcError::Unknown { .. }) => {
             for job in &mut jobs {
-                job.sent = true;
+                job.maybe_sent = true;
             }
             jobs
         }

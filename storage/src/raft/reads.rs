@@ -80,22 +80,22 @@ pub(crate) async fn run(node: Arc<RaftNode>, mut requests: ReadIndexRequests) {
 }
 
 async fn confirm_leadership(node: &RaftNode) -> ReadIndexResponse {
-    let before = node.metrics().vote;
+    let vote = node.metrics().vote;
     if !matches!(node.leader(), KnownLeader::Local) {
         return ReadIndexResponse::NotLeader;
     }
     // After a restart or an election, the leader may not know that earlier writes are committed
     // until it commits an entry of its own.
-    if *node.announced.borrow() != Some(before) {
+    if *node.established_vote.borrow() != Some(vote) {
         return ReadIndexResponse::NoQuorum(
             "the leader has not committed an entry of its own yet".into(),
         );
     }
     let deadline = Instant::now() + node.options.timings.election_max * 2;
-    let pending = timeout_at(deadline, node.raft.get_read_log_id()).await;
-    match pending {
-        Ok(Ok((read, _))) if node.metrics().vote == before => {
-            ReadIndexResponse::Next(next_index(read.as_ref()))
+    let result = timeout_at(deadline, node.raft.get_read_log_id()).await;
+    match result {
+        Ok(Ok((read_log_id, _))) if node.metrics().vote == vote => {
+            ReadIndexResponse::Next(next_index(read_log_id.as_ref()))
         }
         Ok(Err(CoreError::Fatal(fatal))) => {
             node.fail(&fatal.to_string());
@@ -163,7 +163,7 @@ pub(crate) async fn commit_initial_entries(node: Arc<RaftNode>) {
     let mut metrics = node.raft.metrics();
     loop {
         let vote = metrics.borrow_and_update().vote;
-        let is_new_term = *node.announced.borrow() != Some(vote);
+        let is_new_term = *node.established_vote.borrow() != Some(vote);
         if is_new_term && matches!(node.leader(), KnownLeader::Local) {
             let proposal = RaftProposal {
                 now_ms: 0,
@@ -174,10 +174,10 @@ pub(crate) async fn commit_initial_entries(node: Arc<RaftNode>) {
                 written = timeout_at(deadline, node.raft.client_write(proposal)) => written,
                 () = node.cancel.cancelled() => return,
             };
-            if let Ok(Ok(done)) = written
-                && done.log_id.leader_id == CommittedLeaderId::from(vote)
+            if let Ok(Ok(write_response)) = written
+                && write_response.log_id.leader_id == CommittedLeaderId::from(vote)
             {
-                node.announced.send_replace(Some(vote));
+                node.established_vote.send_replace(Some(vote));
                 continue;
             }
             sleep(RETRY_INTERVAL).await;

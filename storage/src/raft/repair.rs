@@ -124,8 +124,8 @@ impl RaftStore {
     ) -> Result<(), RaftRepairError> {
         create_atomically(to, async |partial| {
             let mut repair = RaftRepairSession::from_state(partial, (name, node), state)?;
-            let before = RaftLogId::new(CommittedLeaderId::new(0, repair.identity.node), 0);
-            Ok(repair.finish(before, 1).await?)
+            let initial_log_id = RaftLogId::new(CommittedLeaderId::new(0, repair.identity.node), 0);
+            Ok(repair.finish(initial_log_id, 1).await?)
         })
         .await
     }
@@ -153,11 +153,11 @@ enum OtherMembersPolicy {
 async fn repair(
     from: &Path,
     to: &Path,
-    others: OtherMembersPolicy,
+    policy: OtherMembersPolicy,
 ) -> Result<RaftRepairReport, RaftRepairError> {
     let (entries, lost) = create_atomically(to, async |partial| {
         RaftRepairSession::copy_from(from, partial)?
-            .run(from, others)
+            .run(from, policy)
             .await
     })
     .await?;
@@ -214,7 +214,7 @@ impl RaftRepairSession {
         let snapshots = partial.join("snapshots");
         fs::create_dir_all(&snapshots).map_err(io_at(&snapshots))?;
         copy(&from.join("identity"), &partial.join("identity"))?;
-        let facts = RaftIdentityFile::open(partial)?.record();
+        let record = RaftIdentityFile::open(partial)?.record();
         if let Ok(files) = fs::read_dir(from.join("snapshots")) {
             for file in files {
                 let file = file.map_err(io_at(from))?;
@@ -225,7 +225,7 @@ impl RaftRepairSession {
         let machine = MetadataStateMachine::open(&snapshots, log.clone(), None)?;
         Ok(Self {
             dir: partial.to_owned(),
-            identity: facts,
+            identity: record,
             log,
             machine,
         })
@@ -263,14 +263,14 @@ impl RaftRepairSession {
     /// Assigns a new cluster ID while preserving the store's identity.
     fn start_new_cluster(&self) -> Result<(), RaftError> {
         let mut state = self.machine.state();
-        let name = json!({"store": format!("raft {:016x}", self.identity.cluster)}).to_string();
+        let document = json!({"store": format!("raft {:016x}", self.identity.cluster)}).to_string();
         // A store that was migrated here already has its identity set.
-        let put = StoreTransaction::new().put(
+        let transaction = StoreTransaction::new().put(
             ObjectKey::new(ObjectKind::Setting, IDENTITY),
             ObjectPrecondition::Absent,
-            name,
+            document,
         );
-        state.apply(0, &StoreOperation::Commit(put));
+        state.apply(0, &StoreOperation::Commit(transaction));
         self.machine.replace(state);
         let identity = RaftIdentityFile::open(&self.dir)?;
         identity.set_cluster(rand::random::<u64>().max(1), Vec::new())
@@ -280,9 +280,9 @@ impl RaftRepairSession {
     async fn run(
         mut self,
         from: &Path,
-        others: OtherMembersPolicy,
+        policy: OtherMembersPolicy,
     ) -> Result<RecoveredEntries, RaftRepairError> {
-        let (recovered, (last, next)) = self.replay(from, others).await?;
+        let (recovered, (last, next)) = self.replay(from, policy).await?;
         self.finish(last, next).await?;
         Ok(recovered)
     }
@@ -292,13 +292,13 @@ impl RaftRepairSession {
     async fn replay(
         &mut self,
         from: &Path,
-        others: OtherMembersPolicy,
+        policy: OtherMembersPolicy,
     ) -> Result<(RecoveredEntries, (RaftLogId, u64)), RaftRepairError> {
         let mut last = self.machine.data().applied;
         let mut next = next_index(last.as_ref());
-        let (read, end) = read_entries(&from.join("log"), next)?;
-        let (entries, mut gaps) = (read.len() as u64, Vec::new());
-        for mut entry in read {
+        let (intact, end) = read_entries(&from.join("log"), next)?;
+        let (entries, mut gaps) = (intact.len() as u64, Vec::new());
+        for mut entry in intact {
             let id = entry.log_id;
             if id.index > next {
                 gaps.push((next, id.index));
@@ -317,8 +317,8 @@ impl RaftRepairSession {
             let reason = "no snapshot and no log entry can be read".to_owned();
             return Err(RaftError::Malformed { what, reason }.into());
         };
-        self.check_others(others, !gaps.is_empty())?;
-        if others == OtherMembersPolicy::NewCluster {
+        self.check_others(policy, !gaps.is_empty())?;
+        if policy == OtherMembersPolicy::NewCluster {
             self.start_new_cluster()?;
         }
         Ok(((entries, gaps), (last, next.max(end))))
@@ -428,16 +428,18 @@ impl RaftRepairSession {
 fn relax_preconditions(state: &MetadataState, transaction: &mut StoreTransaction) -> Revision {
     let mut highest = Revision(0);
     for change in &mut transaction.changes {
-        let found = state.get(change.subject().0).map(|object| object.version);
+        let current = state.get(change.subject().0).map(|object| object.version);
         let (ObjectChange::Put { expect, .. }
         | ObjectChange::Delete { expect, .. }
         | ObjectChange::Check { expect, .. }) = change;
         match *expect {
-            ObjectPrecondition::Version(version) if found.is_none_or(|found| found < version) => {
+            ObjectPrecondition::Version(version)
+                if current.is_none_or(|current| current < version) =>
+            {
                 highest = highest.max(version);
                 *expect = ObjectPrecondition::Any;
             }
-            ObjectPrecondition::Present if found.is_none() => *expect = ObjectPrecondition::Any,
+            ObjectPrecondition::Present if current.is_none() => *expect = ObjectPrecondition::Any,
             _ => {}
         }
     }

@@ -30,7 +30,8 @@ pub(crate) struct RaftHello {
     /// The cluster ID; 0 if the node has not joined one yet.
     pub(crate) cluster: u64,
     /// Fingerprint of the peer list with which it wants to bootstrap a cluster; 0 if none.
-    pub(crate) list: u64,
+    #[serde(rename = "list")]
+    pub(crate) peer_list_hash: u64,
     /// The peer list its cluster was bootstrapped with; empty if it joined later.
     pub(crate) founders: Vec<FoundingMember>,
     pub(crate) clock_ms: u64,

@@ -21,7 +21,7 @@ pub(crate) struct SerialAllocator {
 struct InFlightSerials {
     next: u64,
     /// First serial of each range in flight.
-    first: BTreeSet<u64>,
+    range_starts: BTreeSet<u64>,
 }
 
 /// A range of serials in use, released on drop.
@@ -57,13 +57,17 @@ impl SerialAllocator {
 
     fn try_reserve(&self, count: u64) -> Option<u64> {
         let mut in_flight = self.lock();
-        let lowest = in_flight.first.first().copied().unwrap_or(in_flight.next);
+        let lowest = in_flight
+            .range_starts
+            .first()
+            .copied()
+            .unwrap_or(in_flight.next);
         if in_flight.next + count > lowest + DEDUP_WINDOW {
             return None;
         }
         let first = in_flight.next;
         in_flight.next += count;
-        in_flight.first.insert(first);
+        in_flight.range_starts.insert(first);
         Some(first)
     }
 
@@ -86,7 +90,7 @@ impl SerialReservation {
 
 impl Drop for SerialReservation {
     fn drop(&mut self) {
-        self.serials.lock().first.remove(&self.first);
+        self.serials.lock().range_starts.remove(&self.first);
         self.serials.freed.notify_waiters();
     }
 }

@@ -63,7 +63,7 @@ struct SharedStateMachine {
     poisoned: AtomicBool,
     /// Set on close, to stop waiting for disk space.
     closed: AtomicBool,
-    probe: Option<ApplyHook>,
+    apply_hook: Option<ApplyHook>,
 }
 
 /// Everything that a snapshot contains. Cloning is O(1).
@@ -72,7 +72,8 @@ pub(crate) struct StateMachineData {
     pub(crate) applied: Option<RaftLogId>,
     pub(crate) membership: RaftMembership,
     pub(crate) state: MetadataState,
-    answers: DedupCache,
+    #[serde(rename = "answers")]
+    dedup: DedupCache,
 }
 
 impl MetadataStateMachine {
@@ -84,7 +85,7 @@ impl MetadataStateMachine {
     pub(crate) fn open(
         dir: &Path,
         log: RaftLogStore,
-        probe: Option<ApplyHook>,
+        apply_hook: Option<ApplyHook>,
     ) -> Result<Self, RaftError> {
         let (snapshots, data) = RaftSnapshotStore::open(dir)?;
         let data = data.unwrap_or_default();
@@ -103,7 +104,7 @@ impl MetadataStateMachine {
             bytes_since_snapshot: AtomicU64::new(0),
             poisoned: AtomicBool::new(false),
             closed: AtomicBool::new(false),
-            probe,
+            apply_hook,
         });
         Ok(Self { shared })
     }
@@ -164,7 +165,9 @@ impl MetadataStateMachine {
             let result = tokio::task::spawn_blocking(move || task(&shared.snapshots)).await;
             match result.map_err(|error| AnyError::new(&error))? {
                 Ok(result) => return Ok(result),
-                Err(error) if error.is_full() && !self.shared.closed.load(Ordering::Acquire) => {
+                Err(error)
+                    if error.is_disk_full() && !self.shared.closed.load(Ordering::Acquire) =>
+                {
                     tracing::warn!(%error, "not enough disk space for a snapshot");
                     tokio::time::sleep(DISK_FULL_RETRY_INTERVAL).await;
                 }
@@ -183,10 +186,10 @@ impl MetadataStateMachine {
         let applied = {
             let mut data = self.write();
             catch_unwind(AssertUnwindSafe(|| {
-                data.apply(entry, &mut events, self.shared.probe.as_ref())
+                data.apply(entry, &mut events, self.shared.apply_hook.as_ref())
             }))
         };
-        let Ok((outcomes, weight)) = applied else {
+        let Ok((outcomes, bytes)) = applied else {
             // Without an error, the core would remain the leader but never respond.
             self.shared.poisoned.store(true, Ordering::Release);
             let error = AnyError::error("the state machine panicked");
@@ -194,7 +197,7 @@ impl MetadataStateMachine {
         };
         self.shared
             .bytes_since_snapshot
-            .fetch_add(weight, Ordering::Relaxed);
+            .fetch_add(bytes, Ordering::Relaxed);
         self.shared.feed.publish(events);
         self.shared.applied.send_replace(entry.log_id.index + 1);
         Ok(outcomes)
@@ -206,9 +209,9 @@ impl StateMachineData {
         &mut self,
         entry: &RaftLogEntry,
         events: &mut Vec<StoreEvent>,
-        probe: Option<&ApplyHook>,
+        apply_hook: Option<&ApplyHook>,
     ) -> (RaftEntryOutcomes, u64) {
-        let mut weight = 64;
+        let mut bytes = 64;
         let outcomes = match &entry.payload {
             EntryPayload::Blank => Vec::new(),
             EntryPayload::Membership(membership) => {
@@ -217,12 +220,12 @@ impl StateMachineData {
             }
             EntryPayload::Normal(proposal) => {
                 let commands = proposal.commands.iter();
-                weight += commands.map(|command| command.weight() as u64).sum::<u64>();
-                self.apply_proposal(entry.log_id.index, proposal, events, probe)
+                bytes += commands.map(|command| command.weight() as u64).sum::<u64>();
+                self.apply_proposal(entry.log_id.index, proposal, events, apply_hook)
             }
         };
         self.applied = Some(entry.log_id);
-        (outcomes, weight)
+        (outcomes, bytes)
     }
 
     fn apply_proposal(
@@ -230,13 +233,13 @@ impl StateMachineData {
         index: u64,
         proposal: &RaftProposal,
         events: &mut Vec<StoreEvent>,
-        probe: Option<&ApplyHook>,
+        apply_hook: Option<&ApplyHook>,
     ) -> RaftEntryOutcomes {
         let now_ms = proposal.now_ms;
         let mut outcomes = Vec::with_capacity(proposal.commands.len());
         for command in proposal.commands.iter() {
             let store_ms = self.state.now_ms().max(now_ms);
-            let mut window = self.answers.take_window(command.proposer, index, store_ms);
+            let mut window = self.dedup.take_window(command.proposer, index, store_ms);
             let mut responses = Vec::with_capacity(command.operations.len());
             for (serial, operation) in (command.serial..).zip(&command.operations) {
                 // A retry gets the cached result instead of being applied again.
@@ -244,8 +247,8 @@ impl StateMachineData {
                     dedup::SerialStatus::Applied(response) => response,
                     dedup::SerialStatus::Expired => break,
                     dedup::SerialStatus::New => {
-                        if let Some(probe) = probe {
-                            probe(operation);
+                        if let Some(apply_hook) = apply_hook {
+                            apply_hook(operation);
                         }
                         let (response, new_events) = self.state.apply(now_ms, operation);
                         events.extend(new_events);
@@ -255,7 +258,7 @@ impl StateMachineData {
                 };
                 responses.push(response);
             }
-            self.answers.restore_window(command.proposer, window);
+            self.dedup.restore_window(command.proposer, window);
             outcomes.push(if responses.len() == command.operations.len() {
                 RaftCommandOutcome::Answers(responses)
             } else {
@@ -305,19 +308,19 @@ impl RaftStateMachine<Group> for MetadataStateMachine {
         meta: &RaftSnapshotMeta,
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), RaftStorageError> {
-        let failed = |error: &dyn std::fmt::Display| {
+        let write_error = |error: &dyn std::fmt::Display| {
             RaftStorageIoError::write_snapshot(Some(meta.signature()), AnyError::error(error))
         };
         let applied = self.data().applied;
         if meta.last_log_id <= applied {
             // Applied state is never rolled back. This snapshot is older or from a different
             // history.
-            return Err(failed(&"the snapshot is not newer than the applied state").into());
+            return Err(write_error(&"the snapshot is not newer than the applied state").into());
         }
         let (expected_meta, bytes) = (meta.clone(), snapshot.into_inner());
         let installed =
             self.with_snapshot_files(move |snapshots| snapshots.install(&expected_meta, &bytes));
-        let data = installed.await.map_err(|error| failed(&error))?;
+        let data = installed.await.map_err(|error| write_error(&error))?;
         let next = next_index(data.applied.as_ref());
         *self.write() = data;
         self.shared.bytes_since_snapshot.store(0, Ordering::Relaxed);

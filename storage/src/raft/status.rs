@@ -87,7 +87,7 @@ impl RaftStore {
                 matched: metrics
                     .replication
                     .as_ref()
-                    .and_then(|all| Some(all.get(&id)?.as_ref()?.index)),
+                    .and_then(|replication| Some(replication.get(&id)?.as_ref()?.index)),
             })
             .collect();
         members.sort_unstable_by(|a, b| a.name.cmp(&b.name));

@@ -13,9 +13,9 @@ use crate::{
 };
 
 impl RaftStore {
-    async fn read(&self, read: ReadConsistency) -> Result<MetadataState, StoreError> {
+    async fn read(&self, consistency: ReadConsistency) -> Result<MetadataState, StoreError> {
         self.check_running()?;
-        if read == ReadConsistency::Latest {
+        if consistency == ReadConsistency::Latest {
             reads::catch_up(&self.node).await?;
         }
         let state = self.node.machine.state();
@@ -59,33 +59,37 @@ impl Store for RaftStore {
     async fn get(
         &self,
         key: &ObjectKey,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Option<StoreObject>, StoreError> {
-        Ok(self.read(read).await?.get(key).cloned())
+        Ok(self.read(consistency).await?.get(key).cloned())
     }
 
     async fn list(
         &self,
         range: &ObjectRange,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, StoreError> {
-        Ok(self.read(read).await?.list(range))
+        Ok(self.read(consistency).await?.list(range))
     }
 
-    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
-        Ok(self.read(read).await?.lease(name).cloned())
+    async fn lease(
+        &self,
+        name: &str,
+        consistency: ReadConsistency,
+    ) -> Result<Option<Lease>, StoreError> {
+        Ok(self.read(consistency).await?.lease(name).cloned())
     }
 
-    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
-        Ok(self.read(read).await?.leases().cloned().collect())
+    async fn leases(&self, consistency: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        Ok(self.read(consistency).await?.leases().cloned().collect())
     }
 
     async fn entries(
         &self,
         query: &AuditQuery,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        Ok(self.read(read).await?.entries(query))
+        Ok(self.read(consistency).await?.entries(query))
     }
 
     async fn copy(&self) -> Result<MetadataState, StoreError> {

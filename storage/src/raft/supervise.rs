@@ -48,8 +48,8 @@ pub(crate) async fn compact_log(node: Arc<RaftNode>) {
         } else if let Some(snapshot) = metrics.snapshot
             && let Some(purge_index) = node.log.purge_index(node.options.log_bytes)
         {
-            let upto = purge_index.min(snapshot.index);
-            node.raft.trigger().purge_log(upto).await
+            let up_to = purge_index.min(snapshot.index);
+            node.raft.trigger().purge_log(up_to).await
         } else {
             Ok(())
         };
@@ -62,10 +62,10 @@ pub(crate) async fn compact_log(node: Arc<RaftNode>) {
 
 /// Warns about rapid term growth. Without pre-vote, a partitioned member keeps incrementing its
 /// term and deposes the leader when it returns.
-fn watch_term(last: &mut Option<u64>, metrics: &RaftCoreMetrics) {
+fn watch_term(last_term: &mut Option<u64>, metrics: &RaftCoreMetrics) {
     const TERM_JUMP_WARNING: u64 = 5;
     let term = metrics.current_term;
-    if let Some(before) = last.replace(term)
+    if let Some(before) = last_term.replace(term)
         && before + TERM_JUMP_WARNING <= term
     {
         tracing::warn!(

@@ -96,13 +96,13 @@ impl User {
     /// Returns whether a string is a valid username. Usernames appear in cookies and IDs, so few
     /// characters are allowed.
     pub fn is_valid_name(text: &str) -> bool {
-        let plain = |byte: u8| {
+        let is_allowed = |byte: u8| {
             byte.is_ascii_lowercase()
                 || byte.is_ascii_digit()
                 || matches!(byte, b'.' | b'_' | b'-' | b'@')
         };
         (1..=64).contains(&text.len())
-            && text.bytes().all(plain)
+            && text.bytes().all(is_allowed)
             && text.bytes().any(|byte| byte.is_ascii_alphanumeric())
     }
 }
@@ -135,11 +135,11 @@ impl MetadataRegistry {
     /// Returns all users, ordered by name.
     pub async fn users(&self) -> Result<Vec<(StoreObject, User)>, RegistryError> {
         let objects = self.all(ObjectKind::User).await?;
-        let read = |object: StoreObject| {
+        let with_user = |object: StoreObject| {
             let user = decode(&object)?;
             Ok((object, user))
         };
-        objects.into_iter().map(read).collect()
+        objects.into_iter().map(with_user).collect()
     }
 
     /// Returns whether the first administrator has been created.
@@ -164,7 +164,7 @@ impl MetadataRegistry {
             .record(audit.draft(&key));
         match self.commit(transaction).await {
             Err(RegistryError::Conflict { .. }) => Err(RegistryError::SetUp),
-            done => done,
+            result => result,
         }
     }
 
@@ -210,15 +210,15 @@ impl MetadataRegistry {
         };
         let existing = self.store.get(&key, ReadConsistency::Latest).await?;
         let (outcome, transaction) = if let Some(existing) = existing {
-            let before: User = decode(&existing)?;
-            if before.role != AccessRole::Administrator {
+            let previous: User = decode(&existing)?;
+            if previous.role != AccessRole::Administrator {
                 let reason = format!(
                     "user `{username}` has the role {}; name an administrator, or an unused name to create one",
-                    before.role
+                    previous.role
                 );
                 return Err(RegistryError::Denied { reason });
             }
-            (user.full_name, user.email) = (before.full_name, before.email);
+            (user.full_name, user.email) = (previous.full_name, previous.email);
             let transaction = StoreTransaction::new()
                 .put(
                     key.clone(),
@@ -250,7 +250,7 @@ impl MetadataRegistry {
                 tracing::error!(%what, user = username, "the audit log is full; recovering an administrator without an entry");
                 self.commit(transaction).await
             }
-            done => done,
+            result => result,
         }?;
         self.revoke_late_sessions(username, "").await?;
         Ok(outcome)
@@ -263,7 +263,7 @@ impl MetadataRegistry {
     pub async fn save_user(
         &self,
         user: &User,
-        expect: Revision,
+        expected_version: Revision,
         keep: Option<&str>,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
@@ -271,7 +271,7 @@ impl MetadataRegistry {
         let mut transaction = StoreTransaction::new()
             .put(
                 key.clone(),
-                ObjectPrecondition::Version(expect),
+                ObjectPrecondition::Version(expected_version),
                 encode(user),
             )
             .record(audit.draft(&key));
@@ -297,12 +297,12 @@ impl MetadataRegistry {
     pub async fn delete_user(
         &self,
         username: &str,
-        expect: Revision,
+        expected_version: Revision,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::User, username);
         let transaction = StoreTransaction::new()
-            .delete(key.clone(), ObjectPrecondition::Version(expect))
+            .delete(key.clone(), ObjectPrecondition::Version(expected_version))
             .record(audit.draft(&key));
         let transaction = credentials::delete_credentials(transaction, username);
         let transaction = self.guard_last_administrator(transaction, username).await?;
@@ -336,29 +336,29 @@ impl MetadataRegistry {
             .store
             .get(&administrators_marker(), ReadConsistency::Latest)
             .await?;
-        let mut others = 0;
-        let mut administers = false;
+        let mut other_administrators = 0;
+        let mut is_administrator = false;
         for object in self
             .below(ObjectKind::User, "", ReadConsistency::Latest)
             .await?
         {
             let user: User = decode(&object)?;
             if user.is_active_administrator() {
-                administers |= user.username == username;
-                others += usize::from(user.username != username);
+                is_administrator |= user.username == username;
+                other_administrators += usize::from(user.username != username);
             }
         }
-        if !administers {
+        if !is_administrator {
             return Ok(transaction);
         }
-        if others == 0 {
+        if other_administrators == 0 {
             let user = username.to_owned();
             return Err(RegistryError::LastAdministrator { user });
         }
-        let expect = marker.map_or(ObjectPrecondition::Absent, |object| {
+        let precondition = marker.map_or(ObjectPrecondition::Absent, |object| {
             ObjectPrecondition::Version(object.version)
         });
-        Ok(transaction.put(administrators_marker(), expect, "{}"))
+        Ok(transaction.put(administrators_marker(), precondition, "{}"))
     }
 
     async fn commit_user(
@@ -370,7 +370,7 @@ impl MetadataRegistry {
             Err(RegistryError::Conflict { key, .. }) if key.kind != ObjectKind::User => Err(
                 RegistryError::Contended(ObjectKey::new(ObjectKind::User, username)),
             ),
-            done => done,
+            result => result,
         }
     }
 }

@@ -106,9 +106,9 @@ impl MetadataRegistry {
         let Some(setting) = self.latest(ObjectKind::Setting, AUDIT_SINK).await? else {
             return Ok(None);
         };
-        let copied = self.copied().await?;
-        let copied = copied.filter(|copied| setting.text("value") == Some(&copied.sink));
-        Ok(Some(copied.map_or(0, |copied| copied.next)))
+        let cursor = self.copied().await?;
+        let cursor = cursor.filter(|cursor| setting.text("value") == Some(&cursor.sink));
+        Ok(Some(cursor.map_or(0, |cursor| cursor.next)))
     }
 
     /// Records an action on something that is not kept in the store.

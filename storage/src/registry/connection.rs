@@ -28,20 +28,20 @@ impl MetadataRegistry {
         kind: ObjectKind,
         id: &str,
         mut document: Map<String, Value>,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(kind, id);
         document.insert("id".to_owned(), id.into());
         let transaction = StoreTransaction::new()
-            .put(key.clone(), expect, encode(&document))
+            .put(key.clone(), precondition, encode(&document))
             .record(audit.draft(&key));
         let transaction = group::with_members(transaction, group::members_of(&document));
         match self.commit(transaction).await {
             Err(RegistryError::Conflict {
                 key: conflicting, ..
             }) if conflicting != key => Err(RegistryError::Dangling(conflicting)),
-            done => done,
+            result => result,
         }
     }
 
@@ -53,7 +53,7 @@ impl MetadataRegistry {
         &self,
         kind: ObjectKind,
         id: &str,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(kind, id);
@@ -67,16 +67,18 @@ impl MetadataRegistry {
             ObjectPrecondition::Version(object.version)
         });
         let transaction = StoreTransaction::new()
-            .delete(key.clone(), expect)
+            .delete(key.clone(), precondition)
             .delete(marker.clone(), marker_precondition)
             .record(audit.draft(&key));
         match self.commit(transaction).await {
             // A reference was added concurrently.
-            Err(RegistryError::Conflict { key: found, .. }) if found == marker => {
+            Err(RegistryError::Conflict {
+                key: conflicting, ..
+            }) if conflicting == marker => {
                 let workflows = self.referrers(&key).await?;
                 Err(RegistryError::InUse { key, workflows })
             }
-            done => done,
+            result => result,
         }
     }
 

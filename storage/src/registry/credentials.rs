@@ -71,11 +71,11 @@ impl MetadataRegistry {
         &self,
         user: &str,
         factor: &SecondFactor,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: Option<&AuditAction>,
     ) -> Result<Revision, RegistryError> {
         let mut transaction =
-            StoreTransaction::new().put(second_factor_key(user), expect, encode(factor));
+            StoreTransaction::new().put(second_factor_key(user), precondition, encode(factor));
         if let Some(audit) = audit {
             transaction = transaction.record(audit.draft(&ObjectKey::new(ObjectKind::User, user)));
         }
@@ -130,8 +130,8 @@ impl MetadataRegistry {
             }
         }
         users.sort_by_key(|user| user.created_ms);
-        let read = users.iter().map(|user| Ok((user.version, decode(user)?)));
-        read.collect()
+        let decoded = users.iter().map(|user| Ok((user.version, decode(user)?)));
+        decoded.collect()
     }
 
     /// Creates a user together with the link to an identity.

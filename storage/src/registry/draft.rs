@@ -28,9 +28,9 @@ impl MetadataRegistry {
     pub async fn drafts_of(
         &self,
         user: &str,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, RegistryError> {
-        self.below(ObjectKind::Draft, &format!("{user}/"), read)
+        self.below(ObjectKind::Draft, &format!("{user}/"), consistency)
             .await
     }
 
@@ -78,7 +78,7 @@ impl MetadataRegistry {
             Err(RegistryError::Conflict { key, .. }) if key == user_key => {
                 Err(RegistryError::Missing(key))
             }
-            done => done,
+            result => result,
         }
     }
 

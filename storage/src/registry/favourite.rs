@@ -32,44 +32,46 @@ impl MetadataRegistry {
     pub async fn mark(
         &self,
         user: &str,
-        marked: &ObjectKey,
-        is_marked: bool,
+        target: &ObjectKey,
+        is_favorite: bool,
     ) -> Result<(), RegistryError> {
         let (key, user_key) = (key(user), ObjectKey::new(ObjectKind::User, user));
         for _ in 0..ATTEMPTS_MAX {
             let existing = self.store.get(&key, crate::ReadConsistency::Latest).await?;
-            let mut all: Favourites = match &existing {
+            let mut favorites: Favourites = match &existing {
                 Some(object) => super::decode(object)?,
                 None => Favourites::new(),
             };
-            let ids = all.entry(marked.kind.as_str().to_owned()).or_default();
-            let changed = if is_marked {
-                ids.insert(marked.id.to_string())
+            let ids = favorites
+                .entry(target.kind.as_str().to_owned())
+                .or_default();
+            let changed = if is_favorite {
+                ids.insert(target.id.to_string())
             } else {
-                ids.remove(&*marked.id)
+                ids.remove(&*target.id)
             };
             if !changed {
                 return Ok(());
             }
-            if all.values().map(BTreeSet::len).sum::<usize>() > FAVOURITES_MAX {
+            if favorites.values().map(BTreeSet::len).sum::<usize>() > FAVOURITES_MAX {
                 return Err(RegistryError::Limit {
                     what: "favorites per user",
                     limit: FAVOURITES_MAX,
                 });
             }
-            let expect = existing.map_or(ObjectPrecondition::Absent, |object| {
+            let precondition = existing.map_or(ObjectPrecondition::Absent, |object| {
                 ObjectPrecondition::Version(object.version)
             });
             let transaction = StoreTransaction::new()
                 .check(user_key.clone(), ObjectPrecondition::Present)
-                .put(key.clone(), expect, encode(&all));
+                .put(key.clone(), precondition, encode(&favorites));
             match self.commit(transaction).await {
                 // Do not leave favorites behind for a user who was deleted concurrently.
                 Err(RegistryError::Conflict { key, .. }) if key == user_key => {
                     return Err(RegistryError::Missing(key));
                 }
                 Err(RegistryError::Conflict { .. }) => {}
-                done => return done.map(drop),
+                result => return result.map(drop),
             }
         }
         Err(RegistryError::Contended(key))

@@ -20,7 +20,7 @@ pub fn members_of(sink: &Map<String, Value>) -> BTreeSet<ObjectKey> {
     let values = MEMBER_KEYS.iter().filter_map(|name| config?.get(name));
     let ids = values.flat_map(|value| match value {
         Value::Array(ids) => ids.as_slice(),
-        one => std::slice::from_ref(one),
+        single => std::slice::from_ref(single),
     });
     let ids = ids.filter_map(Value::as_str).filter(|id| !id.is_empty());
     ids.map(|id| ObjectKey::new(ObjectKind::Sink, id)).collect()
@@ -35,7 +35,7 @@ pub fn rename_member(sink: &mut Map<String, Value>, from: &str, to: &str) {
     for name in MEMBER_KEYS {
         let ids = match config.as_mut().and_then(|config| config.get_mut(name)) {
             Some(Value::Array(ids)) => ids.as_mut_slice(),
-            Some(one) => std::slice::from_mut(one),
+            Some(single) => std::slice::from_mut(single),
             None => continue,
         };
         for id in ids.iter_mut().filter(|id| id.as_str() == Some(from)) {

@@ -32,9 +32,9 @@ pub(super) fn held_error() -> StoreError {
 /// # Errors
 /// Returns any error from the store.
 pub async fn hold(store: &dyn Store) -> Result<(), StoreError> {
-    let since = json!({"since_ms": store.now_ms()}).to_string();
-    let put = StoreTransaction::new().put(key(), ObjectPrecondition::Any, since);
-    submit(store, put).await
+    let document = json!({"since_ms": store.now_ms()}).to_string();
+    let transaction = StoreTransaction::new().put(key(), ObjectPrecondition::Any, document);
+    submit(store, transaction).await
 }
 
 /// Lifts the hold on writes.

@@ -53,28 +53,37 @@ impl MetadataRegistry {
         name: &str,
         mut settings: Map<String, Value>,
         version: Option<Map<String, Value>>,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Schema, name);
         let current = self.latest(ObjectKind::Schema, name).await?;
-        let found = current.as_ref().map(|entity| entity.version);
+        let current_version = current.as_ref().map(|entity| entity.version);
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
-        let expect = match (expect, found) {
-            (ObjectPrecondition::Version(version), Some(found)) if version == found => expect,
-            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(found)) => {
-                ObjectPrecondition::Version(found)
+        let precondition = match (precondition, current_version) {
+            (ObjectPrecondition::Version(version), Some(current_version))
+                if version == current_version =>
+            {
+                precondition
+            }
+            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(current_version)) => {
+                ObjectPrecondition::Version(current_version)
             }
             (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
                 ObjectPrecondition::Absent
             }
-            _ => return Err(RegistryError::Conflict { key, found }),
+            _ => {
+                return Err(RegistryError::Conflict {
+                    key,
+                    found: current_version,
+                });
+            }
         };
-        let before = current
+        let previous_number = current
             .as_ref()
             .map_or(0, |entity| latest_version(&entity.document));
-        let number = before + u64::from(version.is_some());
+        let number = previous_number + u64::from(version.is_some());
         if number > SCHEMA_VERSIONS_MAX {
             return Err(RegistryError::Limit {
                 what: "versions per schema",
@@ -84,7 +93,8 @@ impl MetadataRegistry {
         settings.insert("id".to_owned(), name.into());
         settings.insert("version".to_owned(), number.into());
         settings.insert("changed_by".to_owned(), (*audit.user).into());
-        let mut transaction = StoreTransaction::new().put(key.clone(), expect, encode(&settings));
+        let mut transaction =
+            StoreTransaction::new().put(key.clone(), precondition, encode(&settings));
         let mut audit = audit.clone();
         if let Some(mut version) = version {
             version.insert("version".to_owned(), number.into());
@@ -106,22 +116,22 @@ impl MetadataRegistry {
     pub async fn delete_schema(
         &self,
         name: &str,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Schema, name);
-        let mark = usage_marker(&key);
-        let marked = self.store.get(&mark, ReadConsistency::Latest).await?;
+        let marker = usage_marker(&key);
+        let existing_marker = self.store.get(&marker, ReadConsistency::Latest).await?;
         let workflows = self.users_of_schema(name).await?;
         if !workflows.is_empty() {
             return Err(RegistryError::InUse { key, workflows });
         }
-        let unmarked = marked.map_or(ObjectPrecondition::Absent, |object| {
+        let marker_precondition = existing_marker.map_or(ObjectPrecondition::Absent, |object| {
             ObjectPrecondition::Version(object.version)
         });
         let mut transaction = StoreTransaction::new()
-            .delete(key.clone(), expect)
-            .delete(mark.clone(), unmarked)
+            .delete(key.clone(), precondition)
+            .delete(marker.clone(), marker_precondition)
             .record(audit.draft(&key));
         let prefix = format!("{name}/");
         for object in self
@@ -132,7 +142,9 @@ impl MetadataRegistry {
         }
         match self.commit(transaction).await {
             // A workflow added a reference concurrently.
-            Err(RegistryError::Conflict { key: found, .. }) if found == mark => {
+            Err(RegistryError::Conflict {
+                key: conflicting, ..
+            }) if conflicting == marker => {
                 let workflows = self.users_of_schema(name).await?;
                 Err(RegistryError::InUse { key, workflows })
             }
@@ -148,7 +160,8 @@ impl MetadataRegistry {
             .await?
         {
             let entity = RegistryEntity::read(&object)?;
-            if referenced_schema(&entity.document).is_some_and(|(named, _)| named == name) {
+            if referenced_schema(&entity.document).is_some_and(|(referenced, _)| referenced == name)
+            {
                 users.push(entity.id.to_string());
             }
         }
@@ -159,10 +172,12 @@ impl MetadataRegistry {
     pub async fn schema_versions(
         &self,
         name: &str,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<RegistryEntity>, RegistryError> {
         let prefix = format!("{name}/");
-        let objects = self.below(ObjectKind::SchemaVersion, &prefix, read).await?;
+        let objects = self
+            .below(ObjectKind::SchemaVersion, &prefix, consistency)
+            .await?;
         objects.iter().map(RegistryEntity::read).collect()
     }
 
@@ -192,8 +207,8 @@ impl MetadataRegistry {
                 None => return Ok(Vec::new()),
             },
         };
-        let found = self.schema_version(name, version).await;
-        let mut document = match found {
+        let lookup = self.schema_version(name, version).await;
+        let mut document = match lookup {
             Ok(entity) => entity.document,
             Err(RegistryError::Missing(_)) => return Ok(Vec::new()),
             Err(error) => return Err(error),

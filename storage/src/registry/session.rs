@@ -104,7 +104,7 @@ impl MetadataRegistry {
             .store
             .get(&setup_token_key(), ReadConsistency::Latest)
             .await?;
-        let expect = match &current {
+        let precondition = match &current {
             None => ObjectPrecondition::Absent,
             Some(object) => {
                 let old: SetupToken = decode(object)?;
@@ -117,7 +117,7 @@ impl MetadataRegistry {
                 ObjectPrecondition::Version(object.version)
             }
         };
-        self.commit(StoreTransaction::new().put(setup_token_key(), expect, encode(token)))
+        self.commit(StoreTransaction::new().put(setup_token_key(), precondition, encode(token)))
             .await
     }
 
@@ -128,10 +128,10 @@ impl MetadataRegistry {
         &self,
         user: &str,
         hash: &str,
-        opened: &UserSession,
+        new_session: &UserSession,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        self.open_session_if((user, ObjectPrecondition::Any), hash, opened, audit)
+        self.open_session_if((user, ObjectPrecondition::Any), hash, new_session, audit)
             .await
     }
 
@@ -143,19 +143,19 @@ impl MetadataRegistry {
         &self,
         (user, account): (&str, ObjectPrecondition),
         hash: &str,
-        opened: &UserSession,
+        new_session: &UserSession,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let mut sessions: Vec<(StoreObject, UserSession)> = Vec::new();
         for object in self.user_sessions(user).await? {
-            let read = decode(&object)?;
-            sessions.push((object, read));
+            let decoded = decode(&object)?;
+            sessions.push((object, decoded));
         }
         sessions.sort_by_key(|(_, session)| std::cmp::Reverse(session.seen_ms));
         let mut transaction = StoreTransaction::new().put(
             session_key(user, hash),
             ObjectPrecondition::Absent,
-            encode(opened),
+            encode(new_session),
         );
         if account != ObjectPrecondition::Any {
             transaction = transaction.check(ObjectKey::new(ObjectKind::User, user), account);
@@ -181,9 +181,9 @@ impl MetadataRegistry {
         user: &str,
         keep: &str,
     ) -> Result<(), RegistryError> {
-        let kept = session_key(user, keep);
+        let kept_key = session_key(user, keep);
         let sessions = self.user_sessions(user).await?;
-        if sessions.iter().any(|object| object.key != kept) {
+        if sessions.iter().any(|object| object.key != kept_key) {
             let transaction = self.with_sessions_deleted(StoreTransaction::new(), user, keep);
             self.commit(transaction.await?).await?;
         }
@@ -209,8 +209,8 @@ impl MetadataRegistry {
         hash: &str,
     ) -> Result<Option<(Revision, UserSession)>, RegistryError> {
         let object = self.object(&session_key(user, hash)).await?;
-        let read = |object: StoreObject| Ok((object.version, decode(&object)?));
-        object.map(read).transpose()
+        let decode_versioned = |object: StoreObject| Ok((object.version, decode(&object)?));
+        object.map(decode_versioned).transpose()
     }
 
     /// Updates a session's last-used time. A session that was closed concurrently stays closed.
@@ -218,13 +218,13 @@ impl MetadataRegistry {
         &self,
         user: &str,
         hash: &str,
-        expect: Revision,
-        touched: &UserSession,
+        expected_version: Revision,
+        session: &UserSession,
     ) -> Result<Revision, RegistryError> {
         let transaction = StoreTransaction::new().put(
             session_key(user, hash),
-            ObjectPrecondition::Version(expect),
-            encode(touched),
+            ObjectPrecondition::Version(expected_version),
+            encode(session),
         );
         self.commit(transaction).await
     }
@@ -262,9 +262,9 @@ impl MetadataRegistry {
         user: &str,
         keep: &str,
     ) -> Result<StoreTransaction, RegistryError> {
-        let kept = session_key(user, keep);
+        let kept_key = session_key(user, keep);
         for object in self.user_sessions(user).await? {
-            if object.key != kept {
+            if object.key != kept_key {
                 transaction = transaction.delete(object.key, ObjectPrecondition::Any);
             }
         }
@@ -299,11 +299,11 @@ impl MetadataRegistry {
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let tokens = self.tokens().await?;
-        let own = tokens
+        let user_tokens = tokens
             .iter()
             .filter(|(_, other)| other.user == scoped.token.user);
         // I9: the number of tokens per user is bounded.
-        if own.count() >= TOKENS_MAX {
+        if user_tokens.count() >= TOKENS_MAX {
             return Err(RegistryError::Limit {
                 what: "tokens per user",
                 limit: TOKENS_MAX,
@@ -331,8 +331,8 @@ impl MetadataRegistry {
         id: &str,
     ) -> Result<Option<(Revision, ScopedToken)>, RegistryError> {
         let object = self.object(&ObjectKey::new(ObjectKind::Token, id)).await?;
-        let read = |object: StoreObject| Ok((object.version, decode(&object)?));
-        object.map(read).transpose()
+        let decode_versioned = |object: StoreObject| Ok((object.version, decode(&object)?));
+        object.map(decode_versioned).transpose()
     }
 
     /// Returns all tokens with their ids, without their scopes.
@@ -344,8 +344,8 @@ impl MetadataRegistry {
     /// Returns all tokens with their ids.
     pub async fn scoped_tokens(&self) -> Result<Vec<(ByteString, ScopedToken)>, RegistryError> {
         let objects = self.all(ObjectKind::Token).await?;
-        let read = |object: &StoreObject| Ok((object.key.id.clone(), decode(object)?));
-        objects.iter().map(read).collect()
+        let decode_with_id = |object: &StoreObject| Ok((object.key.id.clone(), decode(object)?));
+        objects.iter().map(decode_with_id).collect()
     }
 
     /// Revokes a token.

@@ -25,12 +25,16 @@ impl MetadataRegistry {
         &self,
         name: &str,
         value: &Value,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Setting, name);
         let transaction = StoreTransaction::new()
-            .put(key.clone(), expect, encode(&json!({ "value": value })))
+            .put(
+                key.clone(),
+                precondition,
+                encode(&json!({ "value": value })),
+            )
             .record(audit.draft(&key));
         self.commit(transaction).await
     }
@@ -39,12 +43,12 @@ impl MetadataRegistry {
     pub async fn delete_setting(
         &self,
         name: &str,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Setting, name);
         let transaction = StoreTransaction::new()
-            .delete(key.clone(), expect)
+            .delete(key.clone(), precondition)
             .record(audit.draft(&key));
         self.commit(transaction).await
     }

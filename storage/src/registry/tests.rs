@@ -27,40 +27,44 @@ impl Store for InterruptingStore {
     async fn get(
         &self,
         key: &ObjectKey,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Option<StoreObject>, StoreError> {
-        self.inner.get(key, read).await
+        self.inner.get(key, consistency).await
     }
 
     async fn list(
         &self,
         range: &ObjectRange,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, StoreError> {
-        let found = self.inner.list(range, read).await;
+        let objects = self.inner.list(range, consistency).await;
         if range.kind == self.kind {
             let interruption = self.interruption.lock().unwrap().take();
             if let Some(interruption) = interruption {
                 interruption.await;
             }
         }
-        found
+        objects
     }
 
-    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
-        self.inner.lease(name, read).await
+    async fn lease(
+        &self,
+        name: &str,
+        consistency: ReadConsistency,
+    ) -> Result<Option<Lease>, StoreError> {
+        self.inner.lease(name, consistency).await
     }
 
-    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
-        self.inner.leases(read).await
+    async fn leases(&self, consistency: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        self.inner.leases(consistency).await
     }
 
     async fn entries(
         &self,
         query: &AuditQuery,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        self.inner.entries(query, read).await
+        self.inner.entries(query, consistency).await
     }
 
     fn watch(&self) -> StoreWatch {
@@ -99,13 +103,13 @@ async fn delete_fails_when_sink_becomes_referenced_concurrently() {
     let registry = MetadataRegistry::new(inner.clone());
     create_connections(&registry).await;
     let other = registry.clone();
-    let removing = interrupted_registry(&inner, ObjectKind::Workflow, async move {
+    let interrupted = interrupted_registry(&inner, ObjectKind::Workflow, async move {
         other
             .save_workflow("w", draft(workflow("out"), ObjectPrecondition::Absent))
             .await
             .unwrap();
     });
-    let rejected = removing
+    let rejected = interrupted
         .delete_connection(
             ObjectKind::Sink,
             "out",
@@ -133,13 +137,13 @@ async fn two_administrators_cannot_delete_each_other_concurrently() {
     let bob_version = registry.add_user(&bob, &audit("add")).await.unwrap();
     let (ann_version, _) = registry.user("ann").await.unwrap().unwrap();
     let other = registry.clone();
-    let removing = interrupted_registry(&inner, ObjectKind::User, async move {
+    let interrupted = interrupted_registry(&inner, ObjectKind::User, async move {
         other
             .delete_user("ann", ann_version, &audit("delete"))
             .await
             .unwrap();
     });
-    let rejected = removing
+    let rejected = interrupted
         .delete_user("bob", bob_version, &audit("delete"))
         .await;
     assert!(rejected.is_err());
@@ -460,11 +464,11 @@ async fn setup_creates_one_administrator_and_last_one_cannot_be_removed() {
     let bob = user("bob", AccessRole::Administrator);
     assert!(!registry.is_set_up().await.unwrap());
     let setup = audit("setup");
-    let (one, other) = tokio::join!(
+    let (first, second) = tokio::join!(
         registry.create_first_administrator(&ann, &setup),
         registry.create_first_administrator(&bob, &setup),
     );
-    assert!(one.is_ok() != other.is_ok(), "{one:?} {other:?}");
+    assert!(first.is_ok() != second.is_ok(), "{first:?} {second:?}");
     let (version, ann) = registry.user("ann").await.unwrap().unwrap();
     let deleted = registry.delete_user("ann", version, &audit("delete")).await;
     assert!(matches!(
@@ -589,8 +593,8 @@ fn workflow_references_include_lookup_sources() {
         {"type": "filter", "config": {"source": "no"}},
     ]});
     let document = document.as_object().unwrap();
-    let asked: Vec<_> = lookup_sources(document).collect();
-    assert_eq!(asked, [(1, "customers")]);
+    let sources: Vec<_> = lookup_sources(document).collect();
+    assert_eq!(sources, [(1, "customers")]);
     let references = ConnectorReferences::of(document);
     assert_eq!(Vec::from_iter(references.sources), ["customers", "orders"]);
 }
@@ -601,8 +605,8 @@ async fn maximum_size_transaction_is_accepted_and_held_back_during_store_move() 
     let largest = |name: &str| {
         let keys =
             (1..CHANGES_MAX).map(|n| ObjectKey::new(ObjectKind::Setting, format!("{name}-{n}")));
-        let puts = keys.fold(StoreTransaction::new(), |all, key| {
-            all.put(key, ObjectPrecondition::Absent, "{}")
+        let puts = keys.fold(StoreTransaction::new(), |transaction, key| {
+            transaction.put(key, ObjectPrecondition::Absent, "{}")
         });
         puts.record(audit("save").draft(&ObjectKey::new(ObjectKind::Setting, name)))
     };

@@ -43,7 +43,8 @@ impl WorkerRecord {
     }
 
     fn has_recent_heartbeat(&self, now_ms: u64, ttl_ms: u64) -> bool {
-        self.seen_ms.is_some_and(|seen| now_ms < seen + ttl_ms)
+        self.seen_ms
+            .is_some_and(|seen_ms| now_ms < seen_ms + ttl_ms)
     }
 }
 
@@ -51,11 +52,11 @@ impl MetadataRegistry {
     /// Returns all workers, ordered by id.
     pub async fn workers(&self) -> Result<Vec<(StoreObject, WorkerRecord)>, RegistryError> {
         let objects = self.all(ObjectKind::Worker).await?;
-        let read = |object: StoreObject| {
+        let with_worker = |object: StoreObject| {
             let worker = decode(&object)?;
             Ok((object, worker))
         };
-        objects.into_iter().map(read).collect()
+        objects.into_iter().map(with_worker).collect()
     }
 
     /// Merges the fields that a worker reports into its document, creating the document if needed.
@@ -71,7 +72,7 @@ impl MetadataRegistry {
         let key = ObjectKey::new(ObjectKind::Worker, id);
         for _ in 0..ATTEMPTS_MAX {
             let current = self.latest(ObjectKind::Worker, id).await?;
-            let expect = current
+            let precondition = current
                 .as_ref()
                 .map_or(ObjectPrecondition::Absent, |entity| {
                     ObjectPrecondition::Version(entity.version)
@@ -82,7 +83,7 @@ impl MetadataRegistry {
             }
             document.insert("id".to_owned(), id.into());
             let mut transaction =
-                StoreTransaction::new().put(key.clone(), expect, encode(&document));
+                StoreTransaction::new().put(key.clone(), precondition, encode(&document));
             if let Some(audit) = audit {
                 transaction = transaction.record(audit.draft(&key));
             }
@@ -102,8 +103,8 @@ impl MetadataRegistry {
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         self.change(ObjectKind::Worker, id, audit, |document| {
-            let before = document.insert("draining".to_owned(), draining.into());
-            Ok(before != Some(Value::Bool(draining)))
+            let previous = document.insert("draining".to_owned(), draining.into());
+            Ok(previous != Some(Value::Bool(draining)))
         })
         .await
     }
@@ -112,12 +113,12 @@ impl MetadataRegistry {
     pub async fn delete_worker(
         &self,
         id: &str,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Worker, id);
         let transaction = StoreTransaction::new()
-            .delete(key.clone(), expect)
+            .delete(key.clone(), precondition)
             .record(audit.draft(&key));
         self.commit(transaction).await
     }

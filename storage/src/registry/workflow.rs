@@ -16,7 +16,7 @@ use crate::{
 /// A request to save a workflow.
 #[derive(Clone, Debug)]
 pub struct WorkflowWrite {
-    /// The document, in the format of the Go Hermod's `workflow` object.
+    /// The document, in the format of the `workflow` object in the Go version of Hermod.
     pub document: Map<String, Value>,
     /// Precondition on the stored workflow.
     pub expect: ObjectPrecondition,
@@ -84,10 +84,10 @@ pub fn auxiliary_sinks(
 ) -> impl Iterator<Item = (&'static [&'static str], &str)> {
     AUXILIARY_SINK_PATHS.into_iter().filter_map(|keys| {
         let (first, rest) = keys.split_first()?;
-        let found = rest
+        let value = rest
             .iter()
-            .try_fold(document.get(*first)?, |found, key| found.get(key));
-        let id = found?.as_str().filter(|id| !id.is_empty())?;
+            .try_fold(document.get(*first)?, |value, key| value.get(key));
+        let id = value?.as_str().filter(|id| !id.is_empty())?;
         Some((keys, id))
     })
 }
@@ -154,63 +154,72 @@ impl MetadataRegistry {
     pub async fn save_workflow(
         &self,
         id: &str,
-        draft: WorkflowWrite,
+        write: WorkflowWrite,
     ) -> Result<SavedWorkflow, RegistryError> {
-        self.save_bundle(id, draft, Vec::new()).await
+        self.save_bundle(id, write, Vec::new()).await
     }
 
     /// Atomically saves a workflow as its next version, together with sources and sinks.
     pub async fn save_bundle(
         &self,
         id: &str,
-        draft: WorkflowWrite,
-        parts: Vec<ConnectorWrite>,
+        write: WorkflowWrite,
+        connectors: Vec<ConnectorWrite>,
     ) -> Result<SavedWorkflow, RegistryError> {
-        self.save(id, draft, parts, None).await
+        self.save(id, write, connectors, None).await
     }
 
     /// Atomically saves a workflow that is declared in a file, together with sources and sinks.
     ///
-    /// The document's active flag overrides the stored one. `beside` is applied in the same
+    /// The document's active flag overrides the stored one. `extra_changes` is applied in the same
     /// transaction.
     pub async fn declare_bundle(
         &self,
         id: &str,
-        draft: WorkflowWrite,
-        parts: Vec<ConnectorWrite>,
-        beside: StoreTransaction,
+        write: WorkflowWrite,
+        connectors: Vec<ConnectorWrite>,
+        extra_changes: StoreTransaction,
     ) -> Result<SavedWorkflow, RegistryError> {
-        self.save(id, draft, parts, Some(beside)).await
+        self.save(id, write, connectors, Some(extra_changes)).await
     }
 
     async fn save(
         &self,
         id: &str,
-        draft: WorkflowWrite,
-        parts: Vec<ConnectorWrite>,
-        declared: Option<StoreTransaction>,
+        write: WorkflowWrite,
+        connectors: Vec<ConnectorWrite>,
+        provisioning: Option<StoreTransaction>,
     ) -> Result<SavedWorkflow, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Workflow, id);
         let current = self.latest(ObjectKind::Workflow, id).await?;
-        let found = current.as_ref().map(|entity| entity.version);
+        let current_version = current.as_ref().map(|entity| entity.version);
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
-        let expect = match (draft.expect, found) {
-            (ObjectPrecondition::Version(version), Some(found)) if version == found => draft.expect,
-            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(found)) => {
-                ObjectPrecondition::Version(found)
+        let precondition = match (write.expect, current_version) {
+            (ObjectPrecondition::Version(version), Some(current_version))
+                if version == current_version =>
+            {
+                write.expect
+            }
+            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(current_version)) => {
+                ObjectPrecondition::Version(current_version)
             }
             (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
                 ObjectPrecondition::Absent
             }
-            _ => return Err(RegistryError::Conflict { key, found }),
+            _ => {
+                return Err(RegistryError::Conflict {
+                    key,
+                    found: current_version,
+                });
+            }
         };
-        let before = current.map(|entity| entity.document).unwrap_or_default();
-        let version = version_number(&before) + 1;
-        let is_edit = found.is_some() && declared.is_none();
-        let deciding = if is_edit { &before } else { &draft.document };
-        let active = deciding.get("active") == Some(&Value::Bool(true));
-        let mut document = draft.document;
+        let previous = current.map(|entity| entity.document).unwrap_or_default();
+        let version = version_number(&previous) + 1;
+        let is_edit = current_version.is_some() && provisioning.is_none();
+        let flag_source = if is_edit { &previous } else { &write.document };
+        let active = flag_source.get("active") == Some(&Value::Bool(true));
+        let mut document = write.document;
         document.insert("id".to_owned(), id.into());
         document.insert("active".to_owned(), active.into());
         for name in MANAGED_FIELDS {
@@ -218,34 +227,37 @@ impl MetadataRegistry {
         }
         let record = WorkflowVersionRecord {
             version,
-            author: draft.audit.user.to_string(),
-            message: draft.message,
+            author: write.audit.user.to_string(),
+            message: write.message,
             time_ms: self.store.now_ms(),
             document: document.clone(),
         };
         document.insert("version".to_owned(), version.into());
-        document.insert("changed_by".to_owned(), (*draft.audit.user).into());
-        if active && before.get(DRAINING) == Some(&Value::Bool(true)) {
+        document.insert("changed_by".to_owned(), (*write.audit.user).into());
+        if active && previous.get(DRAINING) == Some(&Value::Bool(true)) {
             document.insert(DRAINING.to_owned(), true.into());
         }
-        let audit = draft.audit.with("version", version);
+        let audit = write.audit.with("version", version);
         let mut transaction = StoreTransaction::new()
-            .put(key.clone(), expect, encode(&document))
+            .put(key.clone(), precondition, encode(&document))
             .put(
                 version_key(id, version),
                 ObjectPrecondition::Absent,
                 encode(&record),
             )
             .record(audit.draft(&key));
-        if draft.ends_draft {
+        if write.ends_draft {
             transaction = transaction.delete(draft_key(&audit.user, id), ObjectPrecondition::Any);
         }
-        if let Some(old) = version.checked_sub(VERSIONS_MAX).filter(|old| *old > 0) {
-            transaction = transaction.delete(version_key(id, old), ObjectPrecondition::Any);
+        if let Some(expired) = version
+            .checked_sub(VERSIONS_MAX)
+            .filter(|expired| *expired > 0)
+        {
+            transaction = transaction.delete(version_key(id, expired), ObjectPrecondition::Any);
         }
-        let transaction = with_connectors(transaction, &parts);
-        let transaction = transaction.and(declared.unwrap_or_default());
-        let transaction = with_references(transaction, &document, &before, &parts)?;
+        let transaction = with_connectors(transaction, &connectors);
+        let transaction = transaction.and(provisioning.unwrap_or_default());
+        let transaction = with_references(transaction, &document, &previous, &connectors)?;
         match self.commit(transaction).await {
             Ok(revision) => Ok(SavedWorkflow { revision, version }),
             Err(RegistryError::Conflict {
@@ -253,7 +265,9 @@ impl MetadataRegistry {
             }) if matches!(
                 conflicting.kind,
                 ObjectKind::Source | ObjectKind::Sink | ObjectKind::Schema
-            ) && parts.iter().all(|part| part.key != conflicting) =>
+            ) && connectors
+                .iter()
+                .all(|connector| connector.key != conflicting) =>
             {
                 Err(RegistryError::Dangling(conflicting))
             }
@@ -269,10 +283,10 @@ impl MetadataRegistry {
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         self.change(ObjectKind::Workflow, id, audit, |document| {
-            let before = document.insert("active".to_owned(), active.into());
+            let previous = document.insert("active".to_owned(), active.into());
             document.insert("changed_by".to_owned(), (*audit.user).into());
-            let has_drained = document.remove(DRAINING).is_some();
-            Ok(has_drained || before != Some(Value::Bool(active)))
+            let was_draining = document.remove(DRAINING).is_some();
+            Ok(was_draining || previous != Some(Value::Bool(active)))
         })
         .await
     }
@@ -289,8 +303,8 @@ impl MetadataRegistry {
                 return Ok(false);
             }
             document.insert("changed_by".to_owned(), (*audit.user).into());
-            let before = document.insert(DRAINING.to_owned(), true.into());
-            Ok(before != Some(Value::Bool(true)))
+            let previous = document.insert(DRAINING.to_owned(), true.into());
+            Ok(previous != Some(Value::Bool(true)))
         })
         .await
     }
@@ -320,14 +334,14 @@ impl MetadataRegistry {
     pub async fn delete_workflow(
         &self,
         id: &str,
-        expect: ObjectPrecondition,
+        precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Workflow, id);
         let Some(entity) = self.latest(ObjectKind::Workflow, id).await? else {
             return Err(RegistryError::Missing(key));
         };
-        if let ObjectPrecondition::Version(version) = expect
+        if let ObjectPrecondition::Version(version) = precondition
             && version != entity.version
         {
             let found = Some(entity.version);
@@ -338,9 +352,9 @@ impl MetadataRegistry {
         }
         // Starting the workflow after the `active` check changes its version, which makes this
         // delete fail.
-        let expect = ObjectPrecondition::Version(entity.version);
+        let precondition = ObjectPrecondition::Version(entity.version);
         let mut transaction = StoreTransaction::new()
-            .delete(key.clone(), expect)
+            .delete(key.clone(), precondition)
             .delete(draft_key(&audit.user, id), ObjectPrecondition::Any)
             .record(audit.draft(&key));
         let prefix = format!("{id}/");
@@ -390,7 +404,7 @@ impl MetadataRegistry {
         for name in MANAGED_FIELDS {
             workflow.remove(name);
         }
-        let mut sides = [Vec::new(), Vec::new()];
+        let mut connectors = [Vec::new(), Vec::new()];
         let mut keys = references.keys();
         let mut index = 0;
         while let Some(key) = keys.get(index).cloned() {
@@ -402,11 +416,11 @@ impl MetadataRegistry {
                         keys.push(member);
                     }
                 }
-                let side = usize::from(key.kind == ObjectKind::Sink);
-                sides[side].push(Value::Object(document));
+                let slot = usize::from(key.kind == ObjectKind::Sink);
+                connectors[slot].push(Value::Object(document));
             }
         }
-        let [sources, sinks] = sides;
+        let [sources, sinks] = connectors;
         let schemas = self.schemas_of(&workflow).await?;
         let mut bundle = json!({"workflow": workflow, "sources": sources, "sinks": sinks});
         if !schemas.is_empty() {
@@ -444,14 +458,14 @@ fn version_key(id: &str, version: u64) -> ObjectKey {
 
 fn with_connectors(
     mut transaction: StoreTransaction,
-    parts: &[ConnectorWrite],
+    connectors: &[ConnectorWrite],
 ) -> StoreTransaction {
-    for part in parts {
-        let mut document = part.document.clone();
-        document.insert("id".to_owned(), part.key.id.to_string().into());
+    for connector in connectors {
+        let mut document = connector.document.clone();
+        document.insert("id".to_owned(), connector.key.id.to_string().into());
         transaction = transaction
-            .put(part.key.clone(), part.expect, encode(&document))
-            .record(part.audit.draft(&part.key));
+            .put(connector.key.clone(), connector.expect, encode(&document))
+            .record(connector.audit.draft(&connector.key));
     }
     transaction
 }
@@ -460,12 +474,12 @@ fn with_connectors(
 fn with_references(
     mut transaction: StoreTransaction,
     document: &Map<String, Value>,
-    before: &Map<String, Value>,
-    parts: &[ConnectorWrite],
+    previous_document: &Map<String, Value>,
+    connectors: &[ConnectorWrite],
 ) -> Result<StoreTransaction, RegistryError> {
     let (referenced, previous) = (
         ConnectorReferences::of(document),
-        ConnectorReferences::of(before),
+        ConnectorReferences::of(previous_document),
     );
     let keys = referenced.keys();
     if keys.len() > REFERENCES_MAX {
@@ -478,20 +492,22 @@ fn with_references(
         if !previous.names(&key) {
             transaction = transaction.put(usage_marker(&key), ObjectPrecondition::Any, "{}");
         }
-        if parts.iter().all(|part| part.key != key) {
+        if connectors.iter().all(|connector| connector.key != key) {
             transaction = transaction.check(key, ObjectPrecondition::Present);
         }
     }
     // Skip members that this transaction writes or that the workflow references directly; they are
     // already covered.
-    let mut members: BTreeSet<ObjectKey> = parts
+    let mut members: BTreeSet<ObjectKey> = connectors
         .iter()
-        .flat_map(|part| group::members_of(&part.document))
+        .flat_map(|connector| group::members_of(&connector.document))
         .collect();
-    members.retain(|key| !referenced.names(key) && parts.iter().all(|part| part.key != *key));
+    members.retain(|key| {
+        !referenced.names(key) && connectors.iter().all(|connector| connector.key != *key)
+    });
     // Only the workflow itself can reference a schema.
     if let Some(key) = schema_key(document) {
-        if schema_key(before).as_ref() != Some(&key) {
+        if schema_key(previous_document).as_ref() != Some(&key) {
             transaction = transaction.put(usage_marker(&key), ObjectPrecondition::Any, "{}");
         }
         transaction = transaction.check(key, ObjectPrecondition::Present);

@@ -33,11 +33,8 @@ pub(super) struct RemoteStoreFollower {
 
 impl RemoteStoreFollower {
     pub(super) fn new(client: Arc<RemoteStoreClient>) -> Self {
-        let at = RemoteFeedPosition::default();
-        Self {
-            client,
-            position: at,
-        }
+        let position = RemoteFeedPosition::default();
+        Self { client, position }
     }
 
     /// Performs the initial load.
@@ -48,11 +45,11 @@ impl RemoteStoreFollower {
     pub(super) async fn run(mut self, closing: CancellationToken) {
         let mut is_unreachable = false;
         loop {
-            let step = tokio::select! {
-                step = self.poll_once() => step,
+            let result = tokio::select! {
+                result = self.poll_once() => result,
                 () = closing.cancelled() => return,
             };
-            match step {
+            match result {
                 Ok(()) if is_unreachable => {
                     is_unreachable = false;
                     tracing::info!("the platform is reachable again");
@@ -75,7 +72,7 @@ impl RemoteStoreFollower {
     async fn poll_once(&mut self) -> Result<(), StoreError> {
         let request = RemoteStoreRequest::Follow {
             session: self.position.session,
-            at: self.position.offset,
+            offset: self.position.offset,
             wait_ms: LONG_POLL_DURATION.as_millis() as u64,
         };
         let RemoteStoreResponse::News(batch) = self
@@ -87,7 +84,7 @@ impl RemoteStoreFollower {
         };
         let position = RemoteFeedPosition {
             session: batch.session,
-            offset: batch.at,
+            offset: batch.offset,
         };
         if batch.lagged {
             self.reload(&batch).await?;
@@ -127,12 +124,12 @@ impl RemoteStoreFollower {
                     .await?;
                 let RemoteStoreResponse::Objects {
                     objects: page,
-                    more,
+                    has_more,
                 } = response
                 else {
                     return Err(unexpected_response());
                 };
-                let is_last = !more && page.len() < PAGE_MAX;
+                let is_last = !has_more && page.len() < PAGE_MAX;
                 range.after = page
                     .last()
                     .map(|object: &StoreObject| object.key.id.clone());
@@ -169,14 +166,14 @@ impl RemoteStoreFollower {
     async fn revision(&self) -> Result<Revision, StoreError> {
         let request = RemoteStoreRequest::Follow {
             session: 0,
-            at: 0,
+            offset: 0,
             wait_ms: 0,
         };
         Ok(self
             .client
             .exchange(request, TIMEOUT)
             .await?
-            .outlook
+            .status
             .revision)
     }
 }

@@ -25,7 +25,7 @@ pub(super) enum RemoteStoreRequest {
     /// Long-polls for changes after a feed position.
     Follow {
         session: u64,
-        at: u64,
+        offset: u64,
         wait_ms: u64,
     },
 }
@@ -34,21 +34,21 @@ pub(super) enum RemoteStoreRequest {
 pub(super) enum RemoteStoreResponse {
     /// The results of the operations, and the feed position after them.
     Done {
-        answers: Vec<OperationOutcome>,
+        outcomes: Vec<OperationOutcome>,
         session: u64,
-        at: u64,
+        offset: u64,
     },
     Object(Option<StoreObject>),
-    /// A page of objects. `more` is set if the range continues.
+    /// A page of objects. `has_more` is set if the range continues.
     Objects {
         objects: Vec<StoreObject>,
-        more: bool,
+        has_more: bool,
     },
     Lease(Option<Lease>),
     Leases(Vec<Lease>),
     Entries {
         entries: Vec<AuditEntry>,
-        more: bool,
+        has_more: bool,
     },
     News(RemoteChangeBatch),
 }
@@ -57,7 +57,7 @@ pub(super) enum RemoteStoreResponse {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct RemoteChangeBatch {
     pub(super) session: u64,
-    pub(super) at: u64,
+    pub(super) offset: u64,
     /// Whether the client cannot resume from its position and must reload everything.
     pub(super) lagged: bool,
     pub(super) events: Vec<StoreEvent>,
@@ -80,8 +80,8 @@ pub(super) struct RemoteStoreStatus {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct RemoteStoreReply {
-    pub(super) outlook: RemoteStoreStatus,
-    pub(super) told: Result<RemoteStoreResponse, WireStoreError>,
+    pub(super) status: RemoteStoreStatus,
+    pub(super) result: Result<RemoteStoreResponse, WireStoreError>,
 }
 
 /// Wire form of a store error.
@@ -114,7 +114,7 @@ impl From<StoreError> for WireStoreError {
         Self {
             kind,
             message: error.to_string(),
-            retry_after_ms: retry_after.map(|after| after.as_millis() as u64),
+            retry_after_ms: retry_after.map(|delay| delay.as_millis() as u64),
         }
     }
 }
@@ -123,8 +123,8 @@ impl From<WireStoreError> for StoreError {
     fn from(error: WireStoreError) -> Self {
         match error.kind {
             WireStoreErrorKind::Unavailable => {
-                let after = error.retry_after_ms.unwrap_or(1_000);
-                Self::unavailable(error.message, Duration::from_millis(after))
+                let delay_ms = error.retry_after_ms.unwrap_or(1_000);
+                Self::unavailable(error.message, Duration::from_millis(delay_ms))
             }
             WireStoreErrorKind::Unknown => Self::new(StoreErrorKind::Unknown, error.message),
             WireStoreErrorKind::Invalid => Self::new(StoreErrorKind::Invalid, error.message),

@@ -27,7 +27,7 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Serves this node's store to [`RemoteStore`](super::RemoteStore) clients.
 pub struct RemoteStoreServer {
     store: Arc<dyn Store>,
-    hidden: &'static [ObjectKind],
+    hidden_kinds: &'static [ObjectKind],
     /// Identifies this process. Change feed positions are only valid in the process that issued
     /// them.
     session: u64,
@@ -36,11 +36,11 @@ pub struct RemoteStoreServer {
 
 impl RemoteStoreServer {
     /// Creates a server for `store` that hides objects of the given kinds.
-    pub fn new(store: Arc<dyn Store>, hidden: &'static [ObjectKind]) -> Self {
+    pub fn new(store: Arc<dyn Store>, hidden_kinds: &'static [ObjectKind]) -> Self {
         Self {
             changes: store.watch(),
             store,
-            hidden,
+            hidden_kinds,
             session: rand::random::<u64>().max(1),
         }
     }
@@ -52,11 +52,11 @@ impl RemoteStoreServer {
         match request {
             RemoteStoreRequest::Submit(operations) => {
                 self.authorize_writes(&operations)?;
-                let responses = self.store.submit(operations).await?;
+                let outcomes = self.store.submit(operations).await?;
                 Ok(RemoteStoreResponse::Done {
-                    answers: responses,
+                    outcomes,
                     session: self.session,
-                    at: self.changes.end(),
+                    offset: self.changes.end(),
                 })
             }
             RemoteStoreRequest::Get(key) => {
@@ -65,27 +65,27 @@ impl RemoteStoreServer {
                     self.store.get(&key, ReadConsistency::Latest).await?,
                 ))
             }
-            RemoteStoreRequest::List(range, read) => self.list(&range, read).await,
-            RemoteStoreRequest::Lease(name, read) => Ok(RemoteStoreResponse::Lease(
-                self.store.lease(&name, read).await?,
+            RemoteStoreRequest::List(range, consistency) => self.list(&range, consistency).await,
+            RemoteStoreRequest::Lease(name, consistency) => Ok(RemoteStoreResponse::Lease(
+                self.store.lease(&name, consistency).await?,
             )),
-            RemoteStoreRequest::Leases(read) => {
-                Ok(RemoteStoreResponse::Leases(self.store.leases(read).await?))
-            }
-            RemoteStoreRequest::Entries(query, read) => {
-                let mut entries = self.store.entries(&query, read).await?;
+            RemoteStoreRequest::Leases(consistency) => Ok(RemoteStoreResponse::Leases(
+                self.store.leases(consistency).await?,
+            )),
+            RemoteStoreRequest::Entries(query, consistency) => {
+                let mut entries = self.store.entries(&query, consistency).await?;
                 let size = |entry: &crate::AuditEntry| entry.draft.document.len() + 256;
-                let more = truncate_to_fit(&mut entries, size) || entries.len() >= PAGE_MAX;
-                Ok(RemoteStoreResponse::Entries { entries, more })
+                let has_more = truncate_to_fit(&mut entries, size) || entries.len() >= PAGE_MAX;
+                Ok(RemoteStoreResponse::Entries { entries, has_more })
             }
             RemoteStoreRequest::Follow {
                 session,
-                at,
+                offset,
                 wait_ms,
             } => {
                 let wait = Duration::from_millis(wait_ms).min(WAIT_MAX);
                 Ok(RemoteStoreResponse::News(
-                    self.poll_changes(session, at, wait).await?,
+                    self.poll_changes(session, offset, wait).await?,
                 ))
             }
         }
@@ -94,46 +94,46 @@ impl RemoteStoreServer {
     async fn list(
         &self,
         range: &ObjectRange,
-        read: ReadConsistency,
+        consistency: ReadConsistency,
     ) -> Result<RemoteStoreResponse, StoreError> {
         self.ensure_visible(range.kind)?;
-        let mut objects = self.store.list(range, read).await?;
-        let more = truncate_to_fit(&mut objects, estimated_size);
-        Ok(RemoteStoreResponse::Objects { objects, more })
+        let mut objects = self.store.list(range, consistency).await?;
+        let has_more = truncate_to_fit(&mut objects, estimated_size);
+        Ok(RemoteStoreResponse::Objects { objects, has_more })
     }
 
     async fn poll_changes(
         &self,
         session: u64,
-        at: u64,
+        offset: u64,
         wait: Duration,
     ) -> Result<RemoteChangeBatch, StoreError> {
         let kinds = ObjectKind::ALL
             .iter()
-            .filter(|kind| !self.hidden.contains(kind));
+            .filter(|kind| !self.hidden_kinds.contains(kind));
         let mut batch = RemoteChangeBatch {
             session: self.session,
-            at: self.changes.end(),
+            offset: self.changes.end(),
             lagged: true,
             events: Vec::new(),
             objects: Vec::new(),
             kinds: kinds.copied().collect(),
         };
-        if session != self.session || at > batch.at {
+        if session != self.session || offset > batch.offset {
             return Ok(batch);
         }
-        let mut watch = self.changes.starting_at(at);
+        let mut watch = self.changes.starting_at(offset);
         let events = timeout(wait, watch.changed()).await.unwrap_or_default();
         if events.contains(&StoreEvent::Lagged) {
-            batch.at = self.changes.end();
+            batch.offset = self.changes.end();
             return Ok(batch);
         }
-        (batch.at, batch.lagged) = (at, false);
+        (batch.offset, batch.lagged) = (offset, false);
         let (mut seen, mut bytes) = (BTreeSet::new(), 0);
         for event in events {
             if let StoreEvent::Object { key, .. } = &event {
-                if self.hidden.contains(&key.kind) {
-                    batch.at += 1;
+                if self.hidden_kinds.contains(&key.kind) {
+                    batch.offset += 1;
                     continue;
                 }
                 if seen.insert(key.clone()) {
@@ -146,13 +146,13 @@ impl RemoteStoreServer {
                 }
             }
             batch.events.push(event);
-            batch.at += 1;
+            batch.offset += 1;
         }
         Ok(batch)
     }
 
     fn ensure_visible(&self, kind: ObjectKind) -> Result<(), StoreError> {
-        if self.hidden.contains(&kind) {
+        if self.hidden_kinds.contains(&kind) {
             let message = format!("workers cannot access objects of kind `{kind}`");
             return Err(StoreError::new(StoreErrorKind::Invalid, message));
         }
@@ -187,17 +187,17 @@ fn estimated_size(object: &StoreObject) -> usize {
     object.document.len() + object.key.id.len() + 64
 }
 
-/// Truncates `all` to fit into one response. Returns whether the size limit was exceeded.
-fn truncate_to_fit<T>(all: &mut Vec<T>, size: impl Fn(&T) -> usize) -> bool {
+/// Truncates `items` to fit into one response. Returns whether the size limit was exceeded.
+fn truncate_to_fit<T>(items: &mut Vec<T>, size: impl Fn(&T) -> usize) -> bool {
     let mut bytes = 0;
-    let fits = all.iter().position(|item| {
+    let overflow_index = items.iter().position(|item| {
         bytes += size(item);
         bytes > RESPONSE_BYTES_MAX
     });
-    if let Some(fits) = fits {
-        all.truncate(fits.max(1));
+    if let Some(overflow_index) = overflow_index {
+        items.truncate(overflow_index.max(1));
     }
-    fits.is_some()
+    overflow_index.is_some()
 }
 
 #[async_trait]
@@ -209,8 +209,8 @@ impl RpcHandler for RemoteStoreServer {
         // Read the status last, so that its time and revision reflect the request.
         let status = self.status();
         let reply = codec::encode(&RemoteStoreReply {
-            outlook: status,
-            told: response,
+            status,
+            result: response,
         });
         reply.map(Into::into).map_err(|error| error.to_string())
     }

@@ -114,10 +114,10 @@ pub(super) async fn read_changed_objects(
             keys.entry(key.kind).or_default().insert(key.id.clone());
         }
     }
-    let mut found = BTreeMap::new();
+    let mut objects = BTreeMap::new();
     for (kind, ids) in keys {
         let ids: Vec<_> = ids.into_iter().collect();
-        found.extend(
+        objects.extend(
             ids.iter()
                 .map(|id| (ObjectKey::new(kind, id.clone()), None)),
         );
@@ -127,11 +127,11 @@ pub(super) async fn read_changed_objects(
             select.list(ids.iter().map(|id| SqlBindValue::from(&**id)));
             for row in select.query().fetch_all(&mut *connection).await? {
                 let key = ObjectKey::new(kind, get_text(&row, "id")?);
-                found.insert(key.clone(), Some(decode_object(&row, key)?));
+                objects.insert(key.clone(), Some(decode_object(&row, key)?));
             }
         }
     }
-    Ok(found.into_iter().collect())
+    Ok(objects.into_iter().collect())
 }
 
 /// Reads all objects and the sequence number of the next change.

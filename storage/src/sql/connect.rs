@@ -33,12 +33,9 @@ impl std::fmt::Debug for SqlConnectOptions {
 }
 
 impl SqlConnectOptions {
-    pub(super) fn new(dialect: SqlStoreDialect, address: String) -> Self {
+    pub(super) fn new(dialect: SqlStoreDialect, url: String) -> Self {
         sqlx::any::install_default_drivers();
-        Self {
-            dialect,
-            url: address,
-        }
+        Self { dialect, url }
     }
 
     /// Opens a write connection.

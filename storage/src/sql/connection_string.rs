@@ -91,26 +91,28 @@ pub(super) fn normalize(
         SqlStoreDialect::Postgres => &["postgres://", "postgresql://"],
         SqlStoreDialect::MySql => &["mysql://", "mariadb://"],
     };
-    let scheme = schemes.iter().find_map(|scheme| text.strip_prefix(scheme));
-    let found = match (scheme, dialect) {
+    let after_scheme = schemes
+        .iter()
+        .find_map(|after_scheme| text.strip_prefix(after_scheme));
+    let url = match (after_scheme, dialect) {
         (Some(rest), _) if !rest.is_empty() => Some(format!("{}{rest}", schemes[0])),
         (None, SqlStoreDialect::Postgres) => parse_libpq_format(text),
         (None, SqlStoreDialect::MySql) => parse_go_mysql_dsn(text),
         _ => None,
     };
-    found.ok_or_else(|| dialect.connection_string_error())
+    url.ok_or_else(|| dialect.connection_string_error())
 }
 
 /// Parses the libpq keyword/value format, `host=… user=…`.
 fn parse_libpq_format(text: &str) -> Option<String> {
-    let mut address = "postgres://localhost/?".to_owned();
+    let mut url = "postgres://localhost/?".to_owned();
     for (index, (name, value)) in parse_keyword_pairs(text)?.into_iter().enumerate() {
         if index > 0 {
-            address.push('&');
+            url.push('&');
         }
-        address += &format!("{name}={}", percent_encode(&value));
+        url += &format!("{name}={}", percent_encode(&value));
     }
-    Some(address)
+    Some(url)
 }
 
 fn parse_keyword_pairs(text: &str) -> Option<Vec<(String, String)>> {

@@ -32,10 +32,10 @@ pub(super) struct SqlChangePoller {
 
 impl SqlChangePoller {
     pub(super) async fn run(self) {
-        let _alive = StopOnPanicGuard(self.shared.clone());
+        let _panic_guard = StopOnPanicGuard(self.shared.clone());
         let mut ticks = tokio::time::interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut failing = false;
+        let mut is_failing = false;
         loop {
             tokio::select! {
                 () = self.closing.cancelled() => return,
@@ -46,14 +46,14 @@ impl SqlChangePoller {
                 polled = timeout(POLL_TIMEOUT, self.poll_once()) => polled,
             };
             let Err(error) = polled.unwrap_or(Err(sqlx::Error::PoolTimedOut)) else {
-                failing = false;
+                is_failing = false;
                 continue;
             };
             let error = error::to_store_error(error);
             if error.kind() == StoreErrorKind::Stopped {
                 return self.shared.stop(&error);
             }
-            if !std::mem::replace(&mut failing, true) {
+            if !std::mem::replace(&mut is_failing, true) {
                 tracing::warn!(%error, "cannot poll the metadata database for changes");
             }
         }
@@ -79,13 +79,16 @@ impl SqlChangePoller {
         let objects = cache::read_changed_objects(&mut transaction, self.dialect, events).await?;
         transaction.commit().await?;
         let update = ObjectCacheUpdate {
-            from: changes.first().map_or(head.next_change, |(at, _)| *at),
+            from: changes
+                .first()
+                .map_or(head.next_change, |(sequence, _)| *sequence),
             to: head.next_change,
             objects,
         };
         if !self.cache.apply(update) {
-            let (objects, next) = cache::read_all_objects(&mut connection, self.dialect).await?;
-            self.cache.reset(objects, next);
+            let (objects, next_change) =
+                cache::read_all_objects(&mut connection, self.dialect).await?;
+            self.cache.reset(objects, next_change);
         }
         self.shared.publish_changes(head, changes);
         Ok(())

@@ -78,10 +78,13 @@ pub(super) async fn open(
         .query()
         .fetch_one(&mut connection)
         .await?;
-    let found = get_u64(&row, "format")?;
-    if found > FORMAT_VERSION {
-        let known = FORMAT_VERSION;
-        return Err(SqlOpenError::Newer { found, known });
+    let format_version = get_u64(&row, "format")?;
+    if format_version > FORMAT_VERSION {
+        let supported = FORMAT_VERSION;
+        return Err(SqlOpenError::Newer {
+            found: format_version,
+            known: supported,
+        });
     }
     let id = get_text(&row, "store")?.to_string();
     let meta = read_meta(&mut connection, dialect, false).await?;
@@ -124,7 +127,7 @@ async fn create_schema(
     connection: &mut AnyConnection,
     dialect: SqlStoreDialect,
 ) -> sqlx::Result<bool> {
-    let (key, blob, table, lock, unlock) = match dialect {
+    let (key_type, blob_type, table_options, lock, unlock) = match dialect {
         SqlStoreDialect::Postgres => (
             "BYTEA",
             "BYTEA",
@@ -150,8 +153,8 @@ async fn create_schema(
             continue;
         }
         let text = text.join("\n");
-        let text = text.replace("{key}", key).replace("{long}", blob);
-        let text = text.replace("{table}", table);
+        let text = text.replace("{key}", key_type).replace("{long}", blob_type);
+        let text = text.replace("{table}", table_options);
         sqlx::query(sqlx::AssertSqlSafe(text))
             .execute(&mut *connection)
             .await?;
@@ -182,7 +185,7 @@ async fn warn_if_not_durable(
     connection: &mut AnyConnection,
     dialect: SqlStoreDialect,
 ) -> sqlx::Result<()> {
-    let (query, setting, safe) = match dialect {
+    let (query, setting, safe_value) = match dialect {
         SqlStoreDialect::Postgres => ("SELECT current_setting('fsync') AS is_set", "fsync", "on"),
         SqlStoreDialect::MySql => (
             "SELECT CAST(@@innodb_flush_log_at_trx_commit AS CHAR) AS is_set",
@@ -192,12 +195,12 @@ async fn warn_if_not_durable(
     };
     let row = sqlx::query(query).fetch_one(connection).await?;
     let is_set: String = row.try_get("is_set")?;
-    if is_set != safe {
+    if is_set != safe_value {
         tracing::warn!(
             setting,
             is_set,
             "the metadata database may lose committed transactions if its host crashes; set \
-             `{setting}` to `{safe}`"
+             `{setting}` to `{safe_value}`"
         );
     }
     Ok(())

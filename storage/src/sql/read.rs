@@ -216,17 +216,17 @@ pub(super) async fn leases_by_name(
     (pool, dialect): (&AnyPool, SqlStoreDialect),
     names: &[ByteString],
 ) -> sqlx::Result<Vec<Lease>> {
-    let mut found = Vec::new();
+    let mut leases = Vec::new();
     for names in names.chunks(ROWS_MAX) {
         let rows = select_leases_by_name(dialect, names)
             .query()
             .fetch_all(pool)
             .await?;
         for row in &rows {
-            found.push(decode_lease(row)?);
+            leases.push(decode_lease(row)?);
         }
     }
-    Ok(found)
+    Ok(leases)
 }
 
 const SELECT_AUDIT_LOG: &str =

@@ -18,14 +18,14 @@ use crate::{
     archive,
     database::DatabaseHead,
     limits::FEED_EVENTS,
-    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_weight},
+    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_size},
 };
 
 /// Maximum number of rows per statement.
 pub(super) const ROWS_MAX: usize = 500;
 
 /// Payload size after which a new statement is started. A single row may exceed it.
-const STATEMENT_BYTES: usize = 1 << 20;
+const STATEMENT_BYTES_MAX: usize = 1 << 20;
 
 /// Imports `state` if the store is empty or at revision `replaced`. Returns whether it did.
 pub(super) async fn import_state(
@@ -38,8 +38,8 @@ pub(super) async fn import_state(
     let mut head = read_meta(&mut transaction, dialect, true).await?.head;
     if replaced.is_some_and(|revision| revision == head.counters.revision) {
         for table in ["hermod_objects", "hermod_leases", "hermod_journal"] {
-            let remove = SqlStatementBuilder::new(dialect, &format!("DELETE FROM {table}"));
-            remove.query().execute(&mut *transaction).await?;
+            let delete = SqlStatementBuilder::new(dialect, &format!("DELETE FROM {table}"));
+            delete.query().execute(&mut *transaction).await?;
         }
         (head.entries, head.leases) = (0, 0);
     } else if head.counters != StoreCounters::default() {
@@ -60,7 +60,7 @@ pub(super) struct SqlWorkingSet {
     objects: HashMap<ObjectKey, Option<StoredObjectMetadata>>,
     leases: HashMap<ByteString, Option<Lease>>,
     /// Number and total size of the audit log entries that a pending trim removes.
-    trim: (u64, u64),
+    pending_trim: (u64, u64),
     /// Pending writes, the latest per key. `None` is a delete.
     dirty_objects: BTreeMap<ObjectKey, Option<StoreObject>>,
     dirty_leases: BTreeMap<ByteString, Lease>,
@@ -78,7 +78,7 @@ impl SqlWorkingSet {
             head,
             objects: HashMap::new(),
             leases: HashMap::new(),
-            trim: (0, 0),
+            pending_trim: (0, 0),
             dirty_objects: BTreeMap::new(),
             dirty_leases: BTreeMap::new(),
             entries: Vec::new(),
@@ -150,7 +150,7 @@ impl SqlWorkingSet {
                     let metadata = StoredObjectMetadata {
                         version: Revision(get_u64(&row, "version")?),
                         created_ms: get_u64(&row, "created_ms")?,
-                        bytes: object_weight(id.len(), get_u64(&row, "length")? as usize),
+                        bytes: object_size(id.len(), get_u64(&row, "length")? as usize),
                     };
                     self.objects
                         .insert(ObjectKey::new(kind, id), Some(metadata));
@@ -175,7 +175,7 @@ impl SqlWorkingSet {
         let mut select = SqlStatementBuilder::new(self.dialect, &sql);
         select.bind(first.min(self.head.counters.next_entry));
         let row = select.query().fetch_one(connection).await?;
-        self.trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
+        self.pending_trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
         Ok(())
     }
 
@@ -205,15 +205,15 @@ impl SqlWorkingSet {
             "INSERT INTO hermod_objects (kind, id, version, created_ms, changed_ms, document)";
         const LEASES: &str =
             "INSERT INTO hermod_leases (name, node, start, epoch, until_ms, since)";
-        const JOURNAL: &str = "INSERT INTO hermod_journal \
+        const AUDIT_LOG: &str = "INSERT INTO hermod_journal \
                                (sequence, at_ms, actor, action, entity_kind, entity_id, document)";
         const CHANGES: &str = "INSERT INTO hermod_changes (sequence, revision, kind, name)";
-        let mut put = Vec::new();
+        let mut upserts = Vec::new();
         let mut removed = BTreeMap::<_, Vec<SqlBindValue>>::new();
         for (key, object) in std::mem::take(&mut self.dirty_objects) {
             self.flushed.push((key.clone(), object.clone()));
             match object {
-                Some(object) => put.push(object_row(&object)),
+                Some(object) => upserts.push(object_row(&object)),
                 None => removed
                     .entry(key.kind)
                     .or_default()
@@ -221,17 +221,17 @@ impl SqlWorkingSet {
             }
         }
         let columns = ["version", "created_ms", "changed_ms", "document"];
-        self.insert(connection, OBJECTS, put, Some(("kind, id", &columns)))
+        self.insert(connection, OBJECTS, upserts, Some(("kind, id", &columns)))
             .await?;
         for (kind, ids) in removed {
             for ids in ids.chunks(ROWS_MAX) {
-                let mut remove = SqlStatementBuilder::new(
+                let mut delete = SqlStatementBuilder::new(
                     self.dialect,
                     "DELETE FROM hermod_objects WHERE kind = ",
                 );
-                remove.bind(kind.as_str()).push(" AND id IN ");
-                remove.list(ids.iter().cloned());
-                remove.query().execute(&mut *connection).await?;
+                delete.bind(kind.as_str()).push(" AND id IN ");
+                delete.list(ids.iter().cloned());
+                delete.query().execute(&mut *connection).await?;
             }
         }
         let lease_rows = std::mem::take(&mut self.dirty_leases);
@@ -241,7 +241,7 @@ impl SqlWorkingSet {
             .await?;
         let entries = std::mem::take(&mut self.entries);
         let entries = entries.iter().map(entry_row).collect();
-        self.insert(connection, JOURNAL, entries, None).await?;
+        self.insert(connection, AUDIT_LOG, entries, None).await?;
         let changes = std::mem::take(&mut self.changes);
         self.insert(connection, CHANGES, changes, None).await
     }
@@ -249,7 +249,7 @@ impl SqlWorkingSet {
     async fn insert(
         &mut self,
         connection: &mut AnyConnection,
-        into: &str,
+        insert_into: &str,
         rows: Vec<Vec<SqlBindValue>>,
         upsert: Option<(&str, &[&str])>,
     ) -> sqlx::Result<()> {
@@ -258,13 +258,13 @@ impl SqlWorkingSet {
         while rows.peek().is_some() {
             let (mut chunk, mut bytes) = (Vec::new(), 0);
             while chunk.len() < ROWS_MAX
-                && bytes < STATEMENT_BYTES
+                && bytes < STATEMENT_BYTES_MAX
                 && let Some(row) = rows.next()
             {
                 bytes += row.iter().map(SqlBindValue::size).sum::<usize>();
                 chunk.push(row);
             }
-            let mut insert = SqlStatementBuilder::new(self.dialect, into);
+            let mut insert = SqlStatementBuilder::new(self.dialect, insert_into);
             insert.rows(chunk);
             if let Some((keys, columns)) = upsert {
                 insert.on_conflict_update(keys, columns);
@@ -280,10 +280,10 @@ impl SqlWorkingSet {
         connection: &mut AnyConnection,
         first: u64,
     ) -> sqlx::Result<()> {
-        let mut trim =
+        let mut delete =
             SqlStatementBuilder::new(self.dialect, "DELETE FROM hermod_journal WHERE sequence < ");
-        trim.bind(first.min(self.head.counters.next_entry));
-        trim.query().execute(connection).await.map(drop)
+        delete.bind(first.min(self.head.counters.next_entry));
+        delete.query().execute(connection).await.map(drop)
     }
 
     /// Flushes, and writes the counters if anything changed. Returns whether it did.
@@ -298,7 +298,7 @@ impl SqlWorkingSet {
             SqlStatementBuilder::new(self.dialect, "DELETE FROM hermod_changes WHERE sequence < ");
         prune.bind(oldest_retained);
         prune.query().execute(&mut *connection).await?;
-        let mut write =
+        let mut update =
             SqlStatementBuilder::new(self.dialect, "UPDATE hermod_meta SET revision = ");
         let DatabaseHead {
             counters,
@@ -306,7 +306,7 @@ impl SqlWorkingSet {
             leases,
             next_change,
         } = self.head;
-        write.bind(counters.revision.0);
+        update.bind(counters.revision.0);
         for (column, value) in [
             ("now_ms", counters.now_ms),
             ("next_entry", counters.next_entry),
@@ -315,9 +315,9 @@ impl SqlWorkingSet {
             ("leases", leases),
             ("next_change", next_change),
         ] {
-            write.push(&format!(", {column} = ")).bind(value);
+            update.push(&format!(", {column} = ")).bind(value);
         }
-        write.query().execute(connection).await?;
+        update.query().execute(connection).await?;
         Ok(true)
     }
 }
@@ -396,8 +396,8 @@ impl StoreRows for SqlWorkingSet {
     }
 
     fn put_lease(&mut self, lease: Lease) {
-        let before = self.leases.insert(lease.name.clone(), Some(lease.clone()));
-        if before.flatten().is_none() {
+        let previous = self.leases.insert(lease.name.clone(), Some(lease.clone()));
+        if previous.flatten().is_none() {
             self.head.leases += 1;
         }
         self.dirty_leases.insert(lease.name.clone(), lease);
@@ -413,7 +413,7 @@ impl StoreRows for SqlWorkingSet {
     }
 
     fn trim_entries(&mut self, _: u64) -> u64 {
-        let (entries, bytes) = std::mem::take(&mut self.trim);
+        let (entries, bytes) = std::mem::take(&mut self.pending_trim);
         self.head.entries -= entries;
         self.changed |= entries > 0;
         bytes

@@ -99,7 +99,7 @@ impl SqlStoreWriter {
 
     /// Runs until the store is closed and every accepted call has been answered.
     pub(super) async fn run(mut self) {
-        let _alive = StopOnPanicGuard(self.shared.clone());
+        let _panic_guard = StopOnPanicGuard(self.shared.clone());
         while let Some(batch) = self.jobs.next_batch(Some(PROBE_INTERVAL)).await {
             if batch.is_empty() {
                 self.keep_alive().await;
@@ -198,12 +198,12 @@ impl SqlStoreWriter {
             None => self.options.connect_writer().await?,
         };
         self.transaction_count += 1;
-        let (since, transaction_id) =
+        let (last_known, transaction_id) =
             (self.shared.head(), (self.writer_id, self.transaction_count));
         let prepared = prepare(
             &mut connection,
             self.options.dialect,
-            since,
+            last_known,
             batch,
             transaction_id,
         );
@@ -240,9 +240,9 @@ impl SqlStoreWriter {
         // A commit that is still in progress holds this row lock, so this waits for it.
         read::read_meta(&mut transaction, dialect, true).await?;
         let sql = "SELECT written FROM hermod_writers WHERE writer = ";
-        let mut read = SqlStatementBuilder::new(dialect, sql);
-        read.bind(self.writer_id);
-        let row = read.query().fetch_optional(&mut *transaction).await?;
+        let mut select = SqlStatementBuilder::new(dialect, sql);
+        select.bind(self.writer_id);
+        let row = select.query().fetch_optional(&mut *transaction).await?;
         transaction.rollback().await?;
         self.connection = Some(connection);
         row.map(|row| read::get_u64(&row, "written")).transpose()
@@ -264,9 +264,9 @@ impl SqlStoreWriter {
 async fn prepare<'c>(
     connection: &'c mut AnyConnection,
     dialect: SqlStoreDialect,
-    since: DatabaseHead,
+    last_known: DatabaseHead,
     batch: &[DatabaseWriteJob],
-    (writer, written): (u64, u64),
+    (writer_id, transaction_count): (u64, u64),
 ) -> Result<(Transaction<'c, Any>, SqlBatchOutcome), SqlBatchError> {
     let mut transaction = connection.begin().await?;
     let SqlTransactionStart {
@@ -274,7 +274,7 @@ async fn prepare<'c>(
         clock_ms,
         mut changes,
         mut objects,
-    } = begin(&mut transaction, dialect, since).await?;
+    } = begin(&mut transaction, dialect, last_known).await?;
     let from = changes
         .first()
         .map_or(head.next_change, |(sequence, _)| *sequence);
@@ -302,7 +302,11 @@ async fn prepare<'c>(
     }
     if rows.finish(&mut transaction).await? {
         let mut record = SqlStatementBuilder::new(dialect, "INSERT INTO hermod_writers");
-        record.rows([vec![writer.into(), written.into(), clock_ms.into()]]);
+        record.rows([vec![
+            writer_id.into(),
+            transaction_count.into(),
+            clock_ms.into(),
+        ]]);
         record.on_conflict_update("writer", &["written", "at_ms"]);
         record.query().execute(&mut *transaction).await?;
     }
@@ -336,12 +340,12 @@ struct SqlTransactionStart {
 async fn begin(
     transaction: &mut AnyConnection,
     dialect: SqlStoreDialect,
-    since: DatabaseHead,
+    last_known: DatabaseHead,
 ) -> Result<SqlTransactionStart, SqlBatchError> {
     let meta = read::read_meta(transaction, dialect, true).await?;
     let (head, clock_ms) = (meta.head, meta.clock_ms);
-    let (revision, seen) = (head.counters.revision.0, since.counters.revision.0);
-    if revision < seen || head.next_change < since.next_change {
+    let (revision, seen) = (head.counters.revision.0, last_known.counters.revision.0);
+    if revision < seen || head.next_change < last_known.next_change {
         return Err(SqlBatchError::DataLoss(format!(
             "the database is at revision {revision}, but this node has already seen revision \
              {seen}: it was restored from a backup, or failed over to a server that lacks the \
@@ -349,8 +353,8 @@ async fn begin(
         )));
     }
     let (mut changes, mut objects) = (Vec::new(), Vec::new());
-    if head.next_change > since.next_change {
-        changes = read::changes(transaction, dialect, since.next_change).await?;
+    if head.next_change > last_known.next_change {
+        changes = read::changes(transaction, dialect, last_known.next_change).await?;
         let events = changes.iter().map(|(_, event)| event);
         objects = cache::read_changed_objects(transaction, dialect, events).await?;
     }

@@ -38,27 +38,27 @@ impl SqliteChangePoller {
     }
 
     pub(super) async fn run(mut self) {
-        let _alive = StopOnPanicGuard(self.shared.clone());
+        let _panic_guard = StopOnPanicGuard(self.shared.clone());
         let mut ticks = tokio::time::interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut failing = false;
+        let mut is_failing = false;
         loop {
             tokio::select! {
                 () = self.closing.cancelled() => break,
                 _ = ticks.tick() => {}
             }
             match self.poll_once().await {
-                Ok(()) => failing = false,
+                Ok(()) => is_failing = false,
                 Err(error) => {
                     let error = error::to_store_error(error, "read");
                     if error.kind() == StoreErrorKind::Stopped {
                         self.shared.stop(&error);
                         break;
                     }
-                    if !failing {
+                    if !is_failing {
                         tracing::warn!(%error, "cannot poll the metadata database for changes");
                     }
-                    failing = true;
+                    is_failing = true;
                 }
             }
         }

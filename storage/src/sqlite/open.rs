@@ -120,11 +120,11 @@ pub(super) async fn open(
     let path = options.path.clone();
     let create = options.create;
     let inspected = tokio::task::spawn_blocking(move || inspect_file(&path, create)).await;
-    let fresh = inspected.map_err(|error| SqliteOpenError::Io {
+    let is_empty = inspected.map_err(|error| SqliteOpenError::Io {
         path: options.path.clone(),
         source: error.into(),
     })??;
-    match connect(options, fresh).await {
+    match connect(options, is_empty).await {
         Ok(opened) => opened,
         Err(error) => Err(to_open_error(&options.path, error)),
     }
@@ -150,24 +150,24 @@ fn to_open_error(path: &Path, error: sqlx::Error) -> SqliteOpenError {
 /// Opening it with SQLite would already create sidecar files. The header can be read from the main
 /// file, because the application ID and format version are written before WAL mode is enabled.
 fn inspect_file(path: &Path, create: bool) -> Result<bool, SqliteOpenError> {
-    let failed = |source| SqliteOpenError::Io {
+    let io_error = |source| SqliteOpenError::Io {
         path: path.to_owned(),
         source,
     };
     let mut header = [0; 100];
-    let read = match read_header(path, &mut header) {
-        Ok(read) => read,
+    let bytes_read = match read_header(path, &mut header) {
+        Ok(bytes_read) => bytes_read,
         Err(error) if error.kind() == io::ErrorKind::NotFound && create => {
-            create_empty_file(path).map_err(failed)?;
+            create_empty_file(path).map_err(io_error)?;
             0
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let path = path.to_owned();
             return Err(SqliteOpenError::Missing { path });
         }
-        Err(error) => return Err(failed(error)),
+        Err(error) => return Err(io_error(error)),
     };
-    if read == 0 {
+    if bytes_read == 0 {
         return if create {
             Ok(true)
         } else {
@@ -177,9 +177,11 @@ fn inspect_file(path: &Path, create: bool) -> Result<bool, SqliteOpenError> {
     }
     let u32_at = |offset: usize| {
         let bytes = &header[offset..offset + 4];
-        bytes.iter().fold(0, |n, byte| n << 8 | u32::from(*byte))
+        bytes
+            .iter()
+            .fold(0, |value, byte| value << 8 | u32::from(*byte))
     };
-    if read < header.len()
+    if bytes_read < header.len()
         || !header.starts_with(b"SQLite format 3\0")
         || u32_at(68) != APPLICATION_ID
     {
@@ -197,20 +199,20 @@ fn inspect_file(path: &Path, create: bool) -> Result<bool, SqliteOpenError> {
 /// Source: SQLite, "How To Corrupt An SQLite Database File", section 2.2.
 fn read_header(path: &Path, buffer: &mut [u8]) -> io::Result<usize> {
     static OPEN_FILES: Mutex<BTreeMap<(u64, u64), File>> = Mutex::new(BTreeMap::new());
-    let found = fs::metadata(path)?;
-    let mut open = OPEN_FILES.lock().unwrap_or_else(PoisonError::into_inner);
-    let file = match open.entry((found.dev(), found.ino())) {
+    let metadata = fs::metadata(path)?;
+    let mut open_files = OPEN_FILES.lock().unwrap_or_else(PoisonError::into_inner);
+    let file = match open_files.entry((metadata.dev(), metadata.ino())) {
         Entry::Occupied(entry) => entry.into_mut(),
-        Entry::Vacant(new) => new.insert(File::open(path)?),
+        Entry::Vacant(vacant) => vacant.insert(File::open(path)?),
     };
-    let mut read = 0;
-    while read < buffer.len() {
-        match file.read_at(&mut buffer[read..], read as u64)? {
+    let mut bytes_read = 0;
+    while bytes_read < buffer.len() {
+        match file.read_at(&mut buffer[bytes_read..], bytes_read as u64)? {
             0 => break,
-            more => read += more,
+            count => bytes_read += count,
         }
     }
-    Ok(read)
+    Ok(bytes_read)
 }
 
 /// Creates an empty file that only its owner can access. SQLite gives its sidecar files the same
@@ -233,11 +235,11 @@ fn create_empty_file(path: &Path) -> io::Result<()> {
     File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
 }
 
-fn check_format_version(path: &Path, found: u32) -> Result<(), SqliteOpenError> {
-    if found > FORMAT_VERSION {
+fn check_format_version(path: &Path, format_version: u32) -> Result<(), SqliteOpenError> {
+    if format_version > FORMAT_VERSION {
         return Err(SqliteOpenError::Newer {
             path: path.to_owned(),
-            found,
+            found: format_version,
             known: FORMAT_VERSION,
         });
     }
@@ -246,21 +248,21 @@ fn check_format_version(path: &Path, found: u32) -> Result<(), SqliteOpenError> 
 
 async fn connect(
     options: &SqliteStoreOptions,
-    fresh: bool,
+    is_empty: bool,
 ) -> sqlx::Result<Result<OpenedSqliteDatabase, SqliteOpenError>> {
     let path = &options.path;
     let write_options = connect_options(path, options.busy_timeout);
     let mut connection = SqliteConnection::connect_with(&write_options).await?;
     // The process that created the file may have been killed midway, in which case SQLite rolls
     // back its writes.
-    let application: u32 = sqlx::query_scalar("PRAGMA application_id")
+    let application_id: u32 = sqlx::query_scalar("PRAGMA application_id")
         .fetch_one(&mut connection)
         .await?;
-    if application == 0 && !options.create {
+    if application_id == 0 && !options.create {
         return Ok(Err(SqliteOpenError::Missing { path: path.clone() }));
     }
     let mut created = false;
-    if fresh || application == 0 {
+    if is_empty || application_id == 0 {
         match create_schema(&mut connection).await? {
             Some(created_here) => created = created_here,
             None => return Ok(Err(SqliteOpenError::Foreign { path: path.clone() })),
@@ -292,7 +294,7 @@ async fn connect(
         .execute(&mut connection)
         .await?;
     let read_options = write_options.pragma("query_only", "ON");
-    let follower = SqliteConnection::connect_with(&read_options).await?;
+    let poller = SqliteConnection::connect_with(&read_options).await?;
     let readers = SqlitePoolOptions::new()
         .max_connections(READ_POOL_SIZE)
         .acquire_timeout(options.busy_timeout)
@@ -314,7 +316,7 @@ async fn connect(
         file,
         head,
         connection,
-        poller: follower,
+        poller,
         readers,
     }))
 }
@@ -323,7 +325,7 @@ async fn connect(
 /// file has become a different database.
 async fn create_schema(connection: &mut SqliteConnection) -> sqlx::Result<Option<bool>> {
     let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
-    let application: u32 = sqlx::query_scalar("PRAGMA application_id")
+    let application_id: u32 = sqlx::query_scalar("PRAGMA application_id")
         .fetch_one(&mut *transaction)
         .await?;
     let tables: i64 = sqlx::query_scalar("SELECT count(*) FROM sqlite_schema")
@@ -331,11 +333,11 @@ async fn create_schema(connection: &mut SqliteConnection) -> sqlx::Result<Option
         .await?;
     // Two processes may start on an empty file at once; the second finds the tables that the first
     // created.
-    if application == APPLICATION_ID {
+    if application_id == APPLICATION_ID {
         transaction.rollback().await?;
         return Ok(Some(false));
     }
-    if application != 0 || tables != 0 {
+    if application_id != 0 || tables != 0 {
         transaction.rollback().await?;
         return Ok(None);
     }

@@ -176,8 +176,8 @@ pub(super) async fn full_state(pool: &SqlitePool) -> sqlx::Result<MetadataState>
     for row in leases.await? {
         state.put_lease(decode_lease(&row)?);
     }
-    let journal = sqlx::query("SELECT * FROM journal").fetch_all(&mut *transaction);
-    for row in journal.await? {
+    let audit_log = sqlx::query("SELECT * FROM journal").fetch_all(&mut *transaction);
+    for row in audit_log.await? {
         state.push_entry(decode_entry(&row)?);
     }
     state.set_counters(head.counters);

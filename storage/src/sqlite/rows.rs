@@ -13,7 +13,7 @@ use crate::{
     StoreOperation, archive,
     database::{DatabaseHead, to_db_integer},
     limits::FEED_EVENTS,
-    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_weight},
+    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_size},
 };
 
 /// Reads the store's head from the single row of `meta`.
@@ -57,8 +57,8 @@ pub(super) async fn import_state(
     let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
     let mut head = read_head(&mut transaction).await?;
     if replaced.is_some_and(|revision| revision == head.counters.revision) {
-        let all = "DELETE FROM objects; DELETE FROM leases; DELETE FROM journal";
-        sqlx::raw_sql(all).execute(&mut *transaction).await?;
+        let delete_all = "DELETE FROM objects; DELETE FROM leases; DELETE FROM journal";
+        sqlx::raw_sql(delete_all).execute(&mut *transaction).await?;
         (head.entries, head.leases) = (0, 0);
     } else if head.counters != StoreCounters::default() {
         return Ok(false);
@@ -78,7 +78,7 @@ pub(super) struct SqliteWorkingSet {
     objects: HashMap<ObjectKey, Option<StoredObjectMetadata>>,
     leases: HashMap<ByteString, Option<Lease>>,
     /// Number and total size of the audit log entries that a pending trim removes.
-    trim: (u64, u64),
+    pending_trim: (u64, u64),
     writes: Vec<SqliteRowWrite>,
     changed: bool,
 }
@@ -98,7 +98,7 @@ impl SqliteWorkingSet {
             head,
             objects: HashMap::new(),
             leases: HashMap::new(),
-            trim: (0, 0),
+            pending_trim: (0, 0),
             writes: Vec::new(),
             changed: false,
         }
@@ -167,7 +167,7 @@ impl SqliteWorkingSet {
             Some(row) => Some(StoredObjectMetadata {
                 version: Revision(get_u64(&row, "version")?),
                 created_ms: get_u64(&row, "created_ms")?,
-                bytes: object_weight(key.id.len(), get_u64(&row, "length")? as usize),
+                bytes: object_size(key.id.len(), get_u64(&row, "length")? as usize),
             }),
         };
         self.objects.insert(key.clone(), metadata);
@@ -188,7 +188,7 @@ impl SqliteWorkingSet {
             .bind(to_db_integer(first.min(self.head.counters.next_entry)))
             .fetch_one(connection)
             .await?;
-        self.trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
+        self.pending_trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
         Ok(())
     }
 
@@ -276,8 +276,8 @@ impl StoreRows for SqliteWorkingSet {
     }
 
     fn put_lease(&mut self, lease: Lease) {
-        let before = self.leases.insert(lease.name.clone(), Some(lease.clone()));
-        if before.flatten().is_none() {
+        let previous = self.leases.insert(lease.name.clone(), Some(lease.clone()));
+        if previous.flatten().is_none() {
             self.head.leases += 1;
         }
         self.writes.push(SqliteRowWrite::PutLease(lease));
@@ -293,7 +293,7 @@ impl StoreRows for SqliteWorkingSet {
     }
 
     fn trim_entries(&mut self, first: u64) -> u64 {
-        let (entries, bytes) = std::mem::take(&mut self.trim);
+        let (entries, bytes) = std::mem::take(&mut self.pending_trim);
         if entries > 0 {
             self.head.entries -= entries;
             self.writes.push(SqliteRowWrite::TrimEntries { first });

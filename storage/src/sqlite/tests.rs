@@ -30,8 +30,8 @@ fn parses_path_with_or_without_scheme() {
 fn parses_busy_timeout_in_milliseconds() {
     let options = || SqliteStoreOptions::new("a");
     assert_eq!(options().busy_timeout, Duration::from_secs(15));
-    let set = options().with_busy_timeout_ms("250").unwrap();
-    assert_eq!(set.busy_timeout, Duration::from_millis(250));
+    let configured = options().with_busy_timeout_ms("250").unwrap();
+    assert_eq!(configured.busy_timeout, Duration::from_millis(250));
     for text in ["", "0", "-1", "fast", "600001"] {
         assert!(options().with_busy_timeout_ms(text).is_err(), "{text}");
     }

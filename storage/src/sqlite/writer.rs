@@ -78,7 +78,7 @@ impl SqliteStoreWriter {
 
     /// Runs until the store is closed and every accepted call has been answered.
     pub(super) async fn run(mut self) {
-        let _alive = StopOnPanicGuard(self.shared.clone());
+        let _panic_guard = StopOnPanicGuard(self.shared.clone());
         loop {
             // While writes are blocked, an empty batch probes whether they succeed again.
             let wait = self.shared.is_blocked().then_some(PROBE_INTERVAL);
@@ -115,7 +115,7 @@ impl SqliteStoreWriter {
         if let Err(error) = sqlx::query("ROLLBACK").execute(&mut self.connection).await {
             tracing::debug!(%error, "there was nothing to roll back");
         }
-        let (error, at_commit) = match failure {
+        let (error, is_in_doubt) = match failure {
             SqliteBatchError::Aborted(error) => (error, false),
             SqliteBatchError::InDoubt(error) => (error, true),
         };
@@ -131,7 +131,7 @@ impl SqliteStoreWriter {
         // I7: after a failed write or sync, no call is acknowledged and the file is never written
         // again.
         self.shared.stop(&error);
-        let kind = if at_commit {
+        let kind = if is_in_doubt {
             StoreErrorKind::Unknown
         } else {
             StoreErrorKind::Stopped
@@ -209,14 +209,14 @@ impl SqliteStoreWriter {
             }
             results.push(job_results);
         }
-        let modified = rows.finish(connection).await?;
+        let changed = rows.finish(connection).await?;
         // I1: with `synchronous = FULL`, the WAL is synced when this returns.
         let committed = sqlx::query("COMMIT").execute(&mut *connection).await;
         committed.map_err(SqliteBatchError::InDoubt)?;
         Ok(SqliteBatchOutcome {
             results,
             head: rows.head(),
-            changed: modified,
+            changed,
             changes,
         })
     }

@@ -31,7 +31,7 @@ impl StoredObjectMetadata {
         Self {
             version: object.version,
             created_ms: object.created_ms,
-            bytes: object_weight(object.key.id.len(), object.document.len()),
+            bytes: object_size(object.key.id.len(), object.document.len()),
         }
     }
 }
@@ -56,6 +56,6 @@ pub(crate) trait StoreRows {
 }
 
 /// Returns the size in bytes that an object counts toward the store's limit.
-pub(crate) fn object_weight(id: usize, document: usize) -> u64 {
-    128 + id as u64 + document as u64
+pub(crate) fn object_size(id_len: usize, document_len: usize) -> u64 {
+    128 + id_len as u64 + document_len as u64
 }

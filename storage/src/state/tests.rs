@@ -38,7 +38,7 @@ fn transaction_is_atomic() {
     let mut state = MetadataState::new();
     let first = StoreTransaction::new().put(key("a"), ObjectPrecondition::Absent, "1");
     let OperationOutcome::Committed { revision } = commit(&mut state, first) else {
-        panic!("refused");
+        panic!("the transaction was rejected");
     };
     let second = StoreTransaction::new()
         .put(key("b"), ObjectPrecondition::Absent, "2")

@@ -11,7 +11,7 @@ use crate::{
 
 use super::{
     invalid,
-    rows::{StoreRows, StoredObjectMetadata, object_weight},
+    rows::{StoreRows, StoredObjectMetadata, object_size},
 };
 
 pub(super) fn commit<R: StoreRows>(
@@ -68,9 +68,9 @@ fn check_precondition<R: StoreRows>(
     rows: &R,
     change: &ObjectChange,
 ) -> Result<(), OperationRejection> {
-    let (key, expect) = change.subject();
+    let (key, precondition) = change.subject();
     let found = rows.object(key).map(|object| object.version);
-    let matches = match expect {
+    let matches = match precondition {
         ObjectPrecondition::Any => true,
         ObjectPrecondition::Absent => found.is_none(),
         ObjectPrecondition::Present => found.is_some(),
@@ -101,7 +101,7 @@ fn check_capacity<R: StoreRows>(
     for change in &transaction.changes {
         match change {
             ObjectChange::Put { key, document, .. } => {
-                added += object_weight(key.id.len(), document.len());
+                added += object_size(key.id.len(), document.len());
                 freed += stored_size(key);
             }
             ObjectChange::Delete { key, .. } => freed += stored_size(key),
@@ -125,15 +125,15 @@ fn apply_change<R: StoreRows>(rows: &mut R, change: &ObjectChange) -> Option<Sto
     let mut counters = rows.counters();
     let key = match change {
         ObjectChange::Put { key, document, .. } => {
-            let before = rows.object(key);
+            let existing = rows.object(key);
             let object = StoreObject {
                 key: key.clone(),
                 version: counters.revision,
-                created_ms: before.map_or(counters.now_ms, |object| object.created_ms),
+                created_ms: existing.map_or(counters.now_ms, |object| object.created_ms),
                 changed_ms: counters.now_ms,
                 document: document.clone(),
             };
-            counters.bytes -= before.map_or(0, |object| object.bytes);
+            counters.bytes -= existing.map_or(0, |object| object.bytes);
             counters.bytes += StoredObjectMetadata::from_object(&object).bytes;
             rows.put_object(object);
             key
@@ -154,10 +154,10 @@ fn apply_change<R: StoreRows>(rows: &mut R, change: &ObjectChange) -> Option<Sto
 
 /// Rejects a transaction that is invalid regardless of the store's state.
 fn validate(transaction: &StoreTransaction) -> Result<(), OperationRejection> {
-    let parts = transaction.item_count();
-    if parts > CHANGES_MAX {
+    let item_count = transaction.item_count();
+    if item_count > CHANGES_MAX {
         return Err(invalid(format!(
-            "the transaction has {parts} parts; the limit is {CHANGES_MAX}"
+            "the transaction has {item_count} parts; the limit is {CHANGES_MAX}"
         )));
     }
     let mut keys = HashSet::new();
@@ -184,13 +184,13 @@ fn validate(transaction: &StoreTransaction) -> Result<(), OperationRejection> {
         }
     }
     for entry in &transaction.entries {
-        let texts = [
+        let names = [
             &entry.user,
             &entry.action,
             &entry.entity_kind,
             &entry.entity_id,
         ];
-        if texts.iter().any(|text| text.len() > NAME_BYTES_MAX)
+        if names.iter().any(|name| name.len() > NAME_BYTES_MAX)
             || entry.document.len() > DOCUMENT_BYTES_MAX
         {
             return Err(invalid("an audit log entry is too large"));

@@ -15,9 +15,17 @@ async fn sequence_numbers(store: &dyn Store, query: &AuditQuery) -> Vec<u64> {
 /// Records six entries with IDs 0 to 5, alternating between users `u` and `v`. Each user has two
 /// `made` actions and one `gone`.
 async fn record_six_entries(store: &dyn Store) -> Vec<AuditEntry> {
-    for at in 0..3 {
-        let first = entry("u", ["made", "gone", "made"][at], &(2 * at).to_string());
-        let second = entry("v", ["made", "made", "gone"][at], &(2 * at + 1).to_string());
+    for index in 0..3 {
+        let first = entry(
+            "u",
+            ["made", "gone", "made"][index],
+            &(2 * index).to_string(),
+        );
+        let second = entry(
+            "v",
+            ["made", "made", "gone"][index],
+            &(2 * index + 1).to_string(),
+        );
         // Entries in the same transaction keep their order.
         commit_ok(store, StoreTransaction::new().record(first).record(second)).await;
     }
@@ -32,12 +40,12 @@ pub(super) async fn entries_are_numbered_and_newest_first(fixture: &mut dyn Stor
     let store = fixture.store();
     let before_ms = store.now_ms();
     let entries = record_six_entries(&*store).await;
-    let found: Vec<_> = entries
+    let actual: Vec<_> = entries
         .iter()
         .map(|entry| (entry.sequence, &*entry.draft.entity_id))
         .collect();
     assert_eq!(
-        found,
+        actual,
         [(5, "5"), (4, "4"), (3, "3"), (2, "2"), (1, "1"), (0, "0")]
     );
     assert_eq!(entries[5].draft, entry("u", "made", "0"));
@@ -50,37 +58,49 @@ pub(super) async fn queries_apply_filters(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let entries = record_six_entries(&*store).await;
     let last_ms = entries[0].at_ms;
-    let all = AuditQuery::default;
+    let base = AuditQuery::default;
     for (query, expected) in [
-        (AuditQuery { before: 3, ..all() }, vec![2, 1, 0]),
-        (AuditQuery { before: 0, ..all() }, vec![]),
-        (AuditQuery { limit: 2, ..all() }, vec![5, 4]),
-        (AuditQuery { limit: 0, ..all() }, vec![]),
+        (
+            AuditQuery {
+                before: 3,
+                ..base()
+            },
+            vec![2, 1, 0],
+        ),
+        (
+            AuditQuery {
+                before: 0,
+                ..base()
+            },
+            vec![],
+        ),
+        (AuditQuery { limit: 2, ..base() }, vec![5, 4]),
+        (AuditQuery { limit: 0, ..base() }, vec![]),
         (
             AuditQuery {
                 user: Some("v".into()),
-                ..all()
+                ..base()
             },
             vec![5, 3, 1],
         ),
         (
             AuditQuery {
                 action: Some("gone".into()),
-                ..all()
+                ..base()
             },
             vec![5, 2],
         ),
         (
             AuditQuery {
                 entity_id: Some("4".into()),
-                ..all()
+                ..base()
             },
             vec![4],
         ),
         (
             AuditQuery {
                 entity_kind: Some("sink".into()),
-                ..all()
+                ..base()
             },
             vec![],
         ),
@@ -91,40 +111,40 @@ pub(super) async fn queries_apply_filters(fixture: &mut dyn StoreFixture) {
                 action: Some("made".into()),
                 before: 3,
                 limit: 1,
-                ..all()
+                ..base()
             },
             vec![1],
         ),
         (
             AuditQuery {
                 from_ms: last_ms + 1,
-                ..all()
+                ..base()
             },
             vec![],
         ),
         (
             AuditQuery {
                 until_ms: 0,
-                ..all()
+                ..base()
             },
             vec![],
         ),
     ] {
-        let found = sequence_numbers(&*store, &query).await;
-        assert_eq!(found, expected, "{query:?}");
+        let actual = sequence_numbers(&*store, &query).await;
+        assert_eq!(actual, expected, "{query:?}");
     }
 }
 
 pub(super) async fn queries_filter_by_time(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let entries = record_six_entries(&*store).await;
-    let all = AuditQuery::default;
+    let base = AuditQuery::default;
     // The start of the time range is inclusive and the end is exclusive.
     for at_ms in entries.iter().map(|entry| entry.at_ms) {
         let query = AuditQuery {
             from_ms: at_ms,
             until_ms: at_ms + 1,
-            ..all()
+            ..base()
         };
         let expected: Vec<_> = entries
             .iter()

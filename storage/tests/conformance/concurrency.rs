@@ -76,15 +76,23 @@ pub(super) async fn one_of_sixteen_contenders_acquires_lease(fixture: &mut dyn S
         });
     }
     let responses = tasks.join_all().await;
-    let granted = |response: &&OperationOutcome| matches!(response, OperationOutcome::Granted(_));
-    assert_eq!(responses.iter().filter(granted).count(), 1, "{responses:?}");
-    let held = |response: &&OperationOutcome| {
+    let is_granted =
+        |response: &&OperationOutcome| matches!(response, OperationOutcome::Granted(_));
+    assert_eq!(
+        responses.iter().filter(is_granted).count(),
+        1,
+        "{responses:?}"
+    );
+    let is_held_rejection = |response: &&OperationOutcome| {
         matches!(
             response,
             OperationOutcome::Refused(OperationRejection::Held(_))
         )
     };
-    assert_eq!(responses.iter().filter(held).count(), TASKS as usize - 1);
+    assert_eq!(
+        responses.iter().filter(is_held_rejection).count(),
+        TASKS as usize - 1
+    );
 }
 
 pub(super) async fn writers_read_their_own_writes(fixture: &mut dyn StoreFixture) {

@@ -97,12 +97,12 @@ pub(super) async fn i5_renewal_requires_matching_owner_and_epoch(fixture: &mut d
     // Renewing with a shorter TTL does not shorten the lease.
     let shorter = submit_one(&*store, renew("l", &A, grant.epoch, SHORT_MS)).await;
     assert_eq!(shorter, OperationOutcome::Renewed { until_ms });
-    let later = LeaseOwner { start: 2, ..A };
+    let restarted = LeaseOwner { start: 2, ..A };
     for (owner, epoch) in [
         (&A, grant.epoch - 1),
         (&A, grant.epoch + 1),
         (&B, grant.epoch),
-        (&later, grant.epoch),
+        (&restarted, grant.epoch),
     ] {
         let response = submit_one(&*store, renew("l", owner, epoch, LONG_MS)).await;
         let lease = "l".into();
@@ -201,9 +201,9 @@ pub(super) async fn i5_restarted_node_reacquires_its_lease(fixture: &mut dyn Sto
     submit_one(&*store, release("l", &restarted, third.epoch)).await;
     let other = acquire_ok(&*store, "l", &B, LONG_MS).await;
     submit_one(&*store, release("l", &B, other.epoch)).await;
-    let back = acquire_ok(&*store, "l", &restarted, LONG_MS).await;
-    assert_eq!(back.since, back.epoch);
-    assert!(back.epoch > other.epoch && other.epoch > third.epoch);
+    let regained = acquire_ok(&*store, "l", &restarted, LONG_MS).await;
+    assert_eq!(regained.since, regained.epoch);
+    assert!(regained.epoch > other.epoch && other.epoch > third.epoch);
 }
 
 pub(super) async fn i5_epochs_increase_across_reopen(fixture: &mut dyn StoreFixture) {
@@ -236,18 +236,18 @@ pub(super) async fn lease_rows_are_never_deleted(fixture: &mut dyn StoreFixture)
         let grant = acquire_ok(&*store, name, &A, LONG_MS).await;
         submit_one(&*store, release(name, &A, grant.epoch)).await;
     }
-    for read in [ReadConsistency::Local, ReadConsistency::Latest] {
-        let rows = store.leases(read).await.unwrap();
+    for consistency in [ReadConsistency::Local, ReadConsistency::Latest] {
+        let rows = store.leases(consistency).await.unwrap();
         let names: Vec<_> = rows.iter().map(|row| &*row.name).collect();
         assert_eq!(names, ["a", "b", "c\0d", "ü/1"]);
         assert!(
             rows.iter()
                 .all(|row| row.owner.is_none() && row.node == A.node)
         );
-        let some = ["ü/1", "none", "b"].map(Into::into);
-        let mut some = store.leases_named(&some, read).await.unwrap();
-        some.sort_by(|a, b| a.name.cmp(&b.name));
-        assert_eq!(some, [rows[1].clone(), rows[3].clone()]);
-        assert_eq!(store.leases_named(&[], read).await.unwrap(), []);
+        let named = ["ü/1", "none", "b"].map(Into::into);
+        let mut named = store.leases_named(&named, consistency).await.unwrap();
+        named.sort_by(|a, b| a.name.cmp(&b.name));
+        assert_eq!(named, [rows[1].clone(), rows[3].clone()]);
+        assert_eq!(store.leases_named(&[], consistency).await.unwrap(), []);
     }
 }

@@ -43,8 +43,8 @@ fn actions() -> impl Strategy<Value = Vec<ModelAction>> {
     let action = prop_oneof![
         6 => commit.prop_map(|(changes, guard, entries)| ModelAction::Commit { changes, guard, entries }),
         2 => (0..3_u8, owner()).prop_map(|(lease, owner)| ModelAction::Acquire(lease, owner)),
-        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, o, valid)| ModelAction::Renew(l, o, valid)),
-        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, o, valid)| ModelAction::Release(l, o, valid)),
+        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, holder, valid)| ModelAction::Renew(l, holder, valid)),
+        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, holder, valid)| ModelAction::Release(l, holder, valid)),
         1 => (0..200_u64).prop_map(ModelAction::Trim),
     ];
     prop::collection::vec(action, 1..5)
@@ -85,8 +85,8 @@ fn operation(action: &ModelAction, model: &MetadataState) -> StoreOperation {
                 let epoch = epoch(model, &lease, *valid);
                 transaction = transaction.guard(lease, epoch);
             }
-            for at in 0..*entries {
-                transaction = transaction.record(entry("u", "made", &at.to_string()));
+            for index in 0..*entries {
+                transaction = transaction.record(entry("u", "made", &index.to_string()));
             }
             StoreOperation::Commit(transaction)
         }
@@ -132,7 +132,10 @@ pub(super) async fn random_operations_match_reference_model(fixture: &mut dyn St
         let actions = actions().new_tree(&mut runner).unwrap().current();
         // Versions and epochs are valid as of the start of the call. Earlier operations in the same
         // call may invalidate them, and they must then be rejected.
-        let operations: Vec<_> = actions.iter().map(|a| operation(a, &model)).collect();
+        let operations: Vec<_> = actions
+            .iter()
+            .map(|action| operation(action, &model))
+            .collect();
         let before_ms = store.now_ms();
         let responses = store.submit(operations.clone()).await.unwrap();
         assert_eq!(responses.len(), operations.len());

@@ -28,8 +28,8 @@ pub(super) async fn get_returns_what_was_put(fixture: &mut dyn StoreFixture) {
     assert_eq!(created.document, "1");
     assert_eq!(created.created_ms, created.changed_ms);
     let second = commit_ok(&*store, put("a", ObjectPrecondition::Any, "2")).await;
-    for read in [ReadConsistency::Local, ReadConsistency::Latest] {
-        let changed = store.get(&key("a"), read).await.unwrap().unwrap();
+    for consistency in [ReadConsistency::Local, ReadConsistency::Latest] {
+        let changed = store.get(&key("a"), consistency).await.unwrap().unwrap();
         assert_eq!((changed.version, &*changed.document), (second, &b"2"[..]));
         assert_eq!(changed.created_ms, created.created_ms);
         assert!(changed.changed_ms >= created.changed_ms);
@@ -230,28 +230,28 @@ pub(super) async fn kinds_are_separate_namespaces(fixture: &mut dyn StoreFixture
 
 pub(super) async fn documents_may_contain_any_bytes(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    let all: Vec<u8> = (0..=255).collect();
+    let all_bytes: Vec<u8> = (0..=255).collect();
     let documents: [&[u8]; 6] = [
         b"",
-        &all,
+        &all_bytes,
         b"text\0and more",
         "{\"n\": 0.10, \"ü\": \"\u{10ffff}\"}".as_bytes(),
         b"\xff\xfe",
         b"12345",
     ];
-    for (at, document) in documents.iter().enumerate() {
+    for (index, document) in documents.iter().enumerate() {
         let put = StoreTransaction::new().put(
-            key(&at.to_string()),
+            key(&index.to_string()),
             ObjectPrecondition::Any,
             Bytes::copy_from_slice(document),
         );
         commit_ok(&*store, put).await;
     }
-    for (at, document) in documents.iter().enumerate() {
-        let read = store
-            .get(&key(&at.to_string()), ReadConsistency::Latest)
+    for (index, document) in documents.iter().enumerate() {
+        let object = store
+            .get(&key(&index.to_string()), ReadConsistency::Latest)
             .await;
-        assert_eq!(read.unwrap().unwrap().document, *document, "{at}");
+        assert_eq!(object.unwrap().unwrap().document, *document, "{index}");
     }
 }
 
@@ -273,12 +273,12 @@ pub(super) async fn ids_may_be_any_string(fixture: &mut dyn StoreFixture) {
         commit_ok(&*store, put(text, ObjectPrecondition::Absent, text)).await;
     }
     for text in texts {
-        let read = store
+        let object = store
             .get(&key(text), ReadConsistency::Latest)
             .await
             .unwrap()
             .unwrap();
-        assert_eq!(read.document, text);
+        assert_eq!(object.document, text);
     }
     let range = ObjectRange {
         prefix: "a\0".into(),

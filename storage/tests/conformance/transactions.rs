@@ -109,8 +109,8 @@ pub(super) async fn i5_stale_guard_changes_nothing(fixture: &mut dyn StoreFixtur
         .unwrap();
     assert_eq!(object.document, old.to_string());
     commit_ok(&*store, guarded(new)).await;
-    let two = StoreTransaction::new().guard("l", new).guard("other", 3);
-    assert!(is_stale(&commit(&*store, two).await));
+    let two_guards = StoreTransaction::new().guard("l", new).guard("other", 3);
+    assert!(is_stale(&commit(&*store, two_guards).await));
     assert_eq!(store.health().entries, 3);
 }
 
@@ -118,8 +118,8 @@ pub(super) async fn i9_operations_that_exceed_limits_are_invalid(fixture: &mut d
     let store = fixture.store();
     let large = Bytes::from(vec![0; DOCUMENT_BYTES_MAX + 1]);
     let long = "i".repeat(NAME_BYTES_MAX + 1);
-    let many = (0..=CHANGES_MAX).fold(StoreTransaction::new(), |transaction, at| {
-        transaction.put(key(&at.to_string()), ObjectPrecondition::Any, "x")
+    let too_many_changes = (0..=CHANGES_MAX).fold(StoreTransaction::new(), |transaction, index| {
+        transaction.put(key(&index.to_string()), ObjectPrecondition::Any, "x")
     });
     let duplicate_key = StoreTransaction::new()
         .put(key("a"), ObjectPrecondition::Any, "1")
@@ -138,7 +138,7 @@ pub(super) async fn i9_operations_that_exceed_limits_are_invalid(fixture: &mut d
             ObjectPrecondition::Any,
             "1",
         )),
-        StoreOperation::Commit(many),
+        StoreOperation::Commit(too_many_changes),
         StoreOperation::Commit(duplicate_key),
         StoreOperation::Commit(StoreTransaction::new().record(entry)),
         acquire("", &A, LONG_MS),
@@ -147,11 +147,11 @@ pub(super) async fn i9_operations_that_exceed_limits_are_invalid(fixture: &mut d
         acquire("l", &A, TTL_MS_MAX + 1),
     ] {
         let response = submit_one(&*store, operation).await;
-        let invalid = matches!(
+        let is_invalid = matches!(
             response,
             OperationOutcome::Refused(OperationRejection::Invalid { .. })
         );
-        assert!(invalid, "{response:?}");
+        assert!(is_invalid, "{response:?}");
     }
     assert_eq!(
         ids(&*store, &ObjectRange::all(ObjectKind::Workflow)).await,
@@ -163,12 +163,12 @@ pub(super) async fn i9_operations_that_exceed_limits_are_invalid(fixture: &mut d
         StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, largest.clone()),
     )
     .await;
-    let read = store
+    let object = store
         .get(&key("a"), ReadConsistency::Latest)
         .await
         .unwrap()
         .unwrap();
-    assert!(read.document == largest);
+    assert!(object.document == largest);
 }
 
 pub(super) async fn i9_oversized_submission_is_an_error(fixture: &mut dyn StoreFixture) {

@@ -16,8 +16,8 @@ use super::{
 async fn wait_for_events(watch: &mut StoreWatch, count: usize) -> Vec<StoreEvent> {
     let mut events = Vec::new();
     while events.len() < count {
-        let more = tokio::time::timeout(Duration::from_secs(20), watch.changed()).await;
-        events.extend(more.expect("no event received"));
+        let batch = tokio::time::timeout(Duration::from_secs(20), watch.changed()).await;
+        events.extend(batch.expect("no event received"));
     }
     events
 }
@@ -84,14 +84,15 @@ pub(super) async fn lagging_watcher_gets_lagged_event(fixture: &mut dyn StoreFix
     let store = fixture.store();
     let mut watch = store.watch();
     for round in 0..=FEED_EVENTS / CHANGES_MAX {
-        let many = (0..CHANGES_MAX).fold(StoreTransaction::new(), |transaction, at| {
-            transaction.put(
-                key(&format!("{at}")),
-                ObjectPrecondition::Any,
-                round.to_string(),
-            )
-        });
-        commit_ok(&*store, many).await;
+        let transaction_at_limit =
+            (0..CHANGES_MAX).fold(StoreTransaction::new(), |transaction, index| {
+                transaction.put(
+                    key(&format!("{index}")),
+                    ObjectPrecondition::Any,
+                    round.to_string(),
+                )
+            });
+        commit_ok(&*store, transaction_at_limit).await;
     }
     assert_eq!(wait_for_events(&mut watch, 1).await, [StoreEvent::Lagged]);
     let revision = commit_ok(

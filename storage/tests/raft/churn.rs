@@ -54,10 +54,10 @@ async fn writer(
                     "`{id}` was applied twice: {responses:?}"
                 );
                 // A writer reads its own writes.
-                let found = node
+                let read_back = node
                     .get(&super::cluster::key(&id), ReadConsistency::Local)
                     .await;
-                assert!(!matches!(found, Ok(None)), "cannot read back `{id}`");
+                assert!(!matches!(read_back, Ok(None)), "cannot read back `{id}`");
                 outcomes.lock().unwrap().acknowledged.insert(id);
             }
             Err(error) if error.kind() == hermod_storage::StoreErrorKind::Unavailable => {
@@ -98,15 +98,15 @@ async fn acknowledged_writes_are_applied_exactly_once() {
         ));
     }
     for round in 0..6_usize {
-        let at = rand_below(3);
-        let address = cluster.options[at].address.clone().unwrap();
+        let node_index = rand_below(3);
+        let address = cluster.options[node_index].address.clone().unwrap();
         match round % 3 {
             0 => cluster.network.isolate(&address),
             1 => cluster.network.drop_responses(&address, RpcTopic::Submit),
             _ => {
                 cluster.network.disconnect(&address);
-                let fresh = restart(&cluster, &slots[at], at).await;
-                *slots[at].lock().unwrap() = Some(fresh);
+                let fresh = restart(&cluster, &slots[node_index], node_index).await;
+                *slots[node_index].lock().unwrap() = Some(fresh);
             }
         }
         tokio::time::sleep(Duration::from_millis(1_200)).await;
@@ -114,12 +114,12 @@ async fn acknowledged_writes_are_applied_exactly_once() {
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
     stop.store(true, Ordering::Relaxed);
-    while let Some(done) = writers.join_next().await {
-        done.unwrap();
+    while let Some(result) = writers.join_next().await {
+        result.unwrap();
     }
     cluster.nodes = slots
         .iter()
-        .filter_map(|p| p.lock().unwrap().clone())
+        .filter_map(|node_slot| node_slot.lock().unwrap().clone())
         .collect();
     cluster.leader().await;
     let outcomes = outcomes.lock().unwrap().take();
@@ -129,25 +129,25 @@ async fn acknowledged_writes_are_applied_exactly_once() {
         outcomes.acknowledged.len()
     );
     for node in &cluster.nodes {
-        let found = all_ids(node).await;
-        let lost: Vec<_> = outcomes.acknowledged.difference(&found).collect();
+        let stored = all_ids(node).await;
+        let lost: Vec<_> = outcomes.acknowledged.difference(&stored).collect();
         assert!(lost.is_empty(), "acknowledged but lost: {lost:?}");
-        let phantoms: Vec<_> = outcomes.rejected.intersection(&found).collect();
+        let phantoms: Vec<_> = outcomes.rejected.intersection(&stored).collect();
         assert!(phantoms.is_empty(), "rejected but applied: {phantoms:?}");
     }
     cluster.close().await;
 }
 
 async fn all_ids(node: &Arc<RaftStore>) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
+    let mut ids = BTreeSet::new();
     let mut range = ObjectRange::all(ObjectKind::Setting);
     loop {
         let page = node.list(&range, ReadConsistency::Latest).await.unwrap();
         let Some(last) = page.last() else {
-            return found;
+            return ids;
         };
         range.after = Some(last.key.id.clone());
-        found.extend(page.into_iter().map(|object| object.key.id.to_string()));
+        ids.extend(page.into_iter().map(|object| object.key.id.to_string()));
     }
 }
 
@@ -158,10 +158,12 @@ impl WriteOutcomes {
 }
 
 /// Drops a node to simulate a crash, then reopens it.
-async fn restart(cluster: &TestCluster, slot: &NodeSlot, at: usize) -> Arc<RaftStore> {
+async fn restart(cluster: &TestCluster, slot: &NodeSlot, index: usize) -> Arc<RaftStore> {
     let crashed = slot.lock().unwrap().take();
     drop(crashed);
-    open(&cluster.network, &cluster.options[at]).await.unwrap()
+    open(&cluster.network, &cluster.options[index])
+        .await
+        .unwrap()
 }
 
 fn rand_below(end: usize) -> usize {

@@ -55,19 +55,19 @@ impl TestCluster {
     pub(crate) async fn start_with(configure: impl Fn(&mut RaftOptions)) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let network = Arc::new(SimulatedNetwork::default());
-        let mut all = Vec::new();
+        let mut all_options = Vec::new();
         for name in NAMES {
             let mut options = RaftOptions {
                 founders: founders(&NAMES),
                 ..options(&dir, &network, name)
             };
             configure(&mut options);
-            all.push(options);
+            all_options.push(options);
         }
         let mut cluster = Self {
             network,
             nodes: Vec::new(),
-            options: all,
+            options: all_options,
             _dir: dir,
         };
         cluster.open_all().await;
@@ -90,8 +90,8 @@ impl TestCluster {
 
     /// Waits until one of `nodes` is the leader and is writable.
     pub(crate) async fn leader_among(&self, nodes: &[usize]) -> usize {
-        let is_leader = |at: &usize| {
-            let health = self.nodes[*at].health();
+        let is_leader = |index: &usize| {
+            let health = self.nodes[*index].health();
             health.role == StoreRole::Leader && health.writable
         };
         wait_until("there is a leader", || nodes.iter().any(is_leader)).await;
@@ -100,28 +100,28 @@ impl TestCluster {
 
     /// Waits until all nodes have applied the same entries.
     pub(crate) async fn wait_for_convergence(&self) {
-        let at = |node: &Arc<RaftStore>| (node.health().revision, node.status().applied);
+        let progress = |node: &Arc<RaftStore>| (node.health().revision, node.status().applied);
         wait_until("all nodes converge", || {
-            let first = at(&self.nodes[0]);
+            let first = progress(&self.nodes[0]);
             let last = self.nodes[0].status().last_log;
-            first.1 == last && self.nodes.iter().all(|node| at(node) == first)
+            first.1 == last && self.nodes.iter().all(|node| progress(node) == first)
         })
         .await;
     }
 
-    pub(crate) fn disconnect(&mut self, at: usize) -> Arc<RaftStore> {
+    pub(crate) fn disconnect(&mut self, index: usize) -> Arc<RaftStore> {
         self.network
-            .disconnect(self.options[at].address.as_ref().unwrap());
-        self.nodes.remove(at)
+            .disconnect(self.options[index].address.as_ref().unwrap());
+        self.nodes.remove(index)
     }
 
-    pub(crate) fn isolate(&self, at: usize) {
-        let address = self.options[at].address.as_ref().unwrap();
+    pub(crate) fn isolate(&self, index: usize) {
+        let address = self.options[index].address.as_ref().unwrap();
         self.network.isolate(address);
     }
 
-    pub(crate) fn block_inbound(&self, at: usize) {
-        let address = self.options[at].address.as_ref().unwrap();
+    pub(crate) fn block_inbound(&self, index: usize) {
+        let address = self.options[index].address.as_ref().unwrap();
         self.network.block_inbound(address);
     }
 
@@ -158,7 +158,7 @@ pub(crate) async fn write(node: &Arc<RaftStore>, id: &str) {
 pub(crate) async fn read(
     node: &Arc<RaftStore>,
     id: &str,
-    read: ReadConsistency,
+    consistency: ReadConsistency,
 ) -> Option<StoreObject> {
-    node.get(&key(id), read).await.unwrap()
+    node.get(&key(id), consistency).await.unwrap()
 }

@@ -59,13 +59,13 @@ async fn child_of_the_kill_test() {
 }
 
 async fn highest_number(store: &Arc<RaftStore>) -> u64 {
-    let all = store
+    let objects = store
         .list(
             &ObjectRange::all(ObjectKind::Setting),
             ReadConsistency::Latest,
         )
         .await;
-    let numbers = all.unwrap().into_iter().map(|object| {
+    let numbers = objects.unwrap().into_iter().map(|object| {
         let text = String::from_utf8(object.document.to_vec()).unwrap();
         text.trim().parse().unwrap()
     });
@@ -112,17 +112,17 @@ async fn i1_acknowledged_writes_survive_sigkill_at_random_times() {
         acknowledged = reader.join().unwrap();
 
         let store = open(dir.path()).await;
-        let found = highest_number(&store).await;
+        let highest = highest_number(&store).await;
         // One more write may have been committed without being acknowledged.
         assert!(
-            (acknowledged..=acknowledged + 1).contains(&found),
-            "round {round}: {found} {acknowledged}"
+            (acknowledged..=acknowledged + 1).contains(&highest),
+            "round {round}: {highest} {acknowledged}"
         );
         if first == 0 {
-            first = found;
+            first = highest;
         }
         // A value that has been read must also survive, so the next round starts after it.
-        acknowledged = found;
+        acknowledged = highest;
         store.close().await;
     }
     assert!(acknowledged > first);

@@ -99,7 +99,7 @@ async fn wiped_node_cannot_reuse_its_name_until_removed() {
             .await
             .is_some()
     );
-    wait_until("it is a voter", || {
+    wait_until("the new node is a voter", || {
         let members = fresh.status().members;
         members.len() == 3 && members.iter().all(|member| member.voter)
     })
@@ -232,12 +232,12 @@ async fn leader_is_removed_after_transferring_leadership() {
     assert_eq!(unknown.kind(), StoreErrorKind::Invalid);
 
     // The cluster can shrink to one member, but no further.
-    let other = follower.status().members.into_iter();
-    let other = other.map(|member| (member.id, member.name));
-    let (mine, others): (Vec<_>, Vec<_>) = other.partition(|(id, _)| *id == follower.id());
+    let members = follower.status().members.into_iter();
+    let members = members.map(|member| (member.id, member.name));
+    let (own_entry, others): (Vec<_>, Vec<_>) = members.partition(|(id, _)| *id == follower.id());
     follower.remove(&others[0].1).await.unwrap();
-    let last = follower.remove(&mine[0].1).await.unwrap_err();
-    assert_eq!(last.kind(), StoreErrorKind::Invalid);
+    let error = follower.remove(&own_entry[0].1).await.unwrap_err();
+    assert_eq!(error.kind(), StoreErrorKind::Invalid);
     write(&follower, "alone").await;
 }
 

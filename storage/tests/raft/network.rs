@@ -117,8 +117,8 @@ impl RpcChannel for NetworkEndpoint {
         let response = handler.handle(call, timeout).await;
         drop(handler);
         tokio::time::sleep(delay).await;
-        let lost = self.network.dropped_responses.lock().unwrap();
-        if lost.contains(&(self.address.clone(), topic))
+        let dropped = self.network.dropped_responses.lock().unwrap();
+        if dropped.contains(&(self.address.clone(), topic))
             || self.network.is_cut(address, &self.address)
         {
             return Err(unknown());

@@ -72,8 +72,8 @@ async fn acknowledged_writes_survive_restart() {
         .entries(&AuditQuery::default(), ReadConsistency::Local)
         .await;
     assert_eq!(entries.unwrap().len(), 2);
-    let again = store.submit(vec![acquire]).await.unwrap();
-    assert!(matches!(&again[0], OperationOutcome::Granted(next) if next.epoch > grant.epoch));
+    let reacquired = store.submit(vec![acquire]).await.unwrap();
+    assert!(matches!(&reacquired[0], OperationOutcome::Granted(next) if next.epoch > grant.epoch));
     store.close().await;
 }
 
@@ -83,13 +83,13 @@ async fn dropping_store_behaves_like_crash() {
     for round in 0..3_u32 {
         // The dropped store's tasks release the directory shortly afterward.
         let store = open(dir.path()).await;
-        let all = store
+        let objects = store
             .list(
                 &ObjectRange::all(ObjectKind::Workflow),
                 ReadConsistency::Latest,
             )
             .await;
-        assert_eq!(all.unwrap().len() as u32, round);
+        assert_eq!(objects.unwrap().len() as u32, round);
         let id = format!("w{round}");
         store.submit(vec![put(&id, "x")]).await.unwrap();
     }
@@ -111,7 +111,7 @@ async fn concurrent_writers_each_get_their_own_response() {
                     .await
                     .unwrap();
                 let OperationOutcome::Committed { revision } = responses[0] else {
-                    panic!("refused: {responses:?}");
+                    panic!("rejected: {responses:?}");
                 };
                 let object = store
                     .get(&key, ReadConsistency::Local)
@@ -122,11 +122,14 @@ async fn concurrent_writers_each_get_their_own_response() {
             }
         });
     }
-    while let Some(done) = writers.join_next().await {
-        done.unwrap();
+    while let Some(result) = writers.join_next().await {
+        result.unwrap();
     }
-    let log = store.status().last_log.unwrap();
-    assert!(log < 64 * 20, "commands were batched into {log} entries");
+    let last_index = store.status().last_log.unwrap();
+    assert!(
+        last_index < 64 * 20,
+        "commands were batched into {last_index} entries"
+    );
     store.close().await;
 }
 
@@ -149,22 +152,22 @@ async fn snapshots_allow_log_purge_without_data_loss() {
             .await
             .unwrap();
     }
-    super::wait_until("the log is let go of", || {
+    super::wait_until("the log is purged", || {
         store.status().purged.is_some_and(|purged| purged > 10)
     })
     .await;
     store.close().await;
     drop(store);
     let store = open_unlocked(&options).await.unwrap();
-    let all = store
+    let objects = store
         .list(
             &ObjectRange::all(ObjectKind::Setting),
             ReadConsistency::Latest,
         )
         .await;
-    let all = all.unwrap();
-    assert_eq!(all.len(), 8);
-    assert!(all.iter().all(|object| object.document == document));
+    let objects = objects.unwrap();
+    assert_eq!(objects.len(), 8);
+    assert!(objects.iter().all(|object| object.document == document));
     store.close().await;
 }
 

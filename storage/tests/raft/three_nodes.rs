@@ -23,8 +23,8 @@ use super::{
 #[tokio::test]
 async fn every_node_accepts_writes_and_reads_its_own() {
     let cluster = TestCluster::start().await;
-    for (at, node) in cluster.nodes.iter().enumerate() {
-        let id = format!("from-{at}");
+    for (index, node) in cluster.nodes.iter().enumerate() {
+        let id = format!("from-{index}");
         write(node, &id).await;
         assert!(read(node, &id, ReadConsistency::Local).await.is_some());
         for other in &cluster.nodes {
@@ -34,8 +34,14 @@ async fn every_node_accepts_writes_and_reads_its_own() {
     let clusters: Vec<_> = cluster.nodes.iter().map(|node| node.cluster()).collect();
     assert!(clusters.iter().all(|id| *id == clusters[0] && *id != 0));
     let status = cluster.nodes[0].status();
-    assert_eq!(status.members.iter().filter(|m| m.voter).count(), 3);
-    assert_eq!(status.members.iter().filter(|m| m.leader).count(), 1);
+    assert_eq!(
+        status.members.iter().filter(|member| member.voter).count(),
+        3
+    );
+    assert_eq!(
+        status.members.iter().filter(|member| member.leader).count(),
+        1
+    );
     cluster.close().await;
 }
 
@@ -47,7 +53,7 @@ async fn isolated_leader_rejects_writes_while_majority_continues() {
     })
     .await;
     let old = cluster.leader().await;
-    let others: Vec<_> = (0..3).filter(|at| *at != old).collect();
+    let others: Vec<_> = (0..3).filter(|index| *index != old).collect();
     write(&cluster.nodes[old], "before").await;
     cluster.isolate(old);
 
@@ -92,7 +98,7 @@ async fn isolated_leader_rejects_writes_while_majority_continues() {
             .is_some()
     );
     // Whether or not the in-flight write was applied, all nodes agree on it.
-    let nodes = [0, 1, 2].map(|at| &cluster.nodes[at]);
+    let nodes = [0, 1, 2].map(|index| &cluster.nodes[index]);
     let first = read(nodes[0], "stuck", ReadConsistency::Local).await;
     for node in nodes {
         assert_eq!(read(node, "stuck", ReadConsistency::Local).await, first);
@@ -106,7 +112,7 @@ async fn isolated_leader_rejects_writes_while_majority_continues() {
 async fn leader_that_cannot_receive_does_not_block_election() {
     let cluster = TestCluster::start().await;
     let old = cluster.leader().await;
-    let others: Vec<_> = (0..3).filter(|at| *at != old).collect();
+    let others: Vec<_> = (0..3).filter(|index| *index != old).collect();
     write(&cluster.nodes[old], "before").await;
     cluster.block_inbound(old);
     let new = cluster.leader_among(&others).await;
@@ -135,12 +141,12 @@ async fn command_with_lost_response_is_applied_once() {
     let submitted = TaskTracker::new()
         .spawn(async move { node.submit(put("once", ObjectPrecondition::Absent)).await });
     // The command is applied, but its response is lost.
-    wait_until("it is applied", || {
+    wait_until("the command is applied", || {
         cluster.nodes[follower].health().revision > before
     })
     .await;
     let log = cluster.nodes[leader].status().last_log;
-    wait_until("it is retried", || {
+    wait_until("the command is retried", || {
         cluster.nodes[leader].status().last_log > log
     })
     .await;
@@ -163,12 +169,12 @@ async fn full_cluster_restart_keeps_data_and_serves_fresh_reads() {
         write(&cluster.nodes[round % 3], &id).await;
         let ids: Vec<_> = cluster.nodes.iter().map(|node| node.id()).collect();
         // Simulate a simultaneous crash of all nodes: nothing is flushed.
-        for at in (0..3).rev() {
-            drop(cluster.disconnect(at));
+        for index in (0..3).rev() {
+            drop(cluster.disconnect(index));
         }
         cluster.open_all().await;
-        let now: Vec<_> = cluster.nodes.iter().map(|node| node.id()).collect();
-        assert_eq!(ids, now);
+        let ids_after: Vec<_> = cluster.nodes.iter().map(|node| node.id()).collect();
+        assert_eq!(ids, ids_after);
         for node in &cluster.nodes {
             assert!(
                 read(node, &id, ReadConsistency::Latest).await.is_some(),
@@ -272,10 +278,10 @@ async fn leadership_is_transferred_on_request_and_before_shutdown() {
     write(&cluster.nodes[old], "handed-over").await;
 
     cluster.nodes[new].close().await;
-    let rest: Vec<_> = (0..3).filter(|at| *at != new).collect();
+    let rest: Vec<_> = (0..3).filter(|index| *index != new).collect();
     // A new leader is already in place when the old one stops, without an election timeout.
-    assert!(rest.iter().any(|at| {
-        let health = cluster.nodes[*at].health();
+    assert!(rest.iter().any(|index| {
+        let health = cluster.nodes[*index].health();
         health.role == StoreRole::Leader
     }));
     assert!(cluster.nodes[requester].status().term > term);
@@ -300,15 +306,15 @@ async fn lagging_member_catches_up_from_snapshot() {
             ObjectPrecondition::Any,
             document.clone(),
         );
-        let at = cluster.leader_among(&[leader, (leader + 2) % 3]).await;
-        let done = cluster.nodes[at]
+        let current_leader = cluster.leader_among(&[leader, (leader + 2) % 3]).await;
+        let result = cluster.nodes[current_leader]
             .submit(vec![StoreOperation::Commit(put)])
             .await;
-        done.unwrap();
+        result.unwrap();
     }
-    let behind = cluster.nodes[lagging].status().last_log;
+    let lagging_last_log = cluster.nodes[lagging].status().last_log;
     wait_until("the log is purged", || {
-        cluster.nodes[leader].status().purged > behind
+        cluster.nodes[leader].status().purged > lagging_last_log
     })
     .await;
     let mut watch = cluster.nodes[lagging].watch();
@@ -351,7 +357,7 @@ async fn i5_leader_with_skewed_clock_grants_no_lease_and_steps_down() {
         .clone_from(&cluster.options[old].name);
     skew_ms.store(3_600_000, Ordering::Relaxed);
 
-    let others: Vec<_> = (0..3).filter(|at| *at != old).collect();
+    let others: Vec<_> = (0..3).filter(|index| *index != old).collect();
     let new = cluster.leader_among(&others).await;
     write(&cluster.nodes[old], "after").await;
     let acquire = StoreOperation::Acquire {
@@ -372,24 +378,24 @@ async fn i5_leader_with_skewed_clock_grants_no_lease_and_steps_down() {
 async fn slow_network_only_adds_latency() {
     let cluster = TestCluster::start().await;
     cluster.network.delay(Duration::from_millis(15));
-    for (at, node) in cluster.nodes.iter().enumerate() {
-        write(node, &format!("slow-{at}")).await;
+    for (node_index, node) in cluster.nodes.iter().enumerate() {
+        write(node, &format!("slow-{node_index}")).await;
         assert!(
-            read(node, &format!("slow-{at}"), ReadConsistency::Latest)
+            read(node, &format!("slow-{node_index}"), ReadConsistency::Latest)
                 .await
                 .is_some()
         );
     }
-    let all: Vec<_> = (0..200).map(|index| format!("many-{index}")).collect();
+    let ids: Vec<_> = (0..200).map(|index| format!("many-{index}")).collect();
     let mut writers = tokio::task::JoinSet::new();
-    for (index, id) in all.iter().cloned().enumerate() {
+    for (index, id) in ids.iter().cloned().enumerate() {
         let node = Arc::clone(&cluster.nodes[index % 3]);
         writers.spawn(async move { write(&node, &id).await });
     }
-    while let Some(done) = writers.join_next().await {
-        done.unwrap();
+    while let Some(result) = writers.join_next().await {
+        result.unwrap();
     }
-    for id in &all {
+    for id in &ids {
         assert!(
             read(&cluster.nodes[0], id, ReadConsistency::Local)
                 .await

@@ -225,7 +225,7 @@ async fn node_without_cluster_secret_is_rejected_and_cannot_join() {
     };
     let outsider = open_unlocked(&options).await.unwrap();
     let before = rejections();
-    wait_until("it has retried", || rejections() > before).await;
+    wait_until("the outsider has retried", || rejections() > before).await;
     assert_eq!(outsider.cluster(), 0);
     outsider.close().await;
     let closed = outsider.ready().await.unwrap_err();
@@ -238,8 +238,8 @@ async fn node_without_cluster_secret_is_rejected_and_cannot_join() {
 async fn non_store_topics_pass_the_same_admission_checks() {
     let dir = tempfile::tempdir().unwrap();
     let nodes = start(&settings(&dir)).await;
-    let member = nodes[1].raft.status().members;
-    let owner = member.iter().find(|m| m.name == "b").unwrap();
+    let members = nodes[1].raft.status().members;
+    let owner = members.iter().find(|m| m.name == "b").unwrap();
     let connections = RpcConnectionPool::new(&identity(SECRET, "a"));
     let call = RpcRequest {
         cluster: nodes[0].raft.cluster(),

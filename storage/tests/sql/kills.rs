@@ -111,12 +111,15 @@ async fn survives_kills<S: KillableServer>() {
     let mut counts = [0; 3];
     while let Some(written) = writers.join_next().await {
         for (key, exists) in written.unwrap() {
-            let found = stores[0]
+            let is_present = stores[0]
                 .get(&key, ReadConsistency::Latest)
                 .await
                 .unwrap()
                 .is_some();
-            assert!(exists.is_none_or(|said| said == found), "{key}: {exists:?}");
+            assert!(
+                exists.is_none_or(|reported| reported == is_present),
+                "{key}: {exists:?}"
+            );
             counts[exists.map_or(2, usize::from)] += 1;
         }
     }
@@ -124,11 +127,14 @@ async fn survives_kills<S: KillableServer>() {
     assert!(rejected > 0 && written > 20, "{counts:?}");
     assert!(unknown <= 8, "only a commit can be in doubt: {counts:?}");
     // Each node eventually sees the writes of both.
-    let all = ObjectRange::all(ObjectKind::Setting);
-    let expected = stores[0].list(&all, ReadConsistency::Latest).await.unwrap();
+    let range = ObjectRange::all(ObjectKind::Setting);
+    let expected = stores[0]
+        .list(&range, ReadConsistency::Latest)
+        .await
+        .unwrap();
     for store in &stores {
-        wait_until("it has caught up", || async {
-            store.list(&all, ReadConsistency::Local).await.unwrap() == expected
+        wait_until("the node has caught up", || async {
+            store.list(&range, ReadConsistency::Local).await.unwrap() == expected
         })
         .await;
     }
@@ -151,12 +157,12 @@ async fn i1_acknowledged_writes_survive_mariadb_kills() {
 async fn i1_long_stalled_commit_is_applied_once() {
     let server = PostgresTestServer::start();
     let store = open(SqlStoreDialect::Postgres, &server.url()).await;
-    let set = |sql: &str| {
+    let alter_system = |sql: &str| {
         server.psql(sql);
         server.psql("SELECT pg_reload_conf()");
     };
     // Every commit now waits for a standby that never connects.
-    set("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
+    alter_system("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
     let put = StoreTransaction::new().put(
         ObjectKey::new(ObjectKind::Setting, "a"),
         ObjectPrecondition::Absent,
@@ -166,7 +172,7 @@ async fn i1_long_stalled_commit_is_applied_once() {
     let standby = async {
         // Longer than the node's commit timeout.
         tokio::time::sleep(Duration::from_secs(17)).await;
-        set("ALTER SYSTEM RESET synchronous_standby_names");
+        alter_system("ALTER SYSTEM RESET synchronous_standby_names");
     };
     let (responses, ()) = tokio::join!(writing, standby);
     let responses = responses.unwrap();

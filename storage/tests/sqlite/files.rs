@@ -40,9 +40,9 @@ async fn no_data_is_lost_when_others_open_and_close_the_file() {
         other.close().await;
         drop(other);
         let sql = "SELECT count(*) FROM objects WHERE id LIKE 's%'";
-        let read = Command::new("sqlite3").arg(&path).arg(sql).output();
-        let read = String::from_utf8(read.unwrap().stdout).unwrap();
-        assert_eq!(read.trim(), number.to_string());
+        let count = Command::new("sqlite3").arg(&path).arg(sql).output();
+        let count = String::from_utf8(count.unwrap().stdout).unwrap();
+        assert_eq!(count.trim(), number.to_string());
     }
     store.close().await;
 }

@@ -39,15 +39,15 @@ pub(super) fn round(
     } else {
         MYSQL_LOCKS
     };
-    let hermod = format!(
+    let hermod_locks = format!(
         "({locks}) l JOIN information_schema.PROCESSLIST p ON p.ID = l.owner \
          AND p.USER NOT IN ('root', 'system user') AND l.db = '{database}'"
     );
     let (output, mut errors) = client.run(&[&format!(
         "--execute={ROW_LOCKS}; \
-         SELECT concat('HARM: Hermod takes a ', l.mode, ' lock on ', l.name) FROM {hermod} \
+         SELECT concat('HARM: Hermod takes a ', l.mode, ' lock on ', l.name) FROM {hermod_locks} \
          WHERE l.mode NOT IN ('SHARED', 'SHARED_HIGH_PRIO', 'SHARED_READ'); \
-         SELECT concat('WAIT: session ', w.ID, ' waits while Hermod has locked ', l.name) FROM {hermod} \
+         SELECT concat('WAIT: session ', w.ID, ' waits while Hermod has locked ', l.name) FROM {hermod_locks} \
          JOIN information_schema.PROCESSLIST w ON w.USER = 'root' AND w.STATE LIKE 'Waiting for table%lock' \
          AND instr(CAST(w.INFO AS BINARY), CAST(l.name AS BINARY)) > 0; \
          SELECT concat('TABLE: ', TABLE_NAME) FROM information_schema.TABLES \

@@ -34,7 +34,7 @@ pub(super) fn round(client: &CanarySqlClient, schema: &str) -> CanaryObservation
     let mut observations = CanaryObservations::parse(&format!("{output}\n{errors}"));
     // Tests kill servers, so a lost connection is not harm. An error in the canary's own SQL must
     // not go unnoticed, though.
-    let broken = errors.lines().filter(|line| line.starts_with("ERROR:  42"));
-    observations.harm.extend(broken.map(str::to_owned));
+    let sql_errors = errors.lines().filter(|line| line.starts_with("ERROR:  42"));
+    observations.harm.extend(sql_errors.map(str::to_owned));
     observations
 }

@@ -95,7 +95,7 @@ fn encode_field(bytes: Option<&[u8]>) -> String {
 fn decode_field(field: &str) -> Option<Vec<u8>> {
     (0..field.len())
         .step_by(2)
-        .map(|at| u8::from_str_radix(field.get(at..at + 2)?, 16).ok())
+        .map(|offset| u8::from_str_radix(field.get(offset..offset + 2)?, 16).ok())
         .collect()
 }
 
@@ -198,7 +198,7 @@ impl KafkaTestBroker {
     /// If the request fails.
     pub fn committed(&self, group: &str) -> Vec<(String, i32, i64)> {
         let lines = self.run(&format!("committed\t{group}"));
-        let offset = |line: &String| {
+        let parse_offset = |line: &String| {
             let mut fields = line.split('\t');
             let topic = fields.next()?.to_owned();
             Some((
@@ -207,9 +207,9 @@ impl KafkaTestBroker {
                 fields.next()?.parse().ok()?,
             ))
         };
-        let mut all: Vec<_> = lines.iter().filter_map(offset).collect();
-        all.sort();
-        all
+        let mut offsets: Vec<_> = lines.iter().filter_map(parse_offset).collect();
+        offsets.sort();
+        offsets
     }
 
     /// Removes all members from a group and commits an offset, as a consumer that took over from
@@ -293,9 +293,9 @@ impl KafkaJavaClient {
     /// Sends a command and returns the lines of its response, or the error message.
     pub(super) fn request(&mut self, command: &str) -> Result<Vec<String>, String> {
         writeln!(self.input, "{command}").map_err(|error| error.to_string())?;
-        let head = self.read_line()?;
-        let (word, rest) = head.split_once('\t').unwrap_or((&head, ""));
-        match (word, rest.parse()) {
+        let status_line = self.read_line()?;
+        let (status, rest) = status_line.split_once('\t').unwrap_or((&status_line, ""));
+        match (status, rest.parse()) {
             ("ok", Ok(count)) => (0..count).map(|_: usize| self.read_line()).collect(),
             _ => Err(rest.to_owned()),
         }

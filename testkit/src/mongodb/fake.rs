@@ -67,16 +67,16 @@ impl FakeMongodb {
 
     /// Closes all connections. New ones are still accepted.
     pub fn cut(&self) {
-        if let Some(open) = &mut *lock(&self.open) {
-            close_all(open);
+        if let Some(connections) = &mut *lock(&self.open) {
+            close_all(connections);
         }
     }
 }
 
 impl Drop for FakeMongodb {
     fn drop(&mut self) {
-        if let Some(mut open) = lock(&self.open).take() {
-            close_all(&mut open);
+        if let Some(mut connections) = lock(&self.open).take() {
+            close_all(&mut connections);
         }
         // Connect once to wake the accept loop, so that it notices the shutdown.
         drop(TcpStream::connect(("127.0.0.1", self.port)));
@@ -90,8 +90,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn close_all(open: &mut Vec<TcpStream>) {
-    for stream in open.drain(..) {
+fn close_all(connections: &mut Vec<TcpStream>) {
+    for stream in connections.drain(..) {
         stream.shutdown(Shutdown::Both).ok();
     }
 }

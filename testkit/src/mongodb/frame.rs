@@ -20,13 +20,13 @@ pub struct RawMongodbCommand {
 
 /// Reads a message and returns its request ID and command.
 pub(super) fn read(stream: &mut impl Read) -> io::Result<(i32, RawMongodbCommand)> {
-    let mut head = [0; 16];
-    stream.read_exact(&mut head)?;
-    let length = read_i32(&head) as usize;
-    if read_i32(&head[12..]) != OP_MSG || !(21..=MESSAGE_BYTES_MAX).contains(&length) {
+    let mut header = [0; 16];
+    stream.read_exact(&mut header)?;
+    let length = read_i32(&header) as usize;
+    if read_i32(&header[12..]) != OP_MSG || !(21..=MESSAGE_BYTES_MAX).contains(&length) {
         return Err(invalid_message());
     }
-    let mut rest = vec![0; length - head.len()];
+    let mut rest = vec![0; length - header.len()];
     stream.read_exact(&mut rest)?;
     let mut command = RawMongodbCommand::default();
     // Skip the flag bits. No flags are supported, including the checksum.
@@ -43,7 +43,7 @@ pub(super) fn read(stream: &mut impl Read) -> io::Result<(i32, RawMongodbCommand
         }
         rest = remaining;
     }
-    Ok((read_i32(&head[4..]), command))
+    Ok((read_i32(&header[4..]), command))
 }
 
 fn parse_document_sequence(section: &[u8]) -> io::Result<(String, Vec<Vec<u8>>)> {

@@ -17,8 +17,9 @@ use crate::{Seq, StreamId};
 /// Maximum bytes relocated per step. It is small enough to delay concurrent appends by only one
 /// short write.
 const STEP_BYTES: usize = 256 << 10;
-/// Maximum operations relocated per step.
-const STEP_RECORDS: usize = 1024;
+/// Maximum number of operation spans (runs of consecutive records of one stream) relocated per
+/// step.
+const STEP_SPANS: usize = 1024;
 
 /// The outcome of one compaction step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,17 +40,17 @@ pub(crate) fn is_worthwhile(state: &LogMemoryState) -> bool {
         .as_ref()
         .map_or(0, |active| active.header.number);
     let sealed = state.live.iter().filter(|(number, _)| **number < active);
-    let sealed_bytes: u64 = sealed.map(|(_, pin)| pin.bytes).sum();
+    let sealed_bytes: u64 = sealed.map(|(_, segment)| segment.bytes).sum();
     let streams = state.streams.values();
-    let live: u64 = streams.map(|stream| stream.durable.contents.bytes).sum();
-    live <= sealed_bytes / 2
+    let live_bytes: u64 = streams.map(|stream| stream.durable.contents.bytes).sum();
+    live_bytes <= sealed_bytes / 2
 }
 
-/// Relocates some of a segment's live records. `ends` holds each stream's end in that segment.
+/// Relocates some of a segment's live records. `stream_ends` holds each stream's end in that segment.
 pub(crate) fn step(
     shared: &Arc<SharedLogState>,
     number: u64,
-    ends: &[(StreamId, Seq)],
+    stream_ends: &[(StreamId, Seq)],
 ) -> CompactionOutcome {
     let segment = match get_sealed(shared, number) {
         // Records that are unreadable now are not known to be lost, so keep the segment.
@@ -58,40 +59,42 @@ pub(crate) fn step(
         Err(SegmentAccessError::Damaged) => None,
         Err(_) => return CompactionOutcome::Deferred,
     };
-    let mut round = CompactionBatch {
+    let mut compaction = CompactionBatch {
         number,
         segment,
         batch: Batch::with_capacity(STEP_BYTES),
-        marks: Vec::new(),
+        rewind_marks: Vec::new(),
     };
     // I8: on a full disk, only the space reserved for cursors and dead letters is left. Compaction
     // borrows it only if it is certain to be returned, that is, if the segment's live records take
     // a small part of it.
-    let starved = shared.pool.is_out_of_space();
-    let borrows_reserve = starved && round.fits_in_reserve(shared, ends);
+    let out_of_space = shared.pool.is_out_of_space();
+    let borrows_reserve = out_of_space && compaction.fits_in_reserve(shared, stream_ends);
     // When quota groups throttle writers in favor of compaction, the rest of the active segment is
     // available for the move.
-    if starved && !borrows_reserve && !has_compaction_headroom(shared) {
+    if out_of_space && !borrows_reserve && !has_compaction_headroom(shared) {
         return CompactionOutcome::Deferred;
     }
     // The last stream is known to need the segment; the earlier ones might.
-    for (index, (stream, end)) in ends.iter().rev().enumerate() {
-        match round.add_stream(shared, *stream, *end) {
+    for (index, (stream, end)) in stream_ends.iter().rev().enumerate() {
+        match compaction.add_stream(shared, *stream, *end) {
             CompactionOutcome::NothingToMove if index == 0 => {
                 return CompactionOutcome::NothingToMove;
             }
-            CompactionOutcome::Deferred if round.marks.is_empty() => {
+            CompactionOutcome::Deferred if compaction.rewind_marks.is_empty() => {
                 return CompactionOutcome::Deferred;
             }
             CompactionOutcome::Deferred => break,
-            CompactionOutcome::Moved | CompactionOutcome::NothingToMove if round.is_full() => break,
+            CompactionOutcome::Moved | CompactionOutcome::NothingToMove if compaction.is_full() => {
+                break;
+            }
             CompactionOutcome::Moved | CompactionOutcome::NothingToMove => {}
         }
     }
     if borrows_reserve {
-        round.batch.reserved();
+        compaction.batch.reserved();
     }
-    round.commit(shared)
+    compaction.commit(shared)
 }
 
 fn has_compaction_headroom(shared: &SharedLogState) -> bool {
@@ -105,21 +108,21 @@ struct CompactionBatch {
     /// `None` if the whole segment is unreadable.
     segment: Option<Arc<SealedSegment>>,
     batch: Batch,
-    marks: Vec<(StreamId, u64)>,
+    rewind_marks: Vec<(StreamId, u64)>,
 }
 
 impl CompactionBatch {
     fn is_full(&self) -> bool {
-        self.batch.bytes() >= STEP_BYTES || self.batch.spans.len() >= STEP_RECORDS
+        self.batch.bytes() >= STEP_BYTES || self.batch.spans.len() >= STEP_SPANS
     }
 
     /// Returns whether the segment's live records take at most a quarter of the reserve.
-    fn fits_in_reserve(&self, shared: &SharedLogState, ends: &[(StreamId, Seq)]) -> bool {
+    fn fits_in_reserve(&self, shared: &SharedLogState, stream_ends: &[(StreamId, Seq)]) -> bool {
         let Some(segment) = &self.segment else {
             return false;
         };
         let state = shared.state();
-        let live = ends.iter().map(|(stream, _)| {
+        let live = stream_ends.iter().map(|(stream, _)| {
             let contents = state
                 .streams
                 .get(stream)
@@ -145,7 +148,7 @@ impl CompactionBatch {
         stream: StreamId,
         end: Seq,
     ) -> CompactionOutcome {
-        let found = {
+        let lookup = {
             let state = shared.state();
             let Some(entry) = state.streams.get(&stream) else {
                 return CompactionOutcome::NothingToMove;
@@ -159,12 +162,13 @@ impl CompactionBatch {
             state
                 .rewind_mark(stream)
                 .zip(RecordLocator::new(&state, stream, None))
-                .map(|found| (found, parts))
+                .map(|lookup| (lookup, parts))
         };
-        let Some(((mark, locator), parts)) = found else {
+        let Some(((rewind_mark, locator), parts)) = lookup else {
             return CompactionOutcome::Deferred;
         };
-        // Sequence numbers from the bound on were reused in later segments.
+        // A rewind reused the sequence numbers at and above `bound` in later segments, so this
+        // segment's records with those numbers are stale.
         let Ok(bound) = locator.bound(shared, self.number) else {
             return CompactionOutcome::Deferred;
         };
@@ -187,7 +191,7 @@ impl CompactionBatch {
             }
         }
         if outcome == CompactionOutcome::Moved {
-            self.marks.push((stream, mark));
+            self.rewind_marks.push((stream, rewind_mark));
         }
         outcome
     }
@@ -200,19 +204,19 @@ impl CompactionBatch {
         records: SeqRange,
         moved: bool,
     ) -> Option<Seq> {
-        let found = match &self.segment {
+        let lookup = match &self.segment {
             Some(segment) => read_from_segment(segment, stream, records, moved, STEP_BYTES),
             None => SegmentLookup::Missing(records.next),
         };
-        match found {
-            SegmentLookup::Records(found) => {
-                for record in &found {
+        match lookup {
+            SegmentLookup::Records(lookup) => {
+                for record in &lookup {
                     self.batch.relocate(stream, record.seq, &record.payload);
                 }
-                found.last().map(|last| last.seq.next())
+                lookup.last().map(|last| last.seq.next())
             }
-            // I6: reported now and to every reader. The file is preserved under its quarantine
-            // name.
+            // I6: the loss is logged now and recorded in the batch, so that every reader is told
+            // about it. The file is preserved under its quarantine name.
             SegmentLookup::Missing(next) => {
                 let lost = SeqRange { next, ..records };
                 shared.record_damage(self.number, 0);
@@ -234,7 +238,7 @@ impl CompactionBatch {
 
     fn commit(self, shared: &Arc<SharedLogState>) -> CompactionOutcome {
         let bytes = self.batch.bytes() as u64;
-        let accepted = shared.state().append_moved(self.batch, &self.marks);
+        let accepted = shared.state().append_moved(self.batch, &self.rewind_marks);
         let Some(Ok(accepted)) = accepted else {
             return CompactionOutcome::Deferred;
         };

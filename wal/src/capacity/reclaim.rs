@@ -41,7 +41,7 @@ impl SegmentReclaimer {
     /// Reclaims dead segments and incrementally compacts the oldest live one.
     pub(crate) fn run(&mut self, shared: &Arc<SharedLogState>) -> ReclaimSchedule {
         loop {
-            let Some((number, next, trimmed)) = oldest_candidate(shared) else {
+            let Some((number, successor, trimmed)) = oldest_candidate(shared) else {
                 return ReclaimSchedule::AfterTrim;
             };
             let is_cached = self
@@ -49,7 +49,7 @@ impl SegmentReclaimer {
                 .as_ref()
                 .is_some_and(|(oldest, _)| *oldest == number);
             if !is_cached {
-                let Some(ends) = stream_ends(shared, number, next) else {
+                let Some(ends) = stream_ends(shared, number, successor) else {
                     return ReclaimSchedule::AfterTrim;
                 };
                 self.oldest = Some((number, ends));
@@ -108,7 +108,7 @@ impl SegmentReclaimer {
             return false;
         };
         let state = shared.state();
-        let needed = ends.iter().rposition(|(id, end)| {
+        let last_needed = ends.iter().rposition(|(id, end)| {
             // Only durable trims count, because a crash would undo the others.
             state.streams.get(id).is_some_and(|stream| {
                 let contents = stream.durable.contents;
@@ -121,8 +121,8 @@ impl SegmentReclaimer {
         });
         // A stream that no longer needs the segment never will again. The one that does is checked
         // first next time.
-        ends.truncate(needed.map_or(0, |index| index + 1));
-        needed.is_some()
+        ends.truncate(last_needed.map_or(0, |index| index + 1));
+        last_needed.is_some()
     }
 }
 
@@ -163,14 +163,18 @@ fn oldest_candidate(shared: &SharedLogState) -> Option<(u64, u64, bool)> {
     let mut numbers = state.live.keys().copied();
     // Keep the newest sealed segment, because recovery falls back to it if the newest table is
     // damaged.
-    let (number, next) = (numbers.next()?, numbers.next()?);
-    (next < active).then_some((number, next, trimmed))
+    let (number, successor) = (numbers.next()?, numbers.next()?);
+    (successor < active).then_some((number, successor, trimmed))
 }
 
 /// Returns where each stream ended in a segment, from the next segment's table or else from the
 /// segment's own records.
-fn stream_ends(shared: &SharedLogState, number: u64, next: u64) -> Option<Vec<(StreamId, Seq)>> {
-    let path = LogFileName::Live(next).path(&shared.dir);
+fn stream_ends(
+    shared: &SharedLogState,
+    number: u64,
+    successor: u64,
+) -> Option<Vec<(StreamId, Seq)>> {
+    let path = LogFileName::Live(successor).path(&shared.dir);
     let file = shared.disk.open(&path, FileAccessMode::Read).ok()?;
     if let Some(table) = read_preamble(file.as_ref()).ok()?.table {
         return Some(
@@ -182,11 +186,11 @@ fn stream_ends(shared: &SharedLogState, number: u64, next: u64) -> Option<Vec<(S
         );
     }
     let sealed = crate::read::locate::get_sealed(shared, number).ok()?;
-    let last = sealed
+    let ends = sealed
         .index
         .streams()
         .filter_map(|(id, runs)| Some((id, runs.map(|run| run.until).max()?)));
-    Some(last.collect())
+    Some(ends.collect())
 }
 
 enum SegmentReleaseOutcome {
@@ -244,8 +248,8 @@ fn retire_file(shared: &SharedLogState, number: u64, pin: &SegmentPin) -> io::Re
         SegmentQuarantineAction::NotDamaged => {}
         SegmentQuarantineAction::Linked => return shared.disk.remove(&path),
         SegmentQuarantineAction::Rename => {
-            let to = LogFileName::Damaged(number).path(&shared.dir);
-            return shared.disk.rename(&path, &to);
+            let quarantine_path = LogFileName::Damaged(number).path(&shared.dir);
+            return shared.disk.rename(&path, &quarantine_path);
         }
     }
     // I7: a file that failed a write or sync is never written again.

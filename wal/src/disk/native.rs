@@ -145,17 +145,17 @@ impl DiskFile for NativeFile {
         buffer.clear();
         buffer.reserve_exact(bytes);
         while buffer.len() < bytes && buffer.capacity() == bytes {
-            let at = offset + buffer.len() as u64;
-            match rustix::io::pread(&self.0, rustix::buffer::spare_capacity(buffer), at) {
+            let position = offset + buffer.len() as u64;
+            match rustix::io::pread(&self.0, rustix::buffer::spare_capacity(buffer), position) {
                 Ok(0) => return Ok(()),
                 Ok(_) | Err(rustix::io::Errno::INTR) => {}
                 Err(error) => return Err(error.into()),
             }
         }
-        let done = buffer.len();
+        let filled = buffer.len();
         buffer.resize(bytes, 0);
-        let read = self.read_at(&mut buffer[done..], offset + done as u64)?;
-        buffer.truncate(done + read);
+        let read = self.read_at(&mut buffer[filled..], offset + filled as u64)?;
+        buffer.truncate(filled + read);
         Ok(())
     }
 
@@ -239,14 +239,14 @@ fn write_back_range(file: &fs::File, offset: u64, bytes: usize) -> io::Result<()
 }
 
 fn read_fully(file: &fs::File, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-    let mut done = 0;
-    while done < buffer.len() {
-        match file.read_at(&mut buffer[done..], offset + done as u64) {
+    let mut filled = 0;
+    while filled < buffer.len() {
+        match file.read_at(&mut buffer[filled..], offset + filled as u64) {
             Ok(0) => break,
-            Ok(read) => done += read,
+            Ok(read) => filled += read,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Err(error),
         }
     }
-    Ok(done)
+    Ok(filled)
 }

@@ -68,8 +68,8 @@ struct SimDiskState {
     volume: SimVolume,
     locked: HashSet<PathBuf>,
     /// Number of open handles per file.
-    open: HashMap<u64, usize>,
-    random: StdRng,
+    open_handles: HashMap<u64, usize>,
+    rng: StdRng,
     capacity: Option<u64>,
     syncs_blocked: bool,
     /// Number of syncs that are currently blocked.
@@ -140,10 +140,10 @@ impl SimDisk {
 
     fn from_volume(volume: SimVolume) -> Self {
         let state = SimDiskState {
-            random: StdRng::seed_from_u64(volume.salt),
+            rng: StdRng::seed_from_u64(volume.salt),
             volume,
             locked: HashSet::new(),
-            open: HashMap::new(),
+            open_handles: HashMap::new(),
             capacity: None,
             syncs_blocked: false,
             blocked_syncs: 0,
@@ -191,8 +191,8 @@ impl SimDisk {
     }
 
     fn wait<'a>(&self, state: MutexGuard<'a, SimDiskState>) -> MutexGuard<'a, SimDiskState> {
-        let waited = self.0.gate.wait(state);
-        waited.unwrap_or_else(PoisonError::into_inner)
+        let result = self.0.gate.wait(state);
+        result.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the total size of all files.

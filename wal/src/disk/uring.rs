@@ -196,8 +196,8 @@ unsafe fn submit_linked(
     }
     let mut linked = false;
     let failure = loop {
-        let entered = ring.submit_and_wait(REQUESTS - completions.count());
-        linked |= matches!(entered, Ok(REQUESTS));
+        let submitted = ring.submit_and_wait(REQUESTS - completions.count());
+        linked |= matches!(submitted, Ok(REQUESTS));
         for completion in ring.completion() {
             match completion.user_data() {
                 WRITE_TAG => completions.write = Some(completion.result()),
@@ -205,7 +205,7 @@ unsafe fn submit_linked(
             }
         }
         let unsubmitted = ring.submission().len();
-        match entered {
+        match submitted {
             _ if completions.count() == REQUESTS => break None,
             Err(error) if completions.count() + unsubmitted == REQUESTS => break Some(error),
             // A request is in flight, so its buffer must stay alive.

@@ -42,8 +42,9 @@ impl FrameCompressor {
         if self.block.len() < max_output {
             self.block.resize(max_output, 0);
         }
-        let bytes = lz4_flex::block::compress_into(&self.payloads, &mut self.block).ok()?;
-        if bytes + 8 > input_bytes - input_bytes / 8 {
+        let compressed_bytes =
+            lz4_flex::block::compress_into(&self.payloads, &mut self.block).ok()?;
+        if compressed_bytes + 8 > input_bytes - input_bytes / 8 {
             self.misses = self.misses.saturating_add(1);
             if self.misses >= MISSES_BEFORE_BACKOFF {
                 self.skips = self.misses.min(SKIPS_MAX);
@@ -52,7 +53,7 @@ impl FrameCompressor {
             return None;
         }
         self.misses = 0;
-        Some((input_bytes, &self.block[..bytes]))
+        Some((input_bytes, &self.block[..compressed_bytes]))
     }
 }
 

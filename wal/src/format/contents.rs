@@ -33,9 +33,9 @@ impl LogStreamContents {
         self.set_range(self.first, self.next.min(to).max(self.first));
     }
 
-    /// Positions an empty stream at `at`.
-    pub(crate) fn start(&mut self, at: Seq) {
-        self.set_range(at, at);
+    /// Positions an empty stream at the given sequence number.
+    pub(crate) fn start(&mut self, seq: Seq) {
+        self.set_range(seq, seq);
     }
 
     /// Skips lost records by advancing `next` to at least `until`.
@@ -55,12 +55,12 @@ impl LogStreamContents {
     }
 
     fn set_range(&mut self, first: Seq, next: Seq) {
-        let before = u128::from(self.next.0.saturating_sub(self.first.0));
-        let after = u128::from(next.0 - first.0);
+        let old_count = u128::from(self.next.0.saturating_sub(self.first.0));
+        let new_count = u128::from(next.0 - first.0);
         (self.first, self.next) = (first, next);
-        self.bytes = match before {
+        self.bytes = match old_count {
             0 => 0,
-            _ => (u128::from(self.bytes) * after.min(before) / before) as u64,
+            _ => (u128::from(self.bytes) * new_count.min(old_count) / old_count) as u64,
         };
     }
 }

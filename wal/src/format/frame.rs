@@ -122,8 +122,8 @@ impl FrameHeader {
     /// them.
     pub(crate) fn compressed_parts<'a>(&self, bytes: &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
         let body = bytes.get(FRAME_BYTES..)?;
-        let heads_bytes = (self.ops as usize).checked_mul(OP_BYTES)?;
-        let (headers, rest) = body.split_at_checked(heads_bytes)?;
+        let headers_bytes = (self.ops as usize).checked_mul(OP_BYTES)?;
+        let (headers, rest) = body.split_at_checked(headers_bytes)?;
         let block_bytes = u32_at(rest.get(..4)?, 0) as usize;
         Some((headers, rest.get(4..)?.get(..block_bytes)?))
     }
@@ -131,18 +131,18 @@ impl FrameHeader {
     /// Returns whether all checksums of an uncompressed frame match.
     pub(crate) fn is_intact(&self, seed: ChecksumSeed, bytes: &[u8]) -> bool {
         let mut checksums = Vec::with_capacity(self.ops.min(1 << 16) as usize * 4);
-        let mut at = FRAME_BYTES;
+        let mut offset = FRAME_BYTES;
         for _ in 0..self.ops {
-            let Some(op) = FrameOp::decode(bytes, at) else {
+            let Some(op) = FrameOp::decode(bytes, offset) else {
                 return false;
             };
             if !op.is_valid(seed, bytes) {
                 return false;
             }
-            checksums.extend_from_slice(&bytes[at + 20..at + 24]);
-            at = op.end();
+            checksums.extend_from_slice(&bytes[offset + 20..offset + 24]);
+            offset = op.end();
         }
-        at == bytes.len() && seed.checksum(&checksums) == self.body_checksum
+        offset == bytes.len() && seed.checksum(&checksums) == self.body_checksum
     }
 }
 
@@ -168,16 +168,16 @@ pub(crate) struct FrameOp {
 }
 
 impl FrameOp {
-    /// Decodes the operation header at `at` without verifying its checksum. Requires the payload to
-    /// be within the buffer.
-    pub(crate) fn decode(buffer: &[u8], at: usize) -> Option<Self> {
-        let op = Self::decode_header(buffer.get(at..)?, at)?;
+    /// Decodes the operation header at the given offset without verifying its checksum. Requires
+    /// the payload to be within the buffer.
+    pub(crate) fn decode(buffer: &[u8], offset: usize) -> Option<Self> {
+        let op = Self::decode_header(buffer.get(offset..)?, offset)?;
         (op.end() <= buffer.len()).then_some(op)
     }
 
     /// Decodes the operation header at the start of `bytes` without verifying its checksum. The
     /// payload may extend past `bytes`.
-    pub(crate) fn decode_header(bytes: &[u8], at: usize) -> Option<Self> {
+    pub(crate) fn decode_header(bytes: &[u8], offset: usize) -> Option<Self> {
         let header = bytes.get(..OP_BYTES)?;
         if header[1..4] != [0; 3] {
             return None;
@@ -186,7 +186,7 @@ impl FrameOp {
             kind: FrameOpKind::from_u8(header[0])?,
             stream: StreamId(u32_at(header, 16)),
             seq: seq_at(header, 8),
-            offset: at,
+            offset,
             payload_bytes: u32_at(header, 4) as usize,
         })
     }
@@ -244,13 +244,13 @@ impl FrameOp {
 /// Iterates over consecutive operations in a buffer without verifying them, stopping at the first
 /// undecodable one.
 pub(crate) fn ops(buffer: &[u8], from: usize, to: usize) -> impl Iterator<Item = FrameOp> {
-    let mut at = from;
+    let mut offset = from;
     std::iter::from_fn(move || {
-        if at >= to {
+        if offset >= to {
             return None;
         }
-        let op = FrameOp::decode(buffer, at)?;
-        at = op.end();
+        let op = FrameOp::decode(buffer, offset)?;
+        offset = op.end();
         Some(op)
     })
 }
@@ -278,17 +278,17 @@ pub(crate) fn seal(
     mut on_append: impl FnMut(FrameOp) -> Seq,
 ) {
     checksums.clear();
-    let mut at = FRAME_BYTES;
-    while let Some(op) = FrameOp::decode(frame, at) {
+    let mut offset = FRAME_BYTES;
+    while let Some(op) = FrameOp::decode(frame, offset) {
         if op.kind == FrameOpKind::Append {
-            put_u64(frame, at + 8, on_append(op).0);
+            put_u64(frame, offset + 8, on_append(op).0);
         }
         let mut header = [0; 20];
-        header.copy_from_slice(&frame[at..at + 20]);
-        let checksum = seed.operation_checksum(header, u32_at(frame, at + 20));
-        put_u32(frame, at + 20, checksum);
+        header.copy_from_slice(&frame[offset..offset + 20]);
+        let checksum = seed.operation_checksum(header, u32_at(frame, offset + 20));
+        put_u32(frame, offset + 20, checksum);
         checksums.extend_from_slice(&checksum.to_le_bytes());
-        at = op.end();
+        offset = op.end();
     }
     let bytes = frame.len() as u32;
     put_u32(frame, 0, MAGIC);
@@ -299,28 +299,28 @@ pub(crate) fn seal(
     seal_header(seed, frame, 0, seed.checksum(checksums));
 }
 
-fn seal_header(seed: ChecksumSeed, frame: &mut [u8], compressed: u32, body_check: u32) {
-    put_u32(frame, 28, compressed);
-    put_u32(frame, 32, body_check);
+fn seal_header(seed: ChecksumSeed, frame: &mut [u8], uncompressed_bytes: u32, body_checksum: u32) {
+    put_u32(frame, 28, uncompressed_bytes);
+    put_u32(frame, 32, body_checksum);
     let checksum = seed.checksum(&frame[..36]);
     put_u32(frame, 36, checksum);
 }
 
-/// Compresses the payloads of a sealed frame that extends from `at` to the end of the buffer.
-/// Returns `false` and leaves the frame unchanged if compression is not worthwhile.
+/// Compresses the payloads of a sealed frame that extends from the given offset to the end of the
+/// buffer. Returns `false` and leaves the frame unchanged if compression is not worthwhile.
 pub(crate) fn compress_frame(
     seed: ChecksumSeed,
     buffer: &mut Vec<u8>,
-    at: usize,
+    offset: usize,
     compressor: &mut compression::FrameCompressor,
 ) -> bool {
-    let body = at + FRAME_BYTES;
-    let payloads = ops(buffer, body, buffer.len()).map(|op| op.payload(buffer));
+    let body_offset = offset + FRAME_BYTES;
+    let payloads = ops(buffer, body_offset, buffer.len()).map(|op| op.payload(buffer));
     let Some((payload_bytes, block)) = compressor.compress(payloads) else {
         return false;
     };
     // Move all operation headers ahead of the payloads.
-    let (mut from, mut to) = (body, body);
+    let (mut from, mut to) = (body_offset, body_offset);
     while let Some(op) = FrameOp::decode(buffer, from) {
         buffer.copy_within(from..from + OP_BYTES, to);
         from = op.end();
@@ -329,10 +329,10 @@ pub(crate) fn compress_frame(
     buffer.truncate(to);
     buffer.extend_from_slice(&(block.len() as u32).to_le_bytes());
     buffer.extend_from_slice(block);
-    let checksum = seed.checksum(&buffer[body..]);
-    buffer.resize(at + align8(buffer.len() - at), 0);
-    let bytes = (buffer.len() - at) as u32;
-    let frame = &mut buffer[at..];
+    let checksum = seed.checksum(&buffer[body_offset..]);
+    buffer.resize(offset + align8(buffer.len() - offset), 0);
+    let bytes = (buffer.len() - offset) as u32;
+    let frame = &mut buffer[offset..];
     put_u32(frame, 4, bytes);
     seal_header(seed, frame, payload_bytes as u32, checksum);
     true

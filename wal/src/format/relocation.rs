@@ -66,13 +66,13 @@ impl RelocationMap {
             .flatten()
             .filter(|part| !part.records.is_empty());
         self.0.splice(from..to.max(from), parts);
-        self.0.dedup_by(|part, before| {
-            let joins =
-                before.records.next == part.records.first && before.location == part.location;
-            if joins {
-                before.records.next = part.records.next;
+        self.0.dedup_by(|part, previous| {
+            let is_contiguous =
+                previous.records.next == part.records.first && previous.location == part.location;
+            if is_contiguous {
+                previous.records.next = part.records.next;
             }
-            joins
+            is_contiguous
         });
     }
 
@@ -109,22 +109,22 @@ impl RelocationMap {
             .0
             .partition_point(|part| part.records.next <= records.first);
         for part in &self.0[from..] {
-            let inside = SeqRange {
+            let overlap = SeqRange {
                 first: part.records.first.max(next),
                 next: part.records.next.min(records.next),
             };
-            if inside.is_empty() {
+            if overlap.is_empty() {
                 break;
             }
-            let before = SeqRange {
+            let gap = SeqRange {
                 first: next,
-                next: inside.first,
+                next: overlap.first,
             };
-            if !before.is_empty() {
-                ranges.push((before, None));
+            if !gap.is_empty() {
+                ranges.push((gap, None));
             }
-            ranges.push((inside, Some(part.location)));
-            next = inside.next;
+            ranges.push((overlap, Some(part.location)));
+            next = overlap.next;
         }
         let rest = SeqRange {
             first: next,

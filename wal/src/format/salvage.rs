@@ -27,13 +27,13 @@ impl SalvagedOp {
         }
     }
 
-    fn damaged(found: Option<FrameOp>, corrected: Option<FrameOp>) -> Option<Self> {
+    fn damaged(decoded: Option<FrameOp>, corrected: Option<FrameOp>) -> Option<Self> {
         // A damaged length cannot be used to find the next operation.
-        let found = found.filter(|found| {
-            corrected.is_none_or(|corrected| corrected.payload_bytes == found.payload_bytes)
+        let decoded = decoded.filter(|decoded| {
+            corrected.is_none_or(|corrected| corrected.payload_bytes == decoded.payload_bytes)
         });
         Some(Self {
-            op: found.or(corrected)?,
+            op: decoded.or(corrected)?,
             valid: false,
             alternative: corrected,
         })
@@ -42,25 +42,23 @@ impl SalvagedOp {
 
 /// Returns the operations that can be recovered from the damaged frames in `region`.
 pub(crate) fn salvage(seed: ChecksumSeed, region: &[u8]) -> Vec<SalvagedOp> {
-    let mut found = Vec::new();
-    let mut at = 0;
-    while at + 8 <= region.len() {
-        if let Some(end) = salvage_frame(seed, region, at, &mut found) {
-            at = end;
+    let mut ops = Vec::new();
+    let mut offset = 0;
+    while offset + 8 <= region.len() {
+        if let Some(end) = salvage_frame(seed, region, offset, &mut ops) {
+            offset = end;
             continue;
         }
-        match FrameOp::decode(region, at) {
+        match FrameOp::decode(region, offset) {
             Some(op) if op.is_valid(seed, region) => {
-                found.push(SalvagedOp::valid(op));
-                at = op.end();
+                ops.push(SalvagedOp::valid(op));
+                offset = op.end();
             }
-            _ => at += 8,
+            _ => offset += 8,
         }
     }
-    found.retain(|salvaged| {
-        salvaged.op.kind != FrameOpKind::Close || salvaged.alternative.is_some()
-    });
-    found
+    ops.retain(|salvaged| salvaged.op.kind != FrameOpKind::Close || salvaged.alternative.is_some());
+    ops
 }
 
 /// Salvages a frame whose header is recoverable and whose operations chain correctly. Returns the
@@ -68,40 +66,40 @@ pub(crate) fn salvage(seed: ChecksumSeed, region: &[u8]) -> Vec<SalvagedOp> {
 fn salvage_frame(
     seed: ChecksumSeed,
     region: &[u8],
-    at: usize,
-    found: &mut Vec<SalvagedOp>,
+    offset: usize,
+    out: &mut Vec<SalvagedOp>,
 ) -> Option<usize> {
-    if !may_be_frame(&region[at..]) {
+    if !may_be_frame(&region[offset..]) {
         return None;
     }
-    let header = &region[at..at + FRAME_BYTES];
+    let header = &region[offset..offset + FRAME_BYTES];
     let frame = correct_single_bit(header, |header| FrameHeader::decode(seed, header))?;
-    let end = at + frame.bytes as usize;
+    let end = offset + frame.bytes as usize;
     let bytes = region.get(..end)?;
     if frame.uncompressed_bytes > 0 {
-        found.extend(salvage_compressed(seed, &frame, &bytes[at..]));
+        out.extend(salvage_compressed(seed, &frame, &bytes[offset..]));
         return Some(end);
     }
-    let (mut ops, mut next) = (Vec::new(), at + FRAME_BYTES);
-    while next < end {
-        let salvaged = salvage_operation(seed, bytes, next)?;
-        next = salvaged.op.end();
+    let (mut ops, mut op_offset) = (Vec::new(), offset + FRAME_BYTES);
+    while op_offset < end {
+        let salvaged = salvage_operation(seed, bytes, op_offset)?;
+        op_offset = salvaged.op.end();
         ops.push(salvaged);
     }
-    if ops.len() != frame.ops as usize || next != end {
+    if ops.len() != frame.ops as usize || op_offset != end {
         return None;
     }
-    found.extend(ops);
+    out.extend(ops);
     Some(end)
 }
 
-fn salvage_operation(seed: ChecksumSeed, bytes: &[u8], at: usize) -> Option<SalvagedOp> {
-    let op = FrameOp::decode(bytes, at);
+fn salvage_operation(seed: ChecksumSeed, bytes: &[u8], offset: usize) -> Option<SalvagedOp> {
+    let op = FrameOp::decode(bytes, offset);
     if let Some(op) = op.filter(|op| op.is_valid(seed, bytes)) {
         return Some(SalvagedOp::valid(op));
     }
-    let (header, payload_start) = bytes[at..].split_at_checked(OP_BYTES)?;
-    SalvagedOp::damaged(op, correct_op_header(seed, header, payload_start, at))
+    let (header, payload_start) = bytes[offset..].split_at_checked(OP_BYTES)?;
+    SalvagedOp::damaged(op, correct_op_header(seed, header, payload_start, offset))
 }
 
 /// Salvages the operation headers of a compressed frame, which identify the lost records. No
@@ -112,9 +110,9 @@ fn salvage_compressed(seed: ChecksumSeed, frame: &FrameHeader, bytes: &[u8]) -> 
     let payloads = parts
         .and_then(|(_, block)| compression::decompress(block, frame.uncompressed_bytes as usize));
     let mut rest = payloads.as_deref();
-    let ops = headers.take(frame.ops as usize).map_while(|head| {
-        let corrected = rest.and_then(|rest| correct_op_header(seed, head, rest, 0));
-        let salvaged = SalvagedOp::damaged(FrameOp::decode_header(head, 0), corrected)?;
+    let ops = headers.take(frame.ops as usize).map_while(|header| {
+        let corrected = rest.and_then(|rest| correct_op_header(seed, header, rest, 0));
+        let salvaged = SalvagedOp::damaged(FrameOp::decode_header(header, 0), corrected)?;
         rest = rest.and_then(|rest| rest.get(salvaged.op.payload_bytes..));
         Some(salvaged)
     });
@@ -127,35 +125,35 @@ fn correct_op_header(
     seed: ChecksumSeed,
     header: &[u8],
     payload_start: &[u8],
-    at: usize,
+    offset: usize,
 ) -> Option<FrameOp> {
     const CHECKSUM_OFFSET: usize = 20;
-    let mut payload = (usize::MAX, 0);
+    let mut cached_crc = (usize::MAX, 0);
     correct_single_bit(header, |header| {
-        let op = FrameOp::decode_header(header, at)?;
-        if payload.0 != op.payload_bytes {
-            payload = (
+        let op = FrameOp::decode_header(header, offset)?;
+        if cached_crc.0 != op.payload_bytes {
+            cached_crc = (
                 op.payload_bytes,
                 crc32fast::hash(payload_start.get(..op.payload_bytes)?),
             );
         }
-        let mut checked = [0; CHECKSUM_OFFSET];
-        checked.copy_from_slice(&header[..CHECKSUM_OFFSET]);
-        (seed.operation_checksum(checked, payload.1) == u32_at(header, CHECKSUM_OFFSET))
+        let mut covered = [0; CHECKSUM_OFFSET];
+        covered.copy_from_slice(&header[..CHECKSUM_OFFSET]);
+        (seed.operation_checksum(covered, cached_crc.1) == u32_at(header, CHECKSUM_OFFSET))
             .then_some(op)
     })
 }
 
 /// Decodes a header as is, or else with each single bit flipped in turn. Only one flip can satisfy
 /// the checksum.
-fn correct_single_bit<T>(header: &[u8], mut read: impl FnMut(&[u8]) -> Option<T>) -> Option<T> {
+fn correct_single_bit<T>(header: &[u8], mut decode: impl FnMut(&[u8]) -> Option<T>) -> Option<T> {
     let mut candidate = header.to_vec();
-    read(&candidate).or_else(|| {
+    decode(&candidate).or_else(|| {
         (0..8 * header.len()).find_map(|bit| {
             candidate[bit / 8] ^= 1 << (bit % 8);
-            let found = read(&candidate);
+            let decoded = decode(&candidate);
             candidate[bit / 8] ^= 1 << (bit % 8);
-            found
+            decoded
         })
     })
 }

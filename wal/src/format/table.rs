@@ -95,19 +95,19 @@ impl SegmentTable {
 
     /// Decodes a table whose checksum matched. Returns `None` if it is malformed anyway.
     pub(crate) fn decode(version: SegmentFormatVersion, bytes: &[u8]) -> Option<Self> {
-        let head = bytes.get(..TABLE_HEADER_BYTES)?;
-        let (streams, registers) = (u32_at(head, 0), u32_at(head, 4));
+        let header = bytes.get(..TABLE_HEADER_BYTES)?;
+        let (stream_count, register_count) = (u32_at(header, 0), u32_at(header, 4));
         let mut table = Self {
-            next_id: u32_at(head, 8),
+            next_id: u32_at(header, 8),
             ..Self::default()
         };
         let mut rest = &bytes[TABLE_HEADER_BYTES..];
-        for _ in 0..streams {
+        for _ in 0..stream_count {
             let (id, entry, tail) = StreamTableEntry::decode(version, rest)?;
             table.streams.insert(id, entry);
             rest = tail;
         }
-        for _ in 0..registers {
+        for _ in 0..register_count {
             let (fixed, tail) = rest.split_at_checked(REGISTER_BYTES)?;
             let (name, tail) = tail.split_at_checked(usize::from(u16_at(fixed, 0)))?;
             let (value, tail) = tail.split_at_checked(u32_at(fixed, 4) as usize)?;
@@ -293,19 +293,19 @@ impl StreamTableEntry {
         bytes: u64,
         segment: u64,
     ) -> Option<SeqRange> {
-        let before = self.contents.next;
-        if records.first < before {
+        let old_next = self.contents.next;
+        if records.first < old_next {
             // This only happens if a rewind or start was lost to damage.
-            let lost = if records.first < self.contents.first {
+            let lost_kind = if records.first < self.contents.first {
                 FrameOpKind::Start
             } else {
                 FrameOpKind::Rewind
             };
-            self.reposition(lost, records.first, segment);
+            self.reposition(lost_kind, records.first, segment);
         }
         self.contents.append(records.next, bytes);
-        (before < records.first).then_some(SeqRange {
-            first: before,
+        (old_next < records.first).then_some(SeqRange {
+            first: old_next,
             next: records.first,
         })
     }
@@ -313,16 +313,16 @@ impl StreamTableEntry {
     /// Trims, rewinds or starts the stream, and records whether `next` moved backward in this
     /// segment.
     pub(crate) fn reposition(&mut self, kind: FrameOpKind, seq: Seq, segment: u64) {
-        let before = self.contents.next;
+        let old_next = self.contents.next;
         match kind {
             FrameOpKind::Trim => self.contents.trim(seq),
             FrameOpKind::Rewind => self.contents.rewind(seq),
             _ => self.contents.start(seq),
         }
         self.relocations.clip(self.contents.extent());
-        let after = self.contents.next;
-        if after < before {
-            self.lowest_next = self.lowest_next.min(after);
+        let new_next = self.contents.next;
+        if new_next < old_next {
+            self.lowest_next = self.lowest_next.min(new_next);
             self.rewound_in = segment;
         }
     }

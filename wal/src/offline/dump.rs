@@ -54,10 +54,10 @@ pub fn dump(
     mut visit: impl FnMut(StreamDumpItem) -> ControlFlow<()>,
 ) -> Result<(), LogOpenError> {
     let (dir, mut from) = (dir.as_ref(), from);
-    for last in [false, false, false, false, true] {
+    for is_last_attempt in [false, false, false, false, true] {
         let listing = list_log_files(&NativeDisk, dir)?;
-        let end = recover(&NativeDisk, dir, &listing)?;
-        let mut streams = end.table.streams.iter();
+        let recovered = recover(&NativeDisk, dir, &listing)?;
+        let mut streams = recovered.table.streams.iter();
         let Some((id, entry)) = streams.find(|(_, entry)| *entry.name == *stream) else {
             return Err(LogOpenError::UnknownStream {
                 dir: dir.to_owned(),
@@ -74,29 +74,35 @@ pub fn dump(
                 StreamDumpItem::Record(record) => from = record.seq.next(),
                 // A running log may have moved or trimmed the records in the meantime, so rescan
                 // from here.
-                StreamDumpItem::Lost { from: at, .. }
-                    if !last && segments_changed(dir, &listing) =>
-                {
-                    (from, log_changed) = (*at, true);
+                StreamDumpItem::Lost {
+                    from: lost_from, ..
+                } if !is_last_attempt && segments_changed(dir, &listing) => {
+                    (from, log_changed) = (*lost_from, true);
                     return ControlFlow::Break(());
                 }
                 StreamDumpItem::Lost { to, .. } => from = *to,
             }
             visit(item)
         };
-        let mut reader =
-            OfflineLogReader::new(&NativeDisk, dir, &listing, &end, Some((*id, extent.first)))?;
-        let walked = reader.walk(*id, extent, &mut on_item).map(drop);
+        let mut reader = OfflineLogReader::new(
+            &NativeDisk,
+            dir,
+            &listing,
+            &recovered,
+            Some((*id, extent.first)),
+        )?;
+        let result = reader.walk(*id, extent, &mut on_item).map(drop);
         if !log_changed {
-            return walked;
+            return result;
         }
     }
     Ok(())
 }
 
 /// Returns whether a running log has created or reclaimed segments since they were listed.
-fn segments_changed(dir: &Path, before: &LogDirListing) -> bool {
-    list_log_files(&NativeDisk, dir).is_ok_and(|now| !now.live.keys().eq(before.live.keys()))
+fn segments_changed(dir: &Path, listing: &LogDirListing) -> bool {
+    list_log_files(&NativeDisk, dir)
+        .is_ok_and(|current| !current.live.keys().eq(listing.live.keys()))
 }
 
 /// A reader for a log that this process has not opened.
@@ -104,9 +110,9 @@ pub(crate) struct OfflineLogReader<'a> {
     disk: &'a dyn Disk,
     dir: &'a Path,
     /// The location of each stream's records.
-    pieces: BTreeMap<StreamId, StreamFragmentMap>,
+    fragments: BTreeMap<StreamId, StreamFragmentMap>,
     /// The most recently read segment.
-    open: Option<ReadableSegment>,
+    current: Option<ReadableSegment>,
 }
 
 impl<'a> OfflineLogReader<'a> {
@@ -118,7 +124,7 @@ impl<'a> OfflineLogReader<'a> {
         log_end: &RecoveredLog,
         only: Option<(StreamId, Seq)>,
     ) -> Result<Self, LogOpenError> {
-        let mut pieces: BTreeMap<StreamId, StreamFragmentMap> = BTreeMap::new();
+        let mut fragments: BTreeMap<StreamId, StreamFragmentMap> = BTreeMap::new();
         let mut segments = OfflineSegmentIter::new(disk, dir, listing);
         while let Some(entry) = segments.advance()? {
             // If the next table is damaged, scan the segment itself.
@@ -127,7 +133,7 @@ impl<'a> OfflineLogReader<'a> {
             {
                 continue;
             }
-            entry.cuts.apply_before(entry.number, &mut pieces);
+            entry.truncations.apply_before(entry.number, &mut fragments);
             if let Some(ReadableSegment { header, file }) =
                 entry.opened.and_then(ReadableSegment::from_opened)
             {
@@ -140,19 +146,19 @@ impl<'a> OfflineLogReader<'a> {
                 let index = SegmentIndex::build(file.as_ref(), &header, end)
                     .map_err(LogOpenError::io(path))?;
                 add_segment(
-                    &mut pieces,
+                    &mut fragments,
                     entry.number,
                     &index,
                     only.map(|(stream, _)| stream),
                 );
             }
-            entry.cuts.apply_after(entry.number, &mut pieces);
+            entry.truncations.apply_after(entry.number, &mut fragments);
         }
         Ok(Self {
             disk,
             dir,
-            pieces,
-            open: None,
+            fragments,
+            current: None,
         })
     }
 
@@ -164,10 +170,10 @@ impl<'a> OfflineLogReader<'a> {
         visit: &mut dyn FnMut(StreamDumpItem) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, LogOpenError> {
         let mut next = extent.first;
-        let pieces = self.pieces.remove(&stream).unwrap_or_default();
-        for (records, piece) in pieces.within(extent) {
+        let fragments = self.fragments.remove(&stream).unwrap_or_default();
+        for (records, fragment) in fragments.within(extent) {
             if report_lost(next, records.first, visit).is_break()
-                || self.read(stream, piece, records, visit)?.is_break()
+                || self.read(stream, fragment, records, visit)?.is_break()
             {
                 return Ok(ControlFlow::Break(()));
             }
@@ -179,22 +185,22 @@ impl<'a> OfflineLogReader<'a> {
     fn read(
         &mut self,
         stream: StreamId,
-        piece: &StreamFragment,
+        fragment: &StreamFragment,
         records: SeqRange,
         visit: &mut dyn FnMut(StreamDumpItem) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, LogOpenError> {
-        let cached = self.open.take();
-        let cached = cached.filter(|segment| segment.header.number == piece.segment);
+        let cached = self.current.take();
+        let cached = cached.filter(|segment| segment.header.number == fragment.segment);
         let segment = match cached {
             Some(segment) => Some(segment),
-            None => open_segment(self.disk, self.dir, piece.segment)?
+            None => open_segment(self.disk, self.dir, fragment.segment)?
                 .and_then(ReadableSegment::from_opened),
         };
         let Some(segment) = segment else {
             return Ok(report_lost(records.first, records.next, visit));
         };
         let view = SegmentFileView {
-            number: piece.segment,
+            number: fragment.segment,
             seed: segment.header.seed(),
             file: segment.file.as_ref(),
             sealed: false,
@@ -207,11 +213,11 @@ impl<'a> OfflineLogReader<'a> {
                 limit: LIMIT,
                 durable_only: true,
             };
-            let read = match view.read(request, &[piece.run], records.next, &mut chunk) {
-                Ok(read) => read,
+            let decoded = match view.read(request, &[fragment.run], records.next, &mut chunk) {
+                Ok(decoded) => decoded,
                 Err(RunReadError::Io(error)) => {
                     return Err(LogOpenError::io(
-                        LogFileName::Live(piece.segment).path(self.dir),
+                        LogFileName::Live(fragment.segment).path(self.dir),
                     )(error));
                 }
                 // The run was intact a moment ago, so either a running log has recycled the file or
@@ -220,14 +226,14 @@ impl<'a> OfflineLogReader<'a> {
                     return Ok(report_lost(from, records.next, visit));
                 }
             };
-            for record in read {
+            for record in decoded {
                 from = record.seq.next();
                 if visit(StreamDumpItem::Record(record)).is_break() {
                     return Ok(ControlFlow::Break(()));
                 }
             }
         }
-        self.open = Some(segment);
+        self.current = Some(segment);
         Ok(ControlFlow::Continue(()))
     }
 }
@@ -260,13 +266,8 @@ struct ReadableSegment {
 
 impl ReadableSegment {
     /// Returns `None` if the header is unreadable, which makes the whole segment unreadable.
-    fn from_opened(
-        OfflineSegment {
-            file,
-            preamble: opening,
-        }: OfflineSegment,
-    ) -> Option<Self> {
-        match opening.header_status {
+    fn from_opened(OfflineSegment { file, preamble }: OfflineSegment) -> Option<Self> {
+        match preamble.header_status {
             SegmentHeaderStatus::Valid(header) => Some(Self { header, file }),
             _ => None,
         }

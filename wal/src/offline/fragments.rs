@@ -31,7 +31,7 @@ impl StreamFragment {
 #[derive(Debug, Default)]
 pub(crate) struct SegmentTruncations {
     segment: u64,
-    lows: Vec<(StreamId, Seq)>,
+    truncation_points: Vec<(StreamId, Seq)>,
 }
 
 impl SegmentTruncations {
@@ -45,7 +45,7 @@ impl SegmentTruncations {
         let streams = table.streams.iter();
         Self {
             segment: header.previous,
-            lows: streams
+            truncation_points: streams
                 .map(|(id, entry)| (*id, entry.lowest_next))
                 .collect(),
         }
@@ -75,9 +75,9 @@ impl SegmentTruncations {
     }
 
     fn apply(&self, fragments: &mut BTreeMap<StreamId, StreamFragmentMap>) {
-        for (stream, low) in &self.lows {
+        for (stream, truncated_at) in &self.truncation_points {
             if let Some(fragments) = fragments.get_mut(stream) {
-                fragments.truncate(*low);
+                fragments.truncate(*truncated_at);
             }
         }
     }
@@ -90,9 +90,9 @@ pub(crate) fn add_segment(
     index: &SegmentIndex,
     only: Option<StreamId>,
 ) {
-    for (stream, low) in index.truncations() {
+    for (stream, truncated_at) in index.truncations() {
         if let Some(fragments) = fragments.get_mut(&stream) {
-            fragments.truncate(low);
+            fragments.truncate(truncated_at);
         }
     }
     let streams = index.streams();
@@ -120,14 +120,14 @@ impl StreamFragmentMap {
     fn replace(&mut self, segment: u64, run: IndexRun) {
         let (first, until) = (run.first, run.until);
         let spanning = self.0.range(..until).next_back();
-        if let Some(rest) = spanning
+        if let Some(tail) = spanning
             .map(|(_, fragment)| *fragment)
             .filter(|fragment| fragment.until > until)
         {
-            self.0.insert(until, rest);
+            self.0.insert(until, tail);
         }
-        if let Some((_, before)) = self.0.range_mut(..first).next_back() {
-            before.until = before.until.min(first);
+        if let Some((_, previous)) = self.0.range_mut(..first).next_back() {
+            previous.until = previous.until.min(first);
         }
         self.0.retain(|key, _| !(first..until).contains(key));
         self.0.insert(
@@ -143,8 +143,8 @@ impl StreamFragmentMap {
     /// Adds appended records, which replace everything from their first sequence number on.
     fn append(&mut self, segment: u64, run: IndexRun) {
         self.0.split_off(&run.first);
-        if let Some((_, before)) = self.0.range_mut(..run.first).next_back() {
-            before.until = before.until.min(run.first);
+        if let Some((_, previous)) = self.0.range_mut(..run.first).next_back() {
+            previous.until = previous.until.min(run.first);
         }
         let until = run.until;
         let fragment = StreamFragment {

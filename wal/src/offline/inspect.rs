@@ -41,7 +41,7 @@ pub struct LogInspection {
     pub streams: Vec<LogStreamSummary>,
     /// Registers, as name and value size in bytes.
     pub registers: Vec<(String, usize)>,
-    /// Damage found. Only the headers are read of segments other than the newest.
+    /// Damage found. For segments other than the newest, only the headers are read.
     pub damage: Vec<LogDamage>,
 }
 
@@ -114,17 +114,17 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<LogInspection, LogOpenError> {
 pub fn verify(dir: impl AsRef<Path>) -> Result<LogVerification, LogOpenError> {
     let dir = dir.as_ref();
     for _ in 0..3 {
-        let before = list_log_files(&NativeDisk, dir)?;
-        let found = verify_on(&NativeDisk, dir)?;
+        let listing = list_log_files(&NativeDisk, dir)?;
+        let verification = verify_on(&NativeDisk, dir)?;
         // A running log may have moved or trimmed the missing records, in which case verification
         // starts over.
-        if found.healthy
+        if verification.healthy
             || list_log_files(&NativeDisk, dir)?
                 .live
                 .keys()
-                .eq(before.live.keys())
+                .eq(listing.live.keys())
         {
-            return Ok(found);
+            return Ok(verification);
         }
     }
     verify_on(&NativeDisk, dir)
@@ -140,13 +140,13 @@ fn inspect_with_state(
     dir: &Path,
 ) -> Result<(LogInspection, SegmentTable, LogDirListing), LogOpenError> {
     let listing = list_log_files(disk, dir)?;
-    let end = recover(disk, dir, &listing)?;
-    let mut damage = end.report.damage;
+    let recovered = recover(disk, dir, &listing)?;
+    let mut damage = recovered.report.damage;
     let mut segments = Vec::new();
     for (number, bytes) in &listing.live {
         segments.extend(segment_info(disk, dir, (*number, *bytes), &mut damage)?);
     }
-    let streams = end
+    let streams = recovered
         .table
         .streams
         .iter()
@@ -160,22 +160,22 @@ fn inspect_with_state(
             lost: entry.relocations.lost_count(),
             bytes: None,
         });
-    let registers = end.table.registers.iter();
+    let registers = recovered.table.registers.iter();
     let inspection = LogInspection {
         dir: dir.to_owned(),
         format: VERSION as u16,
         segments,
         spares: listing.spares.len(),
         spare_bytes: listing.spares.iter().map(|(_, bytes)| bytes).sum(),
-        clean: end.report.clean,
-        torn_bytes: end.report.torn_bytes,
+        clean: recovered.report.clean,
+        torn_bytes: recovered.report.torn_bytes,
         streams: streams.collect(),
         registers: registers
             .map(|(name, value)| (name.to_string(), value.len()))
             .collect(),
         damage,
     };
-    Ok((inspection, end.table, listing))
+    Ok((inspection, recovered.table, listing))
 }
 
 fn segment_info(
@@ -224,11 +224,15 @@ pub(crate) fn verify_on(disk: &dyn Disk, dir: &Path) -> Result<LogVerification, 
     };
     while let Some(entry) = verifier.segments.advance()? {
         let (number, bytes) = (entry.number, listing.live[&entry.number]);
-        entry.cuts.apply_before(number, &mut verifier.fragments);
+        entry
+            .truncations
+            .apply_before(number, &mut verifier.fragments);
         if let Some(opened) = entry.opened {
             verifier.verify_segment(number, opened, entry.known_end, bytes)?;
         }
-        entry.cuts.apply_after(number, &mut verifier.fragments);
+        entry
+            .truncations
+            .apply_after(number, &mut verifier.fragments);
         verifier.previous = Some(number);
     }
     count_live_records(&mut inspection, &verifier.fragments);
@@ -277,10 +281,10 @@ impl LogVerifier<'_> {
                 .record_damage(number, extent, DamagedSegmentPart::HeaderCopy, Vec::new());
         }
         self.begin_segment(&header, preamble.table);
-        let newest = self.segments.is_last();
+        let is_newest = self.segments.is_last();
         let replayed = self
             .replay
-            .replay_segment(file.as_ref(), &header, known_end, newest)
+            .replay_segment(file.as_ref(), &header, known_end, is_newest)
             .map_err(LogOpenError::io(&path))?;
         self.batches += replayed.frames;
         self.records += replayed.records;
@@ -337,7 +341,7 @@ impl LogVerifier<'_> {
         if let Some(table) = table {
             if self
                 .previous
-                .is_some_and(|before| before != header.previous)
+                .is_some_and(|previous| previous != header.previous)
             {
                 self.replay.record_damage(
                     header.previous,
@@ -382,8 +386,11 @@ impl LogVerifier<'_> {
 
 /// Returns the records that a table says were appended but that the preceding replay did not
 /// encounter.
-fn unreplayed_ranges(replayed: &SegmentTable, stated: &SegmentTable) -> Vec<(StreamId, SeqRange)> {
-    let gaps = stated.streams.iter().filter_map(|(id, entry)| {
+fn unreplayed_ranges(
+    replayed: &SegmentTable,
+    recorded: &SegmentTable,
+) -> Vec<(StreamId, SeqRange)> {
+    let gaps = recorded.streams.iter().filter_map(|(id, entry)| {
         let replayed_entry = replayed
             .streams
             .get(id)
@@ -400,25 +407,25 @@ fn unreplayed_ranges(replayed: &SegmentTable, stated: &SegmentTable) -> Vec<(Str
 /// Counts the retained records per stream and per segment.
 fn count_live_records(
     inspection: &mut LogInspection,
-    found: &BTreeMap<StreamId, StreamFragmentMap>,
+    fragments_by_stream: &BTreeMap<StreamId, StreamFragmentMap>,
 ) {
-    let mut live: BTreeMap<u64, u64> = BTreeMap::new();
+    let mut live_bytes: BTreeMap<u64, u64> = BTreeMap::new();
     for stream in &mut inspection.streams {
         let extent = SeqRange {
             first: stream.first,
             next: stream.next,
         };
         let (mut records, mut bytes) = (0, 0);
-        let fragments = found.get(&stream.id).into_iter();
+        let fragments = fragments_by_stream.get(&stream.id).into_iter();
         for (present, fragment) in fragments.flat_map(|fragments| fragments.within(extent)) {
             let count = present.next.0 - present.first.0;
             records += count;
             bytes += fragment.estimated_bytes(count);
-            *live.entry(fragment.segment).or_default() += fragment.estimated_bytes(count);
+            *live_bytes.entry(fragment.segment).or_default() += fragment.estimated_bytes(count);
         }
         (stream.records, stream.bytes) = (records, Some(bytes));
     }
     for segment in &mut inspection.segments {
-        segment.live_bytes = Some(live.get(&segment.number).copied().unwrap_or_default());
+        segment.live_bytes = Some(live_bytes.get(&segment.number).copied().unwrap_or_default());
     }
 }

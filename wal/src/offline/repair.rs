@@ -66,11 +66,11 @@ pub fn repair(
     let listing = list_log_files(&NativeDisk, from)?;
     let recovered = recover(&NativeDisk, from, &listing)?;
     let mut reader = OfflineLogReader::new(&NativeDisk, from, &listing, &recovered, None)?;
-    let largest = listing.live.values().copied().max().unwrap_or(0);
+    let largest_segment = listing.live.values().copied().max().unwrap_or(0);
     let mut options = LogOptions::new(&partial);
     options.segment_bytes = options
         .segment_bytes
-        .max(u32::try_from(largest).unwrap_or(u32::MAX));
+        .max(u32::try_from(largest_segment).unwrap_or(u32::MAX));
     options.reserve_bytes = 0;
     let log = Log::open_with_table(
         &options,
@@ -94,8 +94,8 @@ pub fn repair(
         }
     }
     writer.flush();
-    let (records, lost, failed) = (writer.records, writer.lost, writer.error);
-    failed.map_or(Ok(()), Err)?;
+    let (records, lost, write_error) = (writer.records, writer.lost, writer.error);
+    write_error.map_or(Ok(()), Err)?;
     log.close()?;
     drop((log, lock));
     if !verify(&partial)?.healthy {

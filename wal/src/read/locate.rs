@@ -113,9 +113,9 @@ impl RecordLocator {
         let Some((_, sealed)) = self.segments.split_last() else {
             return Ok(bound);
         };
-        let after = sealed.partition_point(|other| *other <= number);
-        let until = sealed.partition_point(|other| *other <= self.rewound_in);
-        for index in after..until.max(after) {
+        let start_index = sealed.partition_point(|other| *other <= number);
+        let end_index = sealed.partition_point(|other| *other <= self.rewound_in);
+        for index in start_index..end_index.max(start_index) {
             let floor = match self.floor(shared, index) {
                 // The table with the floor is damaged, so fall back to the segment's own contents.
                 Err(SegmentAccessError::Damaged) => self.lowest_in(shared, self.segments[index]),
@@ -123,9 +123,9 @@ impl RecordLocator {
             };
             bound = floor.map_or(bound, |floor| bound.min(floor));
         }
-        let missing = (after..self.segments.len())
+        let missing_floors = (start_index..self.segments.len())
             .filter_map(|index| self.floor_of_missing_predecessor(shared, index));
-        Ok(missing.fold(bound, Seq::min))
+        Ok(missing_floors.fold(bound, Seq::min))
     }
 
     /// Returns the lowest sequence number that a sealed segment holds or truncates to.
@@ -143,18 +143,18 @@ impl RecordLocator {
         shared: &SharedLogState,
         index: usize,
     ) -> Option<Seq> {
-        let (before, next) = (
+        let (predecessor, next) = (
             *self.segments.get(index.checked_sub(1)?)?,
             self.segments[index],
         );
-        if next == before + 1 {
+        if next == predecessor + 1 {
             return None;
         }
         let (previous, floors) = read_predecessor_floors(shared, next).ok()?;
-        let found = floors.binary_search_by_key(&self.stream, |(stream, _)| *stream);
-        found
+        let position = floors.binary_search_by_key(&self.stream, |(stream, _)| *stream);
+        position
             .ok()
-            .filter(|_| previous != before)
+            .filter(|_| previous != predecessor)
             .map(|index| floors[index].1)
     }
 
@@ -190,10 +190,11 @@ impl RecordLocator {
             let first = first.map(|run| run.first.max(from));
             let live =
                 first.filter(|first| truncated_at.is_none_or(|truncated_at| *first < truncated_at));
-            let truncated_here = entry.and_then(|segment| segment.index.truncation(self.stream));
+            let segment_truncation =
+                entry.and_then(|segment| segment.index.truncation(self.stream));
             truncated_at = [
                 truncated_at,
-                truncated_here,
+                segment_truncation,
                 self.floor_of_missing_predecessor(shared, index),
             ]
             .into_iter()
@@ -215,8 +216,8 @@ impl RecordLocator {
         index: usize,
     ) -> Result<Option<Seq>, SegmentAccessError> {
         let floors = floors(shared, self.segments[index], self.segments[index + 1])?;
-        let found = floors.binary_search_by_key(&self.stream, |(stream, _)| *stream);
-        Ok(found.ok().map(|index| floors[index].1))
+        let position = floors.binary_search_by_key(&self.stream, |(stream, _)| *stream);
+        Ok(position.ok().map(|index| floors[index].1))
     }
 }
 

@@ -28,7 +28,7 @@ struct SealedSegmentCursor {
     bound: Seq,
     /// Rewind state when the bound was computed. The bound is valid until the stream is rewound
     /// again.
-    rewound: (u64, Seq),
+    rewind_state: (u64, Seq),
     /// Whether the records were relocated to this segment.
     moved: bool,
 }
@@ -131,7 +131,7 @@ pub(crate) fn read_from_segment(
     };
     let runs = candidate_runs(&segment.index, request, moved);
     match view.read(request, runs, records.next, &mut ReadAheadChunk::default()) {
-        Ok(read) => SegmentLookup::Records(read),
+        Ok(decoded) => SegmentLookup::Records(decoded),
         Err(RunReadError::Missing) => {
             let next_run = runs.iter().find(|run| run.first > records.first);
             SegmentLookup::Missing(next_run.map_or(records.next, |run| run.first.min(records.next)))
@@ -140,17 +140,17 @@ pub(crate) fn read_from_segment(
     }
 }
 
-/// Reads from a sealed segment. `next` is the end of the visible range.
+/// Reads from a sealed segment. The last argument is the end of the visible range.
 pub(super) fn read_sealed(
     shared: &SharedLogState,
     request: RecordReadRequest,
     cursor: &mut SegmentReadCursor,
     locator: &RecordLocator,
-    next: Seq,
+    visible_end: Seq,
 ) -> Result<Vec<LogStreamRecord>, SegmentReadError> {
     let current = match cursor.sealed.take() {
         Some(current) if current.is_valid_for(request, locator) => current,
-        _ => SealedSegmentCursor::find(shared, request, locator, next)?,
+        _ => SealedSegmentCursor::find(shared, request, locator, visible_end)?,
     };
     let number = current.sealed.header.number;
     let view = SegmentFileView {
@@ -159,7 +159,7 @@ pub(super) fn read_sealed(
         file: current.sealed.file.as_ref(),
         sealed: true,
     };
-    let bound = current.bound.min(next);
+    let bound = current.bound.min(visible_end);
     let moved = current.moved;
     let runs = candidate_runs(&current.sealed.index, request, moved);
     let first_error = match view.read(request, runs, bound, &mut cursor.chunk) {
@@ -170,7 +170,7 @@ pub(super) fn read_sealed(
         Err(RunReadError::Io(error)) => return Err(io_error(shared, number, error)),
         Err(first_error) => first_error,
     };
-    let to = if moved {
+    let gap_end = if moved {
         bound
     } else {
         locator.end_in(shared, number).unwrap_or(bound).min(bound)
@@ -184,22 +184,22 @@ pub(super) fn read_sealed(
             (index, moved),
             request,
             errors,
-            to,
+            gap_end,
         ));
     }
     // The segment was damaged after it was indexed. Reindex it, so that only the damaged records
     // are lost.
     let reindexed = reindex_sealed(shared, number)?;
     let runs = candidate_runs(&reindexed.index, request, moved);
-    let retry = view.read(request, runs, bound, &mut ReadAheadChunk::default());
-    retry.map_err(|retry| {
+    let retried = view.read(request, runs, bound, &mut ReadAheadChunk::default());
+    retried.map_err(|retried| {
         diagnose_gap(
             shared,
             number,
             (&reindexed.index, moved),
             request,
-            (first_error, retry),
-            to,
+            (first_error, retried),
+            gap_end,
         )
     })
 }
@@ -210,41 +210,43 @@ impl SealedSegmentCursor {
         shared: &SharedLogState,
         request: RecordReadRequest,
         locator: &RecordLocator,
-        next: Seq,
+        visible_end: Seq,
     ) -> Result<Self, SegmentReadError> {
         if let Some(number) = locator.moved_to {
-            return Self::for_relocated(shared, request, locator, (number, next));
+            return Self::for_relocated(shared, request, locator, (number, visible_end));
         }
         let oldest = locator.segments.first().copied().unwrap_or(0);
         let number = match locator.find_segment(shared, request.from) {
             Ok(Some(number)) => number,
             Ok(None) if is_stale(shared, locator) => return Err(SegmentReadError::Retry),
             Ok(None) => {
-                let to = locator.end_in(shared, 0).unwrap_or(next).min(next);
-                return Err(report_lost(
-                    shared,
-                    request,
-                    &SegmentRecordGap {
-                        segment: oldest,
-                        offset: 0,
-                        region: None,
-                        to,
-                    },
-                ));
-            }
-            Err(SegmentAccessError::Damaged) => {
-                let found = search_all(shared, locator, request);
-                if found.is_none() && is_stale(shared, locator) {
-                    return Err(SegmentReadError::Retry);
-                }
-                let to = locator.first_readable(shared, 0, request.from).min(next);
+                let to = locator
+                    .end_in(shared, 0)
+                    .unwrap_or(visible_end)
+                    .min(visible_end);
                 let gap = SegmentRecordGap {
                     segment: oldest,
                     offset: 0,
                     region: None,
                     to,
                 };
-                found.ok_or_else(|| report_lost(shared, request, &gap))?
+                return Err(report_lost(shared, request, &gap));
+            }
+            Err(SegmentAccessError::Damaged) => {
+                let segment_number = search_all(shared, locator, request);
+                if segment_number.is_none() && is_stale(shared, locator) {
+                    return Err(SegmentReadError::Retry);
+                }
+                let to = locator
+                    .first_readable(shared, 0, request.from)
+                    .min(visible_end);
+                let gap = SegmentRecordGap {
+                    segment: oldest,
+                    offset: 0,
+                    region: None,
+                    to,
+                };
+                segment_number.ok_or_else(|| report_lost(shared, request, &gap))?
             }
             Err(error) => return Err(error.into()),
         };
@@ -256,14 +258,14 @@ impl SealedSegmentCursor {
             Ok(sealed) => Ok(Self {
                 sealed,
                 bound,
-                rewound: (locator.rewound_in, locator.lowest_next),
+                rewind_state: (locator.rewound_in, locator.lowest_next),
                 moved: false,
             }),
             Err(SegmentAccessError::Damaged) => {
                 let to = locator
                     .end_in(shared, number)
-                    .unwrap_or(next)
-                    .min(next)
+                    .unwrap_or(visible_end)
+                    .min(visible_end)
                     .min(bound);
                 Err(report_lost(
                     shared,
@@ -291,7 +293,7 @@ impl SealedSegmentCursor {
             Ok(sealed) => Ok(Self {
                 sealed,
                 bound,
-                rewound: (locator.rewound_in, locator.lowest_next),
+                rewind_state: (locator.rewound_in, locator.lowest_next),
                 moved: true,
             }),
             Err(SegmentAccessError::Recycled) if locator.segments.contains(&number) => {
@@ -322,9 +324,9 @@ impl SealedSegmentCursor {
         let in_range = runs.first().is_some_and(|run| run.first <= request.from)
             && runs.last().is_some_and(|run| request.from < run.until);
         let not_rewound = if locator.rewound_in == 0 {
-            self.rewound.0 == 0
+            self.rewind_state.0 == 0
         } else {
-            self.rewound == (locator.rewound_in, locator.lowest_next)
+            self.rewind_state == (locator.rewound_in, locator.lowest_next)
         };
         in_range && not_rewound && request.from < self.bound
     }
@@ -347,9 +349,9 @@ fn search_all(
     locator: &RecordLocator,
     request: RecordReadRequest,
 ) -> Option<u64> {
-    for (at, number) in locator.segments.iter().enumerate().rev().skip(1) {
-        let missing = locator.floor_of_missing_predecessor(shared, at + 1);
-        if missing.is_some_and(|low| low <= request.from) {
+    for (index, number) in locator.segments.iter().enumerate().rev().skip(1) {
+        let missing_floor = locator.floor_of_missing_predecessor(shared, index + 1);
+        if missing_floor.is_some_and(|floor| floor <= request.from) {
             return None;
         }
         let Ok(sealed) = get_sealed(shared, *number) else {
@@ -359,8 +361,8 @@ fn search_all(
         if runs.any(|run| (run.first..run.until).contains(&request.from)) {
             return Some(*number);
         }
-        let cut = sealed.index.truncation(request.stream);
-        if cut.is_some_and(|low| low <= request.from) {
+        let truncation = sealed.index.truncation(request.stream);
+        if truncation.is_some_and(|floor| floor <= request.from) {
             return None;
         }
     }
@@ -374,10 +376,10 @@ fn diagnose_gap(
     number: u64,
     (index, moved): (&SegmentIndex, bool),
     request: RecordReadRequest,
-    (first, retry): (RunReadError, RunReadError),
+    (first_error, retry_error): (RunReadError, RunReadError),
     end: Seq,
 ) -> SegmentReadError {
-    if let RunReadError::Io(error) = retry {
+    if let RunReadError::Io(error) = retry_error {
         return io_error(shared, number, error);
     }
     if index.unreadable {
@@ -386,14 +388,14 @@ fn diagnose_gap(
     }
     let from = request.from;
     let runs = candidate_runs(index, request, moved);
-    let before = runs
+    let previous_end = runs
         .iter()
         .rfind(|run| run.until <= from)
         .map_or(0, |run| run.end);
-    let region = index.damage.iter().find(|(_, end)| *end > before);
-    let offset = match (retry, first) {
-        (RunReadError::Corrupt(at), _) | (_, RunReadError::Corrupt(at)) => at,
-        _ => region.map_or(before, |(at, _)| *at),
+    let region = index.damage.iter().find(|(_, end)| *end > previous_end);
+    let offset = match (retry_error, first_error) {
+        (RunReadError::Corrupt(position), _) | (_, RunReadError::Corrupt(position)) => position,
+        _ => region.map_or(previous_end, |(position, _)| *position),
     };
     let in_range = runs
         .iter()
@@ -412,7 +414,7 @@ fn diagnose_gap(
         &SegmentRecordGap {
             segment: number,
             offset,
-            region: region.map(|(at, _)| *at),
+            region: region.map(|(position, _)| *position),
             to,
         },
     )

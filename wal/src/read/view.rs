@@ -115,48 +115,48 @@ impl SegmentFileView<'_> {
         chunk: &mut ReadAheadChunk,
         collector: &mut RecordCollector,
     ) -> Result<bool, RunReadError> {
-        let (mut at, mut seq) = (run.start, run.first);
+        let (mut offset, mut seq) = (run.start, run.first);
         while seq < until {
-            if at >= run.end {
-                return Err(RunReadError::Corrupt(at));
+            if offset >= run.end {
+                return Err(RunReadError::Corrupt(offset));
             }
             let wanted_bytes = collector
                 .request
                 .limit
                 .bytes
                 .saturating_sub(collector.bytes);
-            let start = chunk.load(self, at, OP_BYTES, run.end, wanted_bytes)?;
+            let start = chunk.load(self, offset, OP_BYTES, run.end, wanted_bytes)?;
             if is_frame(&chunk.bytes[start..]) {
-                let start = chunk.load(self, at, FRAME_BYTES, run.end, wanted_bytes)?;
+                let start = chunk.load(self, offset, FRAME_BYTES, run.end, wanted_bytes)?;
                 if FrameHeader::is_compressed(&chunk.bytes[start..]) {
                     let (frame_bytes, frame) =
-                        chunk.decompress_frame(self, at, run.end, wanted_bytes)?;
+                        chunk.decompress_frame(self, offset, run.end, wanted_bytes)?;
                     if !read_decompressed_frame(&frame, run, until, &mut seq, collector) {
                         return Ok(false);
                     }
-                    at += frame_bytes;
+                    offset += frame_bytes;
                 } else {
-                    at += FRAME_BYTES as u32;
+                    offset += FRAME_BYTES as u32;
                 }
                 continue;
             }
             let Some(op) = FrameOp::decode_header(&chunk.bytes[start..], start) else {
-                return Err(RunReadError::Corrupt(at));
+                return Err(RunReadError::Corrupt(offset));
             };
             let op_bytes = op.end() - start;
-            if op_bytes as u64 > u64::from(run.end - at) {
-                return Err(RunReadError::Corrupt(at));
+            if op_bytes as u64 > u64::from(run.end - offset) {
+                return Err(RunReadError::Corrupt(offset));
             }
             if belongs_to_run(&op, run, collector) && op.seq == seq {
                 if seq >= collector.next {
-                    let start = chunk.load(self, at, op_bytes, run.end, wanted_bytes)?;
+                    let start = chunk.load(self, offset, op_bytes, run.end, wanted_bytes)?;
                     let op = FrameOp {
                         offset: start,
                         ..op
                     };
                     // Always verify the checksum, even if the record was read before.
                     if !op.is_valid(self.seed, &chunk.bytes) {
-                        return Err(RunReadError::Corrupt(at));
+                        return Err(RunReadError::Corrupt(offset));
                     }
                     if !collector.try_push(op, &chunk.bytes) {
                         return Ok(false);
@@ -164,7 +164,7 @@ impl SegmentFileView<'_> {
                 }
                 seq = seq.next();
             }
-            at += op_bytes as u32;
+            offset += op_bytes as u32;
         }
         Ok(true)
     }
@@ -189,17 +189,17 @@ fn read_decompressed_frame(
     seq: &mut Seq,
     collector: &mut RecordCollector,
 ) -> bool {
-    let mut found: Vec<FrameOp> = Vec::new();
+    let mut run_ops: Vec<FrameOp> = Vec::new();
     for op in ops(frame, FRAME_BYTES, frame.len()) {
         let is_same_stream = op.stream == collector.request.stream;
         if is_same_stream && matches!(op.kind, FrameOpKind::Rewind | FrameOpKind::Start) {
             // These sequence numbers were reused within the same batch.
-            found.retain(|cut| cut.seq < op.seq);
+            run_ops.retain(|earlier| earlier.seq < op.seq);
         } else if belongs_to_run(&op, run, collector) {
-            found.push(op);
+            run_ops.push(op);
         }
     }
-    for op in found.into_iter().filter(|op| op.seq < until) {
+    for op in run_ops.into_iter().filter(|op| op.seq < until) {
         if op.seq != *seq {
             continue;
         }
@@ -212,73 +212,77 @@ fn read_decompressed_frame(
 }
 
 impl ReadAheadChunk {
-    /// Ensures that `bytes` bytes at file offset `at` are buffered, and returns their position in
-    /// `self.bytes`. The last argument controls how far to read ahead.
+    /// Ensures that `bytes` bytes at the given file offset are buffered, and returns their position
+    /// in `self.bytes`. The last argument controls how far to read ahead.
     fn load(
         &mut self,
         view: &SegmentFileView<'_>,
-        at: u32,
+        offset: u32,
         bytes: usize,
         end: u32,
         wanted_bytes: usize,
     ) -> Result<usize, RunReadError> {
-        if self.segment == view.number && at >= self.offset {
-            let start = (at - self.offset) as usize;
+        if self.segment == view.number && offset >= self.offset {
+            let start = (offset - self.offset) as usize;
             if self.bytes.len() >= start + bytes {
                 return Ok(start);
             }
         }
-        let ahead = wanted_bytes.clamp(CHUNK_BYTES, CHUNK_BYTES_MAX).max(bytes);
-        let remaining = (end - at) as usize;
-        let load = if view.sealed {
-            ahead
+        let read_ahead = wanted_bytes.clamp(CHUNK_BYTES, CHUNK_BYTES_MAX).max(bytes);
+        let remaining = (end - offset) as usize;
+        let read_len = if view.sealed {
+            read_ahead
         } else {
-            ahead.min(remaining)
+            read_ahead.min(remaining)
         };
         // Reuse the previous allocation if no record references it anymore.
-        let before = std::mem::take(&mut self.bytes).try_into_mut();
-        let mut buffer = before.map_or_else(|_| Vec::new(), into_empty_vec);
-        let mut read = view.file.read_into(&mut buffer, load, u64::from(at));
-        if read.is_err() && load > remaining {
+        let reusable = std::mem::take(&mut self.bytes).try_into_mut();
+        let mut buffer = reusable.map_or_else(|_| Vec::new(), into_empty_vec);
+        let mut result = view
+            .file
+            .read_into(&mut buffer, read_len, u64::from(offset));
+        if result.is_err() && read_len > remaining {
             // The read-ahead region past the run may be unreadable.
-            read = view.file.read_into(&mut buffer, remaining, u64::from(at));
+            result = view
+                .file
+                .read_into(&mut buffer, remaining, u64::from(offset));
         }
-        read.map_err(RunReadError::Io)?;
+        result.map_err(RunReadError::Io)?;
         self.segment = view.number;
-        self.offset = at;
+        self.offset = offset;
         self.bytes = buffer.into();
         if self.bytes.len() < bytes {
-            return Err(RunReadError::Corrupt(at));
+            return Err(RunReadError::Corrupt(offset));
         }
         Ok(0)
     }
 
-    /// Returns the on-disk size and decompressed contents of the frame at `at`.
+    /// Returns the on-disk size and decompressed contents of the frame at the given file offset.
     fn decompress_frame(
         &mut self,
         view: &SegmentFileView<'_>,
-        at: u32,
+        frame_offset: u32,
         end: u32,
         wanted_bytes: usize,
     ) -> Result<(u32, Bytes), RunReadError> {
         if let Some((segment, offset, frame_bytes, frame)) = &self.decompressed
-            && (*segment, *offset) == (view.number, at)
+            && (*segment, *offset) == (view.number, frame_offset)
         {
             return Ok((*frame_bytes, frame.clone()));
         }
-        let start = self.load(view, at, FRAME_BYTES, end, wanted_bytes)?;
+        let start = self.load(view, frame_offset, FRAME_BYTES, end, wanted_bytes)?;
         let frame = FrameHeader::decode(view.seed, &self.bytes[start..])
-            .ok_or(RunReadError::Corrupt(at))?;
-        if frame.bytes > end - at {
-            return Err(RunReadError::Corrupt(at));
+            .ok_or(RunReadError::Corrupt(frame_offset))?;
+        if frame.bytes > end - frame_offset {
+            return Err(RunReadError::Corrupt(frame_offset));
         }
-        let start = self.load(view, at, frame.bytes as usize, end, wanted_bytes)?;
+        let start = self.load(view, frame_offset, frame.bytes as usize, end, wanted_bytes)?;
         let bytes = &self.bytes[start..start + frame.bytes as usize];
         let decompressed = frame
             .decompress(view.seed, bytes)
-            .ok_or(RunReadError::Corrupt(at))?;
+            .ok_or(RunReadError::Corrupt(frame_offset))?;
         let decompressed = Bytes::from(decompressed);
-        self.decompressed = Some((view.number, at, frame.bytes, decompressed.clone()));
+        self.decompressed = Some((view.number, frame_offset, frame.bytes, decompressed.clone()));
         Ok((frame.bytes, decompressed))
     }
 }

@@ -39,7 +39,7 @@ pub(crate) struct SegmentReplayResult {
 struct SegmentReplayer<'a> {
     replay: &'a mut LogReplay,
     header: &'a SegmentHeader,
-    newest: bool,
+    is_newest: bool,
     result: SegmentReplayResult,
     /// Number and offset of each frame that is not known to be synced.
     unsynced: VecDeque<(u64, u32)>,
@@ -52,9 +52,9 @@ struct SegmentReplayer<'a> {
 struct TornTailCheckpoint {
     table: SegmentTable,
     index: SegmentIndex,
-    damage: usize,
+    damage_count: usize,
     offset: u32,
-    expected: u64,
+    expected_frame: u64,
     closed: bool,
     unsynced: u32,
     counts: (u64, u64),
@@ -92,37 +92,38 @@ impl LogReplay {
         file: &dyn DiskFile,
         header: &SegmentHeader,
         known_end: Option<u32>,
-        newest: bool,
+        is_newest: bool,
     ) -> io::Result<SegmentReplayResult> {
         let from = header.frames_offset();
         let limits = (header.capacity, known_end);
-        let mut scan = SegmentScanner::new(file, header.seed(), from, header.first_frame, limits);
-        let mut replayer = SegmentReplayer::new(self, header, newest);
+        let mut scanner =
+            SegmentScanner::new(file, header.seed(), from, header.first_frame, limits);
+        let mut replayer = SegmentReplayer::new(self, header, is_newest);
         loop {
-            let expected = scan.expected();
-            match scan.next()? {
-                SegmentScanEvent::Intact { at, frame } => {
-                    let bytes = scan.frame(at, &frame)?;
-                    replayer.on_valid_frame(bytes, &frame, at);
+            let expected_frame = scanner.expected();
+            match scanner.next()? {
+                SegmentScanEvent::Intact { offset, frame } => {
+                    let bytes = scanner.frame(offset, &frame)?;
+                    replayer.on_valid_frame(bytes, &frame, offset);
                 }
                 SegmentScanEvent::Invalid {
-                    at,
+                    offset,
                     end,
                     unreadable,
                 } => {
-                    let region = scan.bytes(at, end)?;
-                    replayer.on_invalid_region(region, at, expected);
+                    let region = scanner.bytes(offset, end)?;
+                    replayer.on_invalid_region(region, offset, expected_frame);
                     replayer.has_unreadable_pages |= unreadable;
                 }
-                SegmentScanEvent::End { at, dirty_end } => {
-                    return replayer.finish(file, at, dirty_end);
+                SegmentScanEvent::End { offset, dirty_end } => {
+                    return replayer.finish(file, offset, dirty_end);
                 }
             }
         }
     }
 
     /// Attributes lost records to the damage that caused the loss.
-    pub(crate) fn record_lost(&mut self, gaps: &[StreamRecordGap], segment: u64, at: u32) {
+    pub(crate) fn record_lost(&mut self, gaps: &[StreamRecordGap], segment: u64, offset: u32) {
         for gap in gaps {
             let name = self
                 .table
@@ -140,7 +141,7 @@ impl LogReplay {
                 Some(damage) => damage.lost.push(lost),
                 None => self.record_damage(
                     segment,
-                    (u64::from(at), 0),
+                    (u64::from(offset), 0),
                     DamagedSegmentPart::Frames,
                     vec![lost],
                 ),
@@ -150,7 +151,7 @@ impl LogReplay {
 }
 
 impl<'a> SegmentReplayer<'a> {
-    fn new(replay: &'a mut LogReplay, header: &'a SegmentHeader, newest: bool) -> Self {
+    fn new(replay: &'a mut LogReplay, header: &'a SegmentHeader, is_newest: bool) -> Self {
         let from = header.frames_offset();
         let result = SegmentReplayResult {
             end: from,
@@ -165,7 +166,7 @@ impl<'a> SegmentReplayer<'a> {
         Self {
             replay,
             header,
-            newest,
+            is_newest,
             result,
             unsynced: VecDeque::new(),
             checkpoint: None,
@@ -173,13 +174,13 @@ impl<'a> SegmentReplayer<'a> {
         }
     }
 
-    fn on_valid_frame(&mut self, bytes: &[u8], frame: &FrameHeader, at: u32) {
+    fn on_valid_frame(&mut self, bytes: &[u8], frame: &FrameHeader, offset: u32) {
         // Every frame below `durable` was synced before this one was written, so invalid bytes
         // there are damage.
         if self
             .checkpoint
             .as_ref()
-            .is_some_and(|checkpoint| frame.durable > checkpoint.expected)
+            .is_some_and(|checkpoint| frame.durable > checkpoint.expected_frame)
         {
             self.checkpoint = None;
         }
@@ -190,7 +191,7 @@ impl<'a> SegmentReplayer<'a> {
         {
             self.unsynced.pop_front();
         }
-        self.unsynced.push_back((frame.number, at));
+        self.unsynced.push_back((frame.number, offset));
         let result = &mut self.result;
         result.closed = false;
         result.frames += 1;
@@ -202,31 +203,31 @@ impl<'a> SegmentReplayer<'a> {
         }
         result
             .index
-            .add_frame(bytes, &FrameLocation::new(frame, at));
-        result.end = at + frame.bytes;
+            .add_frame(bytes, &FrameLocation::new(frame, offset));
+        result.end = offset + frame.bytes;
         self.replay.next_frame = frame.number + 1;
-        self.replay.record_lost(&gaps, self.header.number, at);
+        self.replay.record_lost(&gaps, self.header.number, offset);
     }
 
     /// Salvages the intact operations from an invalid region.
-    fn on_invalid_region(&mut self, region: &[u8], at: u32, expected: u64) {
+    fn on_invalid_region(&mut self, region: &[u8], offset: u32, expected_frame: u64) {
         let result = &mut self.result;
-        if self.newest && self.checkpoint.is_none() {
+        if self.is_newest && self.checkpoint.is_none() {
             self.checkpoint = Some(TornTailCheckpoint {
                 table: self.replay.table.clone(),
                 index: std::mem::take(&mut result.index),
-                damage: self.replay.damage.len(),
-                offset: at,
-                expected,
+                damage_count: self.replay.damage.len(),
+                offset,
+                expected_frame,
                 closed: result.closed,
-                unsynced: self.unsynced.front().map_or(at, |(_, at)| *at),
+                unsynced: self.unsynced.front().map_or(offset, |(_, offset)| *offset),
                 counts: (result.frames, result.records),
             });
         }
         result.closed = false;
-        result.end = at + region.len() as u32;
+        result.end = offset + region.len() as u32;
         let number = self.header.number;
-        let extent = (u64::from(at), region.len() as u64);
+        let extent = (u64::from(offset), region.len() as u64);
         self.replay
             .record_damage(number, extent, DamagedSegmentPart::Frames, Vec::new());
         let mut gaps: Vec<StreamRecordGap> = Vec::new();
@@ -247,16 +248,16 @@ impl<'a> SegmentReplayer<'a> {
                 );
             }
         }
-        self.replay.record_lost(&gaps, number, at);
+        self.replay.record_lost(&gaps, number, offset);
     }
 
     fn finish(
         mut self,
         file: &dyn DiskFile,
-        at: u32,
+        offset: u32,
         dirty_end: u32,
     ) -> io::Result<SegmentReplayResult> {
-        self.result.unsynced = self.unsynced.front().map_or(at, |(_, at)| *at);
+        self.result.unsynced = self.unsynced.front().map_or(offset, |(_, offset)| *offset);
         self.result.dirty_end = dirty_end;
         match self
             .checkpoint
@@ -266,13 +267,13 @@ impl<'a> SegmentReplayer<'a> {
             Some(checkpoint) => self.roll_back(checkpoint),
             // The index up to the damage was moved into the checkpoint, so rebuild it, including
             // the damage.
-            None if self.newest && !self.replay.damage.is_empty() => {
+            None if self.is_newest && !self.replay.damage.is_empty() => {
                 self.result.index = SegmentIndex::build(file, self.header, Some(self.result.end))?;
             }
             None => {}
         }
         let mut result = self.result;
-        if self.newest {
+        if self.is_newest {
             result.torn_bytes = u64::from(result.dirty_end.saturating_sub(result.end));
         }
         Ok(result)
@@ -288,7 +289,7 @@ impl<'a> SegmentReplayer<'a> {
         result.unsynced = checkpoint.unsynced;
         (result.frames, result.records) = checkpoint.counts;
         self.replay.table = checkpoint.table;
-        self.replay.damage.truncate(checkpoint.damage);
-        self.replay.next_frame = checkpoint.expected;
+        self.replay.damage.truncate(checkpoint.damage_count);
+        self.replay.next_frame = checkpoint.expected_frame;
     }
 }

@@ -44,12 +44,12 @@ pub(crate) struct FrameLocation {
 }
 
 impl FrameLocation {
-    /// Returns the location of a frame that was read at `at`.
-    pub(crate) fn new(frame: &FrameHeader, at: u32) -> Self {
+    /// Returns the location of a frame that was read at the given offset.
+    pub(crate) fn new(frame: &FrameHeader, offset: u32) -> Self {
         let header_bytes = frame.ops.saturating_mul(OP_BYTES as u32);
         Self {
-            start: at,
-            end: at + frame.bytes,
+            start: offset,
+            end: offset + frame.bytes,
             uncompressed_bytes: (frame.uncompressed_bytes > 0)
                 .then(|| frame.uncompressed_bytes.saturating_add(header_bytes)),
         }
@@ -63,13 +63,13 @@ impl FrameLocation {
                 end: self.start + to,
                 bytes: to - from,
             },
-            Some(before) => {
+            Some(uncompressed_bytes) => {
                 let frame_bytes = u64::from(self.end - self.start);
                 let share = u64::from(to - from) * frame_bytes;
                 RecordByteRange {
                     start: self.start,
                     end: self.end,
-                    bytes: (share / u64::from(before.max(1))).min(frame_bytes) as u32,
+                    bytes: (share / u64::from(uncompressed_bytes.max(1))).min(frame_bytes) as u32,
                 }
             }
         }
@@ -97,7 +97,7 @@ struct StreamIndexRuns {
 #[derive(PartialEq, Eq, Debug, Default)]
 pub(crate) struct SegmentIndex {
     streams: StreamIdMap<StreamIndexRuns>,
-    runs: usize,
+    run_count: usize,
     /// The lowest point to which each stream was truncated in this segment. Its records from there
     /// on in older segments are permanently invalid. Not persisted.
     truncations: StreamIdMap<Seq>,
@@ -146,16 +146,16 @@ impl SegmentIndex {
             moved,
         };
         let added = if moved {
-            let before = runs.moved.len();
+            let old_len = runs.moved.len();
             insert_moved_run(&mut runs.moved, run, self.barrier);
-            runs.moved.len() - before
+            runs.moved.len() - old_len
         } else if try_merge(runs.appended.last_mut(), &run, self.barrier) {
             0
         } else {
             runs.appended.push(run);
             1
         };
-        self.runs += added;
+        self.run_count += added;
     }
 
     /// Must be called for every frame, even one without records. A page-aligned frame may start a
@@ -168,15 +168,15 @@ impl SegmentIndex {
 
     /// Drops a stream's records from `to` on.
     pub(crate) fn rewind(&mut self, stream: StreamId, to: Seq) {
-        let low = self.truncations.entry(stream).or_insert(to);
-        *low = to.min(*low);
+        let truncated_at = self.truncations.entry(stream).or_insert(to);
+        *truncated_at = to.min(*truncated_at);
         let Some(runs) = self.streams.get_mut(&stream) else {
             return;
         };
         for runs in [&mut runs.appended, &mut runs.moved] {
-            let before = runs.len();
+            let old_len = runs.len();
             runs.truncate(runs.partition_point(|run| run.first < to));
-            self.runs -= before - runs.len();
+            self.run_count -= old_len - runs.len();
             if let Some(last) = runs.last_mut()
                 && to < last.until
             {
@@ -189,8 +189,8 @@ impl SegmentIndex {
     }
 
     /// Records a damaged region and ends all runs before it.
-    fn add_damage(&mut self, at: u32, end: u32) {
-        self.damage.push((at, end));
+    fn add_damage(&mut self, start: u32, end: u32) {
+        self.damage.push((start, end));
         self.barrier = end;
     }
 
@@ -221,7 +221,9 @@ impl SegmentIndex {
     /// Returns each stream's truncation point in this segment. Empty for an index that was loaded
     /// from a file.
     pub(crate) fn truncations(&self) -> impl Iterator<Item = (StreamId, Seq)> {
-        self.truncations.iter().map(|(stream, low)| (*stream, *low))
+        self.truncations
+            .iter()
+            .map(|(stream, truncated_at)| (*stream, *truncated_at))
     }
 
     /// Returns one stream's truncation point in this segment.
@@ -230,8 +232,8 @@ impl SegmentIndex {
     }
 
     /// Returns the approximate memory usage in bytes.
-    pub(crate) fn weight(&self) -> usize {
-        self.runs * size_of::<IndexRun>() + self.streams.len() * 96 + 128
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.run_count * size_of::<IndexRun>() + self.streams.len() * 96 + 128
     }
 
     /// Indexes the operations of a frame. `buffer` is the decompressed frame.
@@ -281,21 +283,22 @@ impl SegmentIndex {
         let mut index = Self::default();
         let from = header.frames_offset();
         let limits = (header.capacity, end);
-        let mut scan = SegmentScanner::new(file, header.seed(), from, header.first_frame, limits);
+        let mut scanner =
+            SegmentScanner::new(file, header.seed(), from, header.first_frame, limits);
         loop {
-            match scan.next()? {
-                SegmentScanEvent::Intact { at, frame } => {
-                    let bytes = scan.frame(at, &frame)?;
-                    index.add_frame(bytes, &FrameLocation::new(&frame, at));
+            match scanner.next()? {
+                SegmentScanEvent::Intact { offset, frame } => {
+                    let bytes = scanner.frame(offset, &frame)?;
+                    index.add_frame(bytes, &FrameLocation::new(&frame, offset));
                 }
                 SegmentScanEvent::Invalid {
-                    at,
+                    offset,
                     end,
                     unreadable,
                 } => {
-                    let region = scan.bytes(at, end)?;
-                    index.add_salvaged(header, region, at);
-                    index.add_damage(at, end);
+                    let region = scanner.bytes(offset, end)?;
+                    index.add_salvaged(header, region, offset);
+                    index.add_damage(offset, end);
                     index.unreadable |= unreadable;
                 }
                 SegmentScanEvent::End { .. } => return Ok(index),
@@ -309,7 +312,7 @@ impl SegmentIndex {
             if !valid {
                 continue;
             }
-            let (at, end) = (offset + op.offset as u32, offset + op.end() as u32);
+            let (start, end) = (offset + op.offset as u32, offset + op.end() as u32);
             match op.kind {
                 FrameOpKind::Append | FrameOpKind::Move => {
                     // Use one run per record, because the bytes between them cannot be parsed.
@@ -318,15 +321,11 @@ impl SegmentIndex {
                         first: op.seq,
                         next: op.seq.next(),
                     };
-                    let bytes = end - at;
+                    let bytes = end - start;
                     self.add(
                         op.stream,
                         records,
-                        RecordByteRange {
-                            start: at,
-                            end,
-                            bytes,
-                        },
+                        RecordByteRange { start, end, bytes },
                         op.kind == FrameOpKind::Move,
                     );
                 }
@@ -374,32 +373,32 @@ fn try_merge(last: Option<&mut IndexRun>, run: &IndexRun, barrier: u32) -> bool 
     // Two runs in the same compressed frame have the same offsets.
     let is_close =
         run.start.saturating_sub(last.end) <= RUN_GAP_BYTES_MAX && run.start >= last.start;
-    let joins = last.until == run.first
+    let can_merge = last.until == run.first
         && last.end >= barrier
         && is_close
         && run.end - last.start <= RUN_BYTES;
-    if joins {
+    if can_merge {
         last.until = run.until;
         last.end = run.end;
         last.bytes += run.bytes;
     }
-    joins
+    can_merge
 }
 
 /// Inserts a run of relocated records in order. Records that are already indexed are kept, since
 /// both copies are identical.
 fn insert_moved_run(runs: &mut Vec<IndexRun>, mut run: IndexRun, barrier: u32) {
-    let at = runs.partition_point(|other| other.first <= run.first);
-    if let Some(following) = runs.get(at) {
+    let index = runs.partition_point(|other| other.first <= run.first);
+    if let Some(following) = runs.get(index) {
         run.until = run.until.min(following.first);
     }
-    if let Some(before) = runs[..at].last_mut() {
-        if before.until >= run.until || try_merge(Some(before), &run, barrier) {
+    if let Some(preceding) = runs[..index].last_mut() {
+        if preceding.until >= run.until || try_merge(Some(preceding), &run, barrier) {
             return;
         }
-        before.until = before.until.min(run.first);
+        preceding.until = preceding.until.min(run.first);
     }
-    runs.insert(at, run);
+    runs.insert(index, run);
 }
 
 #[cfg(test)]
@@ -408,8 +407,8 @@ mod tests {
 
     #[test]
     fn run_does_not_span_padding_before_group_without_records() {
-        let location = |at, end| FrameLocation {
-            start: at,
+        let location = |start, end| FrameLocation {
+            start,
             end,
             uncompressed_bytes: None,
         };

@@ -41,8 +41,8 @@ impl<T> SegmentLruCache<T> {
 
     pub(crate) fn get(&mut self, number: u64) -> Option<Arc<T>> {
         self.clock += 1;
-        let (value, _, used) = self.values.get_mut(&number)?;
-        *used = self.clock;
+        let (value, _, last_used) = self.values.get_mut(&number)?;
+        *last_used = self.clock;
         Some(Arc::clone(value))
     }
 
@@ -54,7 +54,10 @@ impl<T> SegmentLruCache<T> {
         while self.values.len() > 1
             && (self.bytes > self.bytes_max || self.values.len() > self.count_max)
         {
-            let oldest = self.values.iter().min_by_key(|(_, (_, _, used))| *used);
+            let oldest = self
+                .values
+                .iter()
+                .min_by_key(|(_, (_, _, last_used))| *last_used);
             let Some((oldest, _)) = oldest else { return };
             let oldest = *oldest;
             self.remove(oldest);
@@ -90,8 +93,8 @@ impl LogReadCaches {
     }
 
     pub(crate) fn insert_sealed(&self, sealed: &Arc<SealedSegment>) {
-        let weight = sealed.index.weight();
-        lock(&self.sealed).insert(sealed.header.number, Arc::clone(sealed), weight);
+        let bytes = sealed.index.memory_bytes();
+        lock(&self.sealed).insert(sealed.header.number, Arc::clone(sealed), bytes);
     }
 
     pub(crate) fn floors(&self, number: u64) -> Option<Arc<StreamFloors>> {
@@ -99,8 +102,8 @@ impl LogReadCaches {
     }
 
     pub(crate) fn insert_floors(&self, number: u64, floors: &Arc<StreamFloors>) {
-        let weight = floors.len() * size_of::<(StreamId, Seq)>() + 64;
-        lock(&self.floors).insert(number, Arc::clone(floors), weight);
+        let bytes = floors.len() * size_of::<(StreamId, Seq)>() + 64;
+        lock(&self.floors).insert(number, Arc::clone(floors), bytes);
     }
 
     /// Evicts a segment from both caches.

@@ -79,13 +79,13 @@ impl IndexFileStore {
         }
     }
 
-    /// Writes the queued indexes. Skips the newest unless `all` is set, because its segment is
-    /// reclaimed soon if readers keep up.
-    pub(crate) fn save(&self, all: bool) {
+    /// Writes the queued indexes. Unless asked to include it, skips the newest, because its segment
+    /// is reclaimed soon if readers keep up.
+    pub(crate) fn save(&self, include_newest: bool) {
         loop {
             let (header, end, index) = {
                 let mut state = lock(&self.state);
-                if state.queued.len() <= usize::from(!all) {
+                if state.queued.len() <= usize::from(!include_newest) {
                     return;
                 }
                 let Some(next) = state.queued.pop_front() else {

@@ -77,8 +77,8 @@ impl SpareFilePool {
         let is_busy = spares.in_progress_bytes > 0;
         self.writer_is_waiting.store(is_busy, Ordering::Release);
         while spares.in_progress_bytes > 0 && !spares.stop {
-            let poisoned = std::sync::PoisonError::into_inner;
-            spares = self.file_done.wait(spares).unwrap_or_else(poisoned);
+            let ignore_poison = std::sync::PoisonError::into_inner;
+            spares = self.file_done.wait(spares).unwrap_or_else(ignore_poison);
         }
         self.writer_is_waiting.store(false, Ordering::Release);
         is_busy

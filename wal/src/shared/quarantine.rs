@@ -56,9 +56,9 @@ impl SegmentQuarantine {
     /// the segment still has to be quarantined.
     pub(crate) fn record(&self, segment: u64, offset: u64) -> (bool, bool) {
         let mut state = lock(&self.0);
-        let first =
+        let is_new =
             state.locations.len() < LOCATIONS_MAX && state.locations.insert((segment, offset));
-        (first, !state.segments.contains_key(&segment))
+        (is_new, !state.segments.contains_key(&segment))
     }
 
     /// Marks a segment as quarantined. If it is not `linked`, its file is renamed when it is

@@ -12,7 +12,7 @@ use crate::{AppendError, StreamId};
 pub struct QuotaGroup {
     /// Streams that count in full.
     pub streams: Vec<StreamId>,
-    /// Streams that may only be able to shrink while the others accept records. Together they count
+    /// Streams that can sometimes shrink only while `streams` accept records. Together they count
     /// for at most half of the limit, so they cannot block the group on their own.
     pub dependent_streams: Vec<StreamId>,
     /// The limit in bytes. By default, the group gets two fifths of the log's capacity minus what
@@ -71,19 +71,19 @@ impl LogMemoryState {
     }
 
     pub(crate) fn usage(&self, group: &QuotaGroup) -> QuotaUsage {
-        let counted = self.total_bytes(&group.streams);
-        let dependent = self.total_bytes(&group.dependent_streams);
+        let counted_bytes = self.total_bytes(&group.streams);
+        let dependent_bytes = self.total_bytes(&group.dependent_streams);
         let limit_bytes = group.limit_bytes.unwrap_or_else(|| {
             self.default_quota.map_or(u64::MAX, |default| {
                 let streams = self.streams.values().filter(|stream| stream.exists);
                 let total: u64 = streams.map(|stream| stream.appended.bytes).sum();
-                let others = total.saturating_sub(counted + dependent);
-                let remaining = default.pool_bytes.saturating_sub(others);
+                let other_bytes = total.saturating_sub(counted_bytes + dependent_bytes);
+                let remaining = default.pool_bytes.saturating_sub(other_bytes);
                 remaining.max(default.floor_bytes)
             })
         });
         QuotaUsage {
-            used_bytes: counted + dependent.min(limit_bytes / 2),
+            used_bytes: counted_bytes + dependent_bytes.min(limit_bytes / 2),
             limit_bytes,
         }
     }
@@ -115,8 +115,8 @@ impl LogMemoryState {
 fn capacity(shared: &SharedLogState) -> u64 {
     let space = shared.disk.space(&shared.dir);
     let available = space.map_or(u64::MAX, |space| space.available_bytes);
-    let by_disk = available.saturating_add(shared.disk_bytes());
-    by_disk.min(shared.pool.quota_bytes.unwrap_or(u64::MAX))
+    let disk_limit = available.saturating_add(shared.disk_bytes());
+    disk_limit.min(shared.pool.quota_bytes.unwrap_or(u64::MAX))
 }
 
 fn default_quota(shared: &SharedLogState, capacity: u64) -> DefaultGroupQuota {
@@ -139,14 +139,15 @@ pub(crate) fn protect_compaction(shared: &SharedLogState, is_compacting: bool) -
     let should_throttle = is_needed && {
         let capacity = capacity(shared);
         let sizes = shared.pool.sizes;
-        let reserve = u64::from(sizes.reserve_bytes) * sizes.reserve_max as u64;
-        let segment = u64::from(sizes.segment_bytes);
+        let reserve_bytes = u64::from(sizes.reserve_bytes) * sizes.reserve_max as u64;
+        let segment_bytes = u64::from(sizes.segment_bytes);
         let state = shared.state();
-        let live: u64 = state.live.values().map(|pin| pin.bytes).sum();
-        let unused = capacity.saturating_sub(live + reserve) / segment * segment;
+        let live_bytes: u64 = state.live.values().map(|pin| pin.bytes).sum();
+        let unused =
+            capacity.saturating_sub(live_bytes + reserve_bytes) / segment_bytes * segment_bytes;
         let active = state.active.as_ref();
-        unused + active.map_or(0, |active| active.remaining_bytes() as u64) < segment * 5 / 2
+        unused + active.map_or(0, |active| active.remaining_bytes() as u64) < segment_bytes * 5 / 2
     };
-    shared.state().compaction_first = should_throttle;
+    shared.state().compaction_has_priority = should_throttle;
     should_throttle
 }

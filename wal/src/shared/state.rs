@@ -114,7 +114,7 @@ pub(crate) struct LogMemoryState {
     /// Set once a quota group exists.
     pub(crate) default_quota: Option<DefaultGroupQuota>,
     /// Whether compaction needs the remaining space, so that ordinary batches must wait.
-    pub(crate) compaction_first: bool,
+    pub(crate) compaction_has_priority: bool,
     pub(crate) capacity_waiters: Vec<(u64, LogWakeSignal)>,
     pub(crate) next_waiter: u64,
     pub(crate) counts: LogCounters,
@@ -170,7 +170,7 @@ impl LogMemoryState {
             index: SegmentIndex::default(),
             remaining_capacity: None,
             default_quota: None,
-            compaction_first: false,
+            compaction_has_priority: false,
             capacity_waiters: Vec::new(),
             next_waiter: 0,
             counts: LogCounters::default(),
@@ -242,7 +242,7 @@ impl LogMemoryState {
     /// Returns whether backpressure has ended, so that capacity waiters should be woken.
     pub(crate) fn has_capacity(&self) -> bool {
         self.phase != LogPhase::Full
-            && !self.compaction_first
+            && !self.compaction_has_priority
             && self.tail.pending_bytes <= self.limits.pending / 2
     }
 

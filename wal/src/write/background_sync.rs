@@ -44,7 +44,7 @@ impl SegmentBackgroundSync {
     pub(crate) fn finish(&mut self) -> io::Result<()> {
         match self.sync.take().map(JoinHandle::join) {
             None => Ok(()),
-            Some(Ok(synced)) => synced,
+            Some(Ok(result)) => result,
             Some(Err(_)) => Err(io::Error::other("the background sync thread panicked")),
         }
     }

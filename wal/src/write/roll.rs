@@ -25,7 +25,7 @@ impl LogSegmentWriter {
             }
         }
         let table = self.shared.state().durable_table().encode();
-        let mut last = None;
+        let mut last_error = None;
         for _ in 0..2 {
             match self.roll_once(needed_bytes, reserved, &table) {
                 Ok(active) => {
@@ -38,12 +38,12 @@ impl LogSegmentWriter {
                 }
                 Err(SegmentRollError::Failed(error)) => {
                     tracing::error!(%error, "cannot start a new log segment");
-                    last = Some(error);
+                    last_error = Some(error);
                 }
             }
         }
         Err(SegmentRollError::Failed(
-            last.unwrap_or_else(|| io::ErrorKind::Other.into()),
+            last_error.unwrap_or_else(|| io::ErrorKind::Other.into()),
         ))
     }
 
@@ -119,16 +119,16 @@ impl LogSegmentWriter {
     }
 
     fn switch_to(&mut self, active: ActiveSegment) {
-        let before = std::mem::replace(&mut self.active, active.clone());
-        let failed = std::mem::replace(&mut self.poisoned, false);
+        let previous = std::mem::replace(&mut self.active, active.clone());
+        let was_poisoned = std::mem::replace(&mut self.poisoned, false);
         self.record_sync();
         let index = {
             let mut state = self.shared.state();
             state.trimmed = true;
             state.begin_segment(active)
         };
-        if !failed {
-            self.shared.on_segment_sealed(&before, index);
+        if !was_poisoned {
+            self.shared.on_segment_sealed(&previous, index);
         }
         self.shared.pool.finish_checkout();
         self.shared.pool.wake();

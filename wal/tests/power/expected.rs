@@ -69,7 +69,7 @@ pub(super) struct WorkloadProfile {
 impl LogContents {
     /// Reads the actual contents of a log.
     pub(super) fn from_log(log: &Log) -> Self {
-        let mut expected = Self::default();
+        let mut contents = Self::default();
         for info in log.streams() {
             let mut stream = ExpectedStream {
                 first: info.first.0,
@@ -89,14 +89,14 @@ impl LogContents {
                         .map(|record| PayloadId::from_bytes(&record.payload)),
                 );
             }
-            expected.put(info.name, Arc::new(stream));
+            contents.put(info.name, Arc::new(stream));
         }
         for (name, value) in log.registers("") {
-            expected
+            contents
                 .registers
                 .insert(name, PayloadId::from_bytes(&value));
         }
-        expected
+        contents
     }
 
     /// Describes the streams and registers in which `self` and `other` differ.
@@ -104,10 +104,10 @@ impl LogContents {
         let mut text = String::new();
         let names: BTreeSet<_> = self.streams.keys().chain(other.streams.keys()).collect();
         for name in names {
-            let [one, two] =
+            let [ours, theirs] =
                 [self, other].map(|state| state.streams.get(name).cloned().unwrap_or_default());
-            if one != two {
-                text += &format!("{name}: {one:?}, not {two:?}\n");
+            if ours != theirs {
+                text += &format!("{name}: {ours:?}, not {theirs:?}\n");
             }
         }
         if self.registers != other.registers {
@@ -159,20 +159,20 @@ impl LogContents {
             let ExpectedStream { first, records } = Arc::make_mut(&mut stream);
             let next = *first + records.len() as u64;
             if rng.random_ratio(profile.drop_percent, 100) {
-                let at = rng.random_range(*first..=next + 2);
+                let seq = rng.random_range(*first..=next + 2);
                 match rng.random_range(0..4) {
                     0 => {
-                        batch.rewind(id, Seq(at));
-                        records.truncate((at - *first) as usize);
+                        batch.rewind(id, Seq(seq));
+                        records.truncate((seq - *first) as usize);
                     }
                     1 if records.is_empty() => {
-                        batch.start_at(id, Seq(at));
-                        *first = at;
+                        batch.start_at(id, Seq(seq));
+                        *first = seq;
                     }
                     _ => {
-                        batch.trim(id, Seq(at));
-                        records.drain(..((at - *first) as usize).min(records.len()));
-                        *first = at;
+                        batch.trim(id, Seq(seq));
+                        records.drain(..((seq - *first) as usize).min(records.len()));
+                        *first = seq;
                     }
                 }
             } else {

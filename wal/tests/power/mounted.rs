@@ -135,14 +135,14 @@ impl InodeTable {
 
 impl SimFilesystem {
     fn new(disk: &SimDisk) -> io::Result<Self> {
-        let mut nodes = InodeTable::default();
-        for listed in disk.list(Path::new(DIR))? {
-            let file = disk.open(&path(&listed.name), FileAccessMode::Write)?;
-            nodes.add(listed.name, file);
+        let mut inodes = InodeTable::default();
+        for entry in disk.list(Path::new(DIR))? {
+            let file = disk.open(&path(&entry.name), FileAccessMode::Write)?;
+            inodes.add(entry.name, file);
         }
         Ok(Self {
             disk: disk.clone(),
-            inodes: Mutex::new(nodes),
+            inodes: Mutex::new(inodes),
         })
     }
 
@@ -158,37 +158,37 @@ impl SimFilesystem {
     fn create(&self, name: &OsStr) -> io::Result<FileAttr> {
         let name = name.to_str().unwrap_or_default();
         let file = self.disk.open(&path(name), FileAccessMode::Fill)?;
-        let mut nodes = self.inodes();
-        let number = nodes.add(name.to_owned(), file);
-        nodes.attributes(INodeNo(number))
+        let mut inodes = self.inodes();
+        let number = inodes.add(name.to_owned(), file);
+        inodes.attributes(INodeNo(number))
     }
 
     fn link(&self, number: INodeNo, to: &OsStr) -> io::Result<FileAttr> {
-        let mut nodes = self.inodes();
-        let mut names = nodes.names.iter();
+        let mut inodes = self.inodes();
+        let mut names = inodes.names.iter();
         let from = names.find(|(_, inode)| **inode == u64::from(number));
         let from = from.map(|(name, _)| path(name));
         let to = to.to_str().unwrap_or_default();
         self.disk.link(&from.unwrap_or_default(), &path(to))?;
-        nodes.names.insert(to.to_owned(), number.into());
-        nodes.attributes(number)
+        inodes.names.insert(to.to_owned(), number.into());
+        inodes.attributes(number)
     }
 
     fn rename(&self, from: &OsStr, to: &OsStr) -> io::Result<()> {
-        let mut nodes = self.inodes();
+        let mut inodes = self.inodes();
         let [from, to] = [from, to].map(|name| name.to_str().unwrap_or_default());
         self.disk.rename(&path(from), &path(to))?;
-        if let Some(number) = nodes.names.remove(from) {
-            nodes.names.insert(to.to_owned(), number);
+        if let Some(number) = inodes.names.remove(from) {
+            inodes.names.insert(to.to_owned(), number);
         }
         Ok(())
     }
 
     fn remove(&self, name: &OsStr) -> io::Result<()> {
-        let mut nodes = self.inodes();
+        let mut inodes = self.inodes();
         let name = name.to_str().unwrap_or_default();
         self.disk.remove(&path(name))?;
-        nodes.names.remove(name);
+        inodes.names.remove(name);
         Ok(())
     }
 }
@@ -202,19 +202,19 @@ fn send_reply(reply: ReplyEmpty, outcome: io::Result<()>) {
 
 impl Filesystem for SimFilesystem {
     fn lookup(&self, _: &Request, _: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let nodes = self.inodes();
-        match nodes
+        let inodes = self.inodes();
+        match inodes
             .lookup(name)
-            .and_then(|number| nodes.attributes(number))
+            .and_then(|number| inodes.attributes(number))
         {
-            Ok(found) => reply.entry(&TTL, &found, Generation(0)),
+            Ok(attrs) => reply.entry(&TTL, &attrs, Generation(0)),
             Err(error) => reply.error(errno(&error)),
         }
     }
 
     fn getattr(&self, _: &Request, number: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
         match self.inodes().attributes(number) {
-            Ok(found) => reply.attr(&TTL, &found),
+            Ok(attrs) => reply.attr(&TTL, &attrs),
             Err(error) => reply.error(errno(&error)),
         }
     }
@@ -241,7 +241,7 @@ impl Filesystem for SimFilesystem {
         reply: ReplyAttr,
     ) {
         match self.inodes().attributes(number) {
-            Ok(found) if size.is_none_or(|size| size == found.size) => reply.attr(&TTL, &found),
+            Ok(attrs) if size.is_none_or(|size| size == attrs.size) => reply.attr(&TTL, &attrs),
             Ok(_) => reply.error(Errno::EOPNOTSUPP),
             Err(error) => reply.error(errno(&error)),
         }
@@ -355,10 +355,15 @@ impl Filesystem for SimFilesystem {
         offset: u64,
         mut reply: ReplyDirectory,
     ) {
-        let nodes = self.inodes();
-        let names = nodes.names.iter().enumerate().skip(offset as usize);
-        for (at, (name, number)) in names {
-            if reply.add(INodeNo(*number), at as u64 + 1, FileType::RegularFile, name) {
+        let inodes = self.inodes();
+        let names = inodes.names.iter().enumerate().skip(offset as usize);
+        for (index, (name, number)) in names {
+            if reply.add(
+                INodeNo(*number),
+                index as u64 + 1,
+                FileType::RegularFile,
+                name,
+            ) {
                 break;
             }
         }
@@ -381,7 +386,7 @@ impl Filesystem for SimFilesystem {
 
     fn link(&self, _: &Request, number: INodeNo, _: INodeNo, to: &OsStr, reply: ReplyEntry) {
         match self.link(number, to) {
-            Ok(found) => reply.entry(&TTL, &found, Generation(0)),
+            Ok(attrs) => reply.entry(&TTL, &attrs, Generation(0)),
             Err(error) => reply.error(errno(&error)),
         }
     }

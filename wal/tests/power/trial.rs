@@ -26,9 +26,9 @@ struct WorkloadHistory {
     has_faults: bool,
 }
 
-/// From disk step `since` onward, recovery must find `state` or a later one.
+/// From disk step `since_step` onward, recovery must find `state` or a later one.
 struct StateAcknowledgment {
-    since: u64,
+    since_step: u64,
     state: usize,
     /// Whether the state must also survive a power loss, not just a process crash.
     synced: bool,
@@ -36,17 +36,17 @@ struct StateAcknowledgment {
 
 impl WorkloadHistory {
     /// Returns the states that recovery may find at a given moment.
-    fn allowed_states(&self, at: &SimDiskSnapshot, power_lost: bool) -> &[LogContents] {
+    fn allowed_states(&self, moment: &SimDiskSnapshot, power_lost: bool) -> &[LogContents] {
         let ack = self.acknowledgments.iter().rev();
-        let mut ack = ack.filter(|ack| ack.since <= at.steps());
+        let mut ack = ack.filter(|ack| ack.since_step <= moment.steps());
         let latest = ack.find(|ack| ack.synced || !power_lost);
         &self.states[latest.map_or(0, |ack| ack.state)..]
     }
 
     fn acknowledge(&mut self, disk: &SimDisk, state: usize, synced: bool) {
-        let since = disk.counts().steps;
+        let since_step = disk.counts().steps;
         self.acknowledgments.push(StateAcknowledgment {
-            since,
+            since_step,
             state,
             synced,
         });
@@ -123,8 +123,8 @@ impl<'a> PowerLossTrial<'a> {
         }
         let chosen = &moments[self.rng.random_range(0..moments.len())];
         let disk = chosen.crash(self.rng.random());
-        let found = self.recover(&disk.copy(), &options, history.allowed_states(chosen, true));
-        (disk, found)
+        let recovered = self.recover(&disk.copy(), &options, history.allowed_states(chosen, true));
+        (disk, recovered)
     }
 
     /// Recovers from a power loss. Sometimes also cuts power at every step of that recovery, and
@@ -140,14 +140,19 @@ impl<'a> PowerLossTrial<'a> {
         if !self.tried.insert(disk.digest()) {
             return;
         }
-        let again = depth > 0 && self.rng.random_ratio(1, 10);
-        if again {
+        let crash_during_recovery = depth > 0 && self.rng.random_ratio(1, 10);
+        if crash_during_recovery {
             disk.record();
         }
-        let found = self.recover(&disk, options, states);
-        if again {
+        let recovered = self.recover(&disk, options, states);
+        if crash_during_recovery {
             for moment in disk.recorded() {
-                self.crash(&moment, options, std::slice::from_ref(&found), depth - 1);
+                self.crash(
+                    &moment,
+                    options,
+                    std::slice::from_ref(&recovered),
+                    depth - 1,
+                );
             }
         }
     }
@@ -157,16 +162,16 @@ impl<'a> PowerLossTrial<'a> {
     fn kill(&mut self, moment: &SimDiskSnapshot, options: &LogOptions, history: &WorkloadHistory) {
         let disk = moment.copy();
         disk.record();
-        let found = self.recover(&disk, options, history.allowed_states(moment, false));
-        let opened = self.opened_at_step;
-        for again in disk.recorded() {
-            let is_open = again.steps() >= opened;
+        let recovered = self.recover(&disk, options, history.allowed_states(moment, false));
+        let opened_at_step = self.opened_at_step;
+        for recovery_moment in disk.recorded() {
+            let is_open = recovery_moment.steps() >= opened_at_step;
             let states = if is_open {
-                std::slice::from_ref(&found)
+                std::slice::from_ref(&recovered)
             } else {
                 history.allowed_states(moment, true)
             };
-            self.crash(&again, options, states, 0);
+            self.crash(&recovery_moment, options, states, 0);
         }
     }
 
@@ -252,16 +257,16 @@ impl<'a> PowerLossTrial<'a> {
         self.opened_at_step = disk.counts().steps;
         let damage = &log.recovery().damage;
         assert!(damage.is_empty(), "{damage:?}");
-        let found = LogContents::from_log(&log);
-        if !states.contains(&found) {
-            let differences = states.iter().map(|state| found.difference(state));
+        let recovered = LogContents::from_log(&log);
+        if !states.contains(&recovered) {
+            let differences = states.iter().map(|state| recovered.difference(state));
             let nearest = differences.min_by_key(String::len).unwrap_or_default();
             panic!(
                 "{options:?}: matches none of {} legal states; the nearest differs in\n{nearest}",
                 states.len()
             );
         }
-        found
+        recovered
     }
 }
 

@@ -26,8 +26,13 @@ pub(super) enum NormalizedHost {
 impl NormalizedHost {
     /// Parses every notation that a resolver accepts, decimal, octal and hexadecimal IPv4 included.
     pub(super) fn parse(text: &str) -> Self {
-        let bare = text.trim_matches(['[', ']']);
-        if let Ok(ip) = bare.split('%').next().unwrap_or(bare).parse::<IpAddr>() {
+        let unbracketed = text.trim_matches(['[', ']']);
+        if let Ok(ip) = unbracketed
+            .split('%')
+            .next()
+            .unwrap_or(unbracketed)
+            .parse::<IpAddr>()
+        {
             return Self::Ip(ip.to_canonical());
         }
         match url::Host::parse(text) {
@@ -81,7 +86,9 @@ impl AddressRule {
         let matches = match (&self.hosts, host) {
             (HostPattern::Any, _) => true,
             (HostPattern::Class(class), NormalizedHost::Ip(ip)) => *class == AddressClass::of(*ip),
-            (HostPattern::Class(class), NormalizedHost::WellKnown(_, known)) => class == known,
+            (HostPattern::Class(class), NormalizedHost::WellKnown(_, host_class)) => {
+                class == host_class
+            }
             (HostPattern::Network(network), NormalizedHost::Ip(ip)) => network.contains(ip),
             (
                 HostPattern::Network(network),

@@ -112,8 +112,11 @@ fn trusted_proxy_scheme_overrides_connection_scheme() {
 
 #[test]
 fn error_names_invalid_network() {
-    for bad in ["10.0.0.0/33", "proxy.example", "10.0.0.1:80", "10.0.0"] {
-        let error = TrustedProxies::new(&["10.0.0.1", bad]).unwrap_err();
-        assert!(error.to_string().contains(&format!("`{bad}`")), "{error}");
+    for invalid in ["10.0.0.0/33", "proxy.example", "10.0.0.1:80", "10.0.0"] {
+        let error = TrustedProxies::new(&["10.0.0.1", invalid]).unwrap_err();
+        assert!(
+            error.to_string().contains(&format!("`{invalid}`")),
+            "{error}"
+        );
     }
 }

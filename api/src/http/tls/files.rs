@@ -24,7 +24,7 @@ use x509_cert::{
 use super::TlsFiles;
 
 /// Maximum file size (I9). The full bundle of public web CAs is about a quarter of this.
-const FILE_BYTES_MAX: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Error returned when the TLS files cannot be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -100,10 +100,10 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     };
     let file = File::open(path).map_err(unreadable)?;
     let mut bytes = Vec::new();
-    file.take(FILE_BYTES_MAX + 1)
+    file.take(MAX_FILE_BYTES + 1)
         .read_to_end(&mut bytes)
         .map_err(unreadable)?;
-    if bytes.len() as u64 > FILE_BYTES_MAX {
+    if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(unreadable(io::ErrorKind::FileTooLarge.into()));
     }
     Ok(bytes)
@@ -183,9 +183,9 @@ fn unusable(path: &Path, reason: impl std::fmt::Display) -> TlsError {
 
 /// Parses the certificates in a PEM file. Fails if there are none.
 fn parse_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    match all {
-        Ok(all) if !all.is_empty() => Ok(all),
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    match certificates {
+        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         _ => Err(TlsError::Missing {
             path: path.to_owned(),
             what: "certificate",
@@ -199,15 +199,15 @@ fn name_and_expiry(
     path: &Path,
     chain: &[CertificateDer<'_>],
 ) -> Result<(Option<String>, u64), TlsError> {
-    let read = |der: &CertificateDer<'_>| Certificate::from_der(der);
+    let parse = |der: &CertificateDer<'_>| Certificate::from_der(der);
     let chain: Vec<_> = chain
         .iter()
-        .map(read)
+        .map(parse)
         .collect::<Result<_, _>>()
         .map_err(|error| unusable(path, error))?;
     let expires_at = chain.iter().map(|certificate| {
-        let end = certificate.tbs_certificate.validity.not_after;
-        end.to_unix_duration().as_secs()
+        let not_after = certificate.tbs_certificate.validity.not_after;
+        not_after.to_unix_duration().as_secs()
     });
     let names = chain.first().and_then(|certificate| {
         let names = certificate.tbs_certificate.get::<SubjectAltName>();

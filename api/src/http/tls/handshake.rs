@@ -51,11 +51,11 @@ async fn negotiate(
     config: Arc<ServerConfig>,
     mut stream: TcpStream,
 ) -> io::Result<HandshakeOutcome> {
-    let mut first = [0];
-    if stream.peek(&mut first).await? == 0 {
+    let mut first_byte = [0];
+    if stream.peek(&mut first_byte).await? == 0 {
         return Ok(HandshakeOutcome::Closed);
     }
-    if first[0] == HANDSHAKE_RECORD {
+    if first_byte[0] == HANDSHAKE_RECORD {
         let stream = TlsAcceptor::from(config).accept(stream).await?;
         return Ok(HandshakeOutcome::Secure(Box::new(stream)));
     }

@@ -51,15 +51,15 @@ impl Tls {
             let expires_at = self.loaded().expires_at;
             metrics.0.set(expires_at as i64);
             warnings.warn_on_expiry(expires_at, now());
-            let pause = tokio::time::sleep(self.files.look_every);
-            if stop.run_until_cancelled(pause).await.is_none() {
+            let sleep = tokio::time::sleep(self.files.look_every);
+            if stop.run_until_cancelled(sleep).await.is_none() {
                 return;
             }
-            let (files, previous) = (self.files.clone(), self.loaded().fingerprint);
+            let (files, previous_fingerprint) = (self.files.clone(), self.loaded().fingerprint);
             // Reading can block on an unresponsive disk.
             let reloaded = tokio::task::spawn_blocking(move || {
                 let contents = TlsFileContents::read(&files)?;
-                let is_unchanged = contents.fingerprint() == previous;
+                let is_unchanged = contents.fingerprint() == previous_fingerprint;
                 let loaded = (!is_unchanged).then(|| LoadedTlsConfig::new(&files, &contents));
                 loaded.transpose()
             });
@@ -94,23 +94,23 @@ impl Tls {
 impl TlsWarningState {
     /// Logs a load error once. Renewal writes the files one at a time, so the error must persist
     /// for two consecutive checks.
-    fn warn_on_load_error(&mut self, fault: String) {
+    fn warn_on_load_error(&mut self, message: String) {
         let previous = self
             .last_error
             .take()
-            .filter(|(previous, _)| *previous == fault);
+            .filter(|(previous, _)| *previous == message);
         let is_logged = match previous {
             None => false,
             Some((_, true)) => true,
             Some((_, false)) => {
                 tracing::warn!(
-                    error = fault,
+                    error = message,
                     "cannot load the changed TLS files; the previous ones stay in use until this is fixed"
                 );
                 true
             }
         };
-        self.last_error = Some((fault, is_logged));
+        self.last_error = Some((message, is_logged));
     }
 
     /// Warns once a day if the certificate is about to expire or has expired.
@@ -118,22 +118,22 @@ impl TlsWarningState {
         let is_due = ends < now + EXPIRY_WARNING_PERIOD.as_secs();
         let warned_recently = self
             .expiry_warned_at
-            .is_some_and(|at| now < at + EXPIRY_WARNING_INTERVAL.as_secs());
+            .is_some_and(|timestamp| now < timestamp + EXPIRY_WARNING_INTERVAL.as_secs());
         if !is_due || warned_recently {
             return;
         }
         self.expiry_warned_at = Some(now);
-        let at = clock::rfc3339(UNIX_EPOCH + Duration::from_secs(ends));
+        let timestamp = clock::rfc3339(UNIX_EPOCH + Duration::from_secs(ends));
         if ends <= now {
             tracing::error!(
-                ended = at,
+                ended = timestamp,
                 "the TLS certificate has expired and clients will reject it; renew the \
                  certificate in `tls_cert`"
             );
         } else {
             let days = (ends - now) / (24 * 60 * 60);
             tracing::warn!(
-                ends = at,
+                ends = timestamp,
                 days,
                 "the TLS certificate expires soon; renew the certificate in `tls_cert`"
             );

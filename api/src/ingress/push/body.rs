@@ -28,7 +28,7 @@ pub(super) async fn read(
     limit: usize,
     timeout: Duration,
 ) -> Result<Bytes, HttpProblem> {
-    if content_length(headers).is_some_and(|n| n > limit as u64) {
+    if content_length(headers).is_some_and(|length| length > limit as u64) {
         return Err(too_large(limit));
     }
     match tokio::time::timeout(timeout, collect(body, limit)).await {

@@ -64,7 +64,7 @@ pub async fn handle_or_forward<N: Node>(node: &N, request: ForwardedRequest) -> 
 
 /// Forwards an HTTP request to the node that runs its source.
 pub(super) async fn forward_http<N: Node>(
-    shared: &IngressState<N>,
+    state: &IngressState<N>,
     protocol: PushProtocol,
     path: &str,
     head: &Parts,
@@ -77,11 +77,12 @@ pub(super) async fn forward_http<N: Node>(
         ));
     }
     // Without a declared length, reserve the maximum.
-    let expected = body.size_hint().exact().unwrap_or(MAX_BODY_BYTES as u64);
-    let expected = usize::try_from(expected).map_or(MAX_BODY_BYTES, |n| n.min(MAX_BODY_BYTES));
-    let reservation = shared.forward_budget.reserve(expected);
+    let expected_bytes = body.size_hint().exact().unwrap_or(MAX_BODY_BYTES as u64);
+    let expected_bytes =
+        usize::try_from(expected_bytes).map_or(MAX_BODY_BYTES, |n| n.min(MAX_BODY_BYTES));
+    let reservation = state.forward_budget.reserve(expected_bytes);
     let mut reservation = reservation.map_err(|problem| body::close_if_unread(&body, problem))?;
-    let timeout = shared.options.body_timeout;
+    let timeout = state.options.body_timeout;
     let body = body::read(&head.headers, body, MAX_BODY_BYTES, timeout).await?;
     // Release the unused reservation before the potentially slow call to the other node.
     forward_budget::shrink(&mut reservation, body.len());
@@ -94,7 +95,7 @@ pub(super) async fn forward_http<N: Node>(
         body,
         deadline_ms: TIMEOUT.as_millis() as u64,
     };
-    let reply = send(&*shared.node, request).await?;
+    let reply = send(&*state.node, request).await?;
     reply.into_response().ok_or_else(invalid_response)
 }
 

@@ -19,7 +19,7 @@ use tonic::{
     Status,
     body::Body,
     codegen::{BoxFuture, Service as _},
-    server::{Grpc as Call, UnaryService},
+    server::{Grpc as TonicGrpc, UnaryService},
 };
 use tonic_health::server::HealthReporter;
 
@@ -37,7 +37,7 @@ pub(crate) use self::listener::GrpcIngressListener;
 /// The service name reported by health checks.
 pub(super) const SERVICE_NAME: &str = "hermod.source.grpc.v1.SourceService";
 
-/// Path of the `PublishCall` method.
+/// Path of the `Publish` method.
 const PUBLISH_PATH: &str = "/hermod.source.grpc.v1.SourceService/Publish";
 
 /// The source path used if a request does not specify one.
@@ -58,7 +58,7 @@ type BuiltinGrpcHandler = Box<dyn Fn(hyper::Request<Incoming>) -> GrpcResponseFu
 
 /// Handles the calls of all connections.
 pub(super) struct GrpcIngressService<N> {
-    shared: Arc<IngressState<N>>,
+    state: Arc<IngressState<N>>,
     /// Limits concurrent calls (I9).
     calls: Semaphore,
     /// The health and reflection services, by path prefix.
@@ -67,7 +67,7 @@ pub(super) struct GrpcIngressService<N> {
 
 impl<N: Node> GrpcIngressService<N> {
     /// Creates the service and its health reporter.
-    fn new(shared: Arc<IngressState<N>>) -> Result<(Arc<Self>, HealthReporter), BindError> {
+    fn new(state: Arc<IngressState<N>>) -> Result<(Arc<Self>, HealthReporter), BindError> {
         let (reporter, health) = tonic_health::server::health_reporter();
         let descriptors = || {
             tonic_reflection::server::Builder::configure()
@@ -95,8 +95,8 @@ impl<N: Node> GrpcIngressService<N> {
             ),
         ];
         let service = Self {
-            calls: Semaphore::new(shared.options.connections_max),
-            shared,
+            calls: Semaphore::new(state.options.connections_max),
+            state,
             builtins,
         };
         Ok((Arc::new(service), reporter))
@@ -123,7 +123,7 @@ impl<N: Node> GrpcIngressService<N> {
         let Some((_, handler)) = self
             .builtins
             .iter()
-            .find(|(name, _)| path.starts_with(name))
+            .find(|(prefix, _)| path.starts_with(prefix))
         else {
             return Status::unimplemented("unknown method").into_http();
         };
@@ -141,22 +141,22 @@ impl<N: Node> GrpcIngressService<N> {
                 .retry_after(Some(Duration::from_secs(1)));
             return status::from_problem(&busy).into_http();
         };
-        let arrived = Instant::now();
+        let arrived_at = Instant::now();
         let client_timeout = match timeout::client_timeout(request.headers()) {
             Ok(client_timeout) => client_timeout,
             Err(status) => return status.into_http(),
         };
-        let body_timeout = self.shared.options.body_timeout;
-        let until = arrived
+        let body_timeout = self.state.options.body_timeout;
+        let body_deadline = arrived_at
             + client_timeout.map_or(body_timeout, |client_timeout| {
                 client_timeout.min(body_timeout)
             });
-        let request = request.map(|body| DeadlineBody::new(body, until));
+        let request = request.map(|body| DeadlineBody::new(body, body_deadline));
         let publish = PublishCall {
             service: self.clone(),
-            deadline: client_timeout.map(|client_timeout| arrived + client_timeout),
+            deadline: client_timeout.map(|client_timeout| arrived_at + client_timeout),
         };
-        Call::new(RawRequestCodec)
+        TonicGrpc::new(RawRequestCodec)
             // The source enforces its own limit, which may be lower.
             .max_decoding_message_size(forward::MAX_BODY_BYTES)
             .unary(publish, request)
@@ -173,7 +173,7 @@ impl<N: Node> GrpcIngressService<N> {
             HttpProblem::new(ErrorCode::Malformed, StatusCode::BAD_REQUEST, detail)
         })?;
         let path = &*normalize_path(&target.path);
-        let node = &*self.shared.node;
+        let node = &*self.state.node;
         let mut ingress = node.intake(PushProtocol::Grpc, path);
         if ingress.is_none() {
             ingress = forward::locate_source(node, PushProtocol::Grpc, path).await?;
@@ -199,7 +199,7 @@ impl<N: Node> GrpcIngressService<N> {
         headers: &HeaderMap,
         body: Bytes,
     ) -> Result<PublishResponse, HttpProblem> {
-        let _reservation = self.shared.forward_budget.reserve(body.len())?;
+        let _reservation = self.state.forward_budget.reserve(body.len())?;
         let client_timeout = timeout::client_timeout(headers).ok().flatten();
         let timeout = client_timeout.map_or(forward::TIMEOUT, |client_timeout| {
             client_timeout.min(forward::TIMEOUT)
@@ -213,7 +213,7 @@ impl<N: Node> GrpcIngressService<N> {
             body,
             deadline_ms: (timeout.as_millis() as u64).max(1),
         };
-        let reply = forward::send(&*self.shared.node, request).await?;
+        let reply = forward::send(&*self.state.node, request).await?;
         reply.outcome().map(accepted)
     }
 }
@@ -233,7 +233,7 @@ fn accepted(id: String) -> PublishResponse {
     }
 }
 
-/// A single `PublishCall` call.
+/// A single `Publish` call.
 struct PublishCall<N> {
     service: Arc<GrpcIngressService<N>>,
     deadline: Option<Instant>,

@@ -27,8 +27,8 @@ pub(super) fn source_path(protocol: PushProtocol, path: &str) -> Option<Cow<'_, 
     let path = decode(path.strip_prefix('/').unwrap_or(path))?;
     // Normalize again, because slashes can be percent-encoded.
     let normalized = match url_path::normalize(path.trim_matches('/')) {
-        Cow::Borrowed(same) if same.len() == path.len() => None,
-        other => Some(other.into_owned()),
+        Cow::Borrowed(unchanged) if unchanged.len() == path.len() => None,
+        changed => Some(changed.into_owned()),
     };
     Some(normalized.map_or(path, Cow::Owned))
 }
@@ -70,21 +70,24 @@ mod tests {
     fn decodes_valid_paths_and_rejects_others() {
         assert_eq!(decode("orders").as_deref(), Some("orders"));
         assert_eq!(decode("a%20b/%C3%A9").as_deref(), Some("a b/é"));
-        for bad in ["%", "%2", "%zz", "%ff", "%+1"] {
-            assert_eq!(decode(bad), None, "{bad}");
+        for invalid in ["%", "%2", "%zz", "%ff", "%+1"] {
+            assert_eq!(decode(invalid), None, "{invalid}");
         }
     }
 
     #[test]
     fn each_prefix_maps_to_one_protocol() {
-        for (path, expected, rest) in [
+        for (path, expected, expected_source_path) in [
             ("/api/webhooks/a/b", PushProtocol::Webhook, "a/b"),
             ("/api/graphql/a%20b", PushProtocol::Graphql, "a b"),
             ("/api/graphql", PushProtocol::Graphql, ""),
             ("/api/webhooks/%2Fa%2F%2Fb%2F", PushProtocol::Webhook, "a/b"),
         ] {
             assert_eq!(protocol(path), Some(expected));
-            assert_eq!(source_path(expected, path).as_deref(), Some(rest));
+            assert_eq!(
+                source_path(expected, path).as_deref(),
+                Some(expected_source_path)
+            );
         }
         for other in ["/api/graphqls/x", "/api/webhook", "/api/grpc/x", "/"] {
             assert_eq!(protocol(other), None, "{other}");

@@ -189,15 +189,18 @@ mod tests {
 
     #[test]
     fn ids_are_quoted_as_json() {
-        let one = [Message::new("a\"b", "")];
-        let two = [Message::new("1", ""), Message::new("2", "")];
+        let single = [Message::new("a\"b", "")];
+        let pair = [Message::new("1", ""), Message::new("2", "")];
         let webhook = |messages| accepted_body(PushProtocol::Webhook, messages);
-        assert_eq!(webhook(&one), r#"{"id":"a\"b"}"#);
-        assert_eq!(webhook(&two), r#"{"ids":["1","2"]}"#);
+        assert_eq!(webhook(&single), r#"{"id":"a\"b"}"#);
+        assert_eq!(webhook(&pair), r#"{"ids":["1","2"]}"#);
         let graphql = |messages| accepted_body(PushProtocol::Graphql, messages);
-        assert_eq!(graphql(&one), r#"{"data":{"accepted":true,"id":"a\"b"}}"#);
         assert_eq!(
-            graphql(&two),
+            graphql(&single),
+            r#"{"data":{"accepted":true,"id":"a\"b"}}"#
+        );
+        assert_eq!(
+            graphql(&pair),
             r#"{"data":{"accepted":true,"ids":["1","2"]}}"#
         );
     }

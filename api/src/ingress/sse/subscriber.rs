@@ -33,7 +33,7 @@ const ZERO_COPY_MIN_BYTES: usize = 16 << 10;
 
 /// A connected SSE client.
 pub(super) struct SseSubscriber<N> {
-    shared: Arc<IngressState<N>>,
+    state: Arc<IngressState<N>>,
     request: SsePollRequest,
     pending: VecDeque<Bytes>,
     last_sent: Instant,
@@ -83,38 +83,38 @@ pub(super) fn too_many_clients() -> HttpProblem {
 impl<N: Node> SseSubscriber<N> {
     /// Creates a subscriber, starting with the result of the first poll.
     pub(super) fn new(
-        shared: Arc<IngressState<N>>,
+        state: Arc<IngressState<N>>,
         request: SsePollRequest,
-        first: SseEventBatch,
-        (permit, busy, stop): (OwnedSemaphorePermit, ConnectionBusyGuard, CancellationToken),
+        first_batch: SseEventBatch,
+        (permit, busy_guard, stop): (OwnedSemaphorePermit, ConnectionBusyGuard, CancellationToken),
     ) -> Self {
-        let mut reader = Self {
-            shared,
+        let mut subscriber = Self {
+            state,
             request,
             pending: VecDeque::new(),
             last_sent: Instant::now(),
             stop,
             _permit: permit,
-            _busy: busy,
+            _busy: busy_guard,
         };
         // An ID without data dispatches no event but is remembered, so a client that disconnects
         // before its first event misses nothing.
-        let id_line = if first.gap.is_none() && first.events.is_empty() {
-            format!("id: {}\n", first.place)
+        let id_line = if first_batch.gap.is_none() && first_batch.events.is_empty() {
+            format!("id: {}\n", first_batch.place)
         } else {
             String::new()
         };
         let preamble = format!("retry: {RETRY_MS}\n{id_line}\n");
-        reader.pending.push_back(preamble.into());
-        reader.enqueue(first);
-        reader
+        subscriber.pending.push_back(preamble.into());
+        subscriber.enqueue(first_batch);
+        subscriber
     }
 
     /// Converts the subscriber into a streaming response body.
     pub(super) fn into_body(self) -> Body {
-        Body::from_stream(stream::unfold(self, |mut reader| async move {
-            let bytes = reader.next_chunk().await?;
-            Some((Ok::<_, Infallible>(bytes), reader))
+        Body::from_stream(stream::unfold(self, |mut subscriber| async move {
+            let bytes = subscriber.next_chunk().await?;
+            Some((Ok::<_, Infallible>(bytes), subscriber))
         }))
     }
 
@@ -133,7 +133,7 @@ impl<N: Node> SseSubscriber<N> {
             self.request.wait_ms = HEARTBEAT.saturating_sub(idle).as_millis() as u64 + 1;
             let reply = tokio::select! {
                 () = self.stop.cancelled() => return None,
-                reply = self.shared.node.listen(self.request.clone()) => reply,
+                reply = self.state.node.listen(self.request.clone()) => reply,
             };
             match reply {
                 SsePollResponse::News(batch) => self.enqueue(batch),

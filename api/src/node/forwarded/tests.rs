@@ -27,12 +27,12 @@ fn wire_format_is_stable() {
         postcard::from_bytes::<ForwardedRequest>(&bytes).unwrap(),
         forwarded()
     );
-    let numbers = [
+    let protocols = [
         PushProtocol::Webhook,
         PushProtocol::Graphql,
         PushProtocol::Grpc,
     ];
-    for (number, protocol) in numbers.into_iter().enumerate() {
+    for (number, protocol) in protocols.into_iter().enumerate() {
         let request = ForwardedRequest {
             protocol,
             ..forwarded()
@@ -87,8 +87,8 @@ fn forwards_all_headers_except_hop_by_hop() {
         headers.append(HeaderName::from_static(name), value.parse().unwrap());
     }
     headers.append("cookie", "b=2".parse().unwrap());
-    let sent = end_to_end_headers(&headers);
-    let names: Vec<_> = sent.iter().map(|(name, _)| &**name).collect();
+    let forwarded_headers = end_to_end_headers(&headers);
+    let names: Vec<_> = forwarded_headers.iter().map(|(name, _)| &**name).collect();
     let expected = [
         "host",
         "authorization",
@@ -98,7 +98,7 @@ fn forwards_all_headers_except_hop_by_hop() {
     ];
     assert_eq!(names, expected);
     assert_eq!(
-        super::to_header_map(sent)
+        super::to_header_map(forwarded_headers)
             .unwrap()
             .get_all("cookie")
             .iter()

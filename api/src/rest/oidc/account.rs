@@ -20,13 +20,13 @@ use crate::{
 
 /// Returns the username for the claims, creating the account or updating its role as needed.
 pub(super) async fn resolve(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     settings: &OidcSettings,
     claims: &OidcClaims,
 ) -> Result<String, SignInError> {
     let identity = claims.identity();
-    let mut linked = shared.registry.users_with_identity(&identity).await?;
+    let mut linked = context.registry.users_with_identity(&identity).await?;
     // Earlier releases created a second account after a rename. Disabling any of them blocks the
     // user.
     if let Some((_, user)) = linked.iter().find(|(_, user)| user.disabled) {
@@ -41,56 +41,59 @@ pub(super) async fn resolve(
     let existing = name_match
         .map(|index| linked.remove(index))
         .or_else(|| linked.pop());
-    let groups = claims.group_role(settings);
-    let current = existing.as_ref().map(|(_, user)| user.role);
-    let allowed = claims.check_email(settings);
-    let role = allowed.and_then(|()| effective_role(settings, &groups, current));
-    let audit = call
+    let group_role = claims.group_role(settings);
+    let current_role = existing.as_ref().map(|(_, user)| user.role);
+    let email_check = claims.check_email(settings);
+    let role = email_check.and_then(|()| effective_role(settings, &group_role, current_role));
+    let audit = request
         .audit("user.sign_in")
         .with("issuer", identity.issuer)
         .with("subject", identity.subject);
     let Some((version, user)) = existing else {
-        return create(shared, claims, name, role?, audit).await;
+        return create(context, claims, name, role?, audit).await;
     };
     let role = match role {
         Ok(role) => role,
         Err(error) => {
             let error = error.with_account(&user.username);
-            if groups.is_complete && groups.highest.or(settings.default_role).is_none() {
+            if group_role.is_complete && group_role.highest.or(settings.default_role).is_none() {
                 // The user has left every group, so neither an open session nor a later token
                 // without groups may retain the role.
                 let demoted = User {
                     role: AccessRole::Viewer,
                     ..user
                 };
-                change_role(shared, demoted, (version, Some("")), audit).await?;
+                change_role(context, demoted, (version, Some("")), audit).await?;
             }
             return Err(error);
         }
     };
     let name = user.username.clone();
-    if !groups.is_complete && !settings.roles.is_empty() {
+    if !group_role.is_complete && !settings.roles.is_empty() {
         tracing::warn!(user = name, %role, "the identity provider did not send a complete list of groups; the user keeps their role");
     }
     if user.role != role {
-        change_role(shared, User { role, ..user }, (version, None), audit).await?;
+        change_role(context, User { role, ..user }, (version, None), audit).await?;
     }
     Ok(name)
 }
 
-/// Determines a user's role. `current` is their existing role, or `None` for a new account.
+/// Determines a user's role. `current_role` is their existing role, or `None` for a new account.
 fn effective_role(
     settings: &OidcSettings,
-    groups: &GroupRole,
-    current: Option<AccessRole>,
+    group_role: &GroupRole,
+    current_role: Option<AccessRole>,
 ) -> Result<AccessRole, SignInError> {
     // An incomplete group list does not prove that the user left a group. Without a mapping or a
     // default, no role is granted.
     let grants_roles = !settings.roles.is_empty() || settings.default_role.is_some();
-    let retained = current.filter(|_| !groups.is_complete && grants_roles);
-    let role = groups.highest.max(retained).or(settings.default_role);
+    let retained_role = current_role.filter(|_| !group_role.is_complete && grants_roles);
+    let role = group_role
+        .highest
+        .max(retained_role)
+        .or(settings.default_role);
     role.ok_or_else(|| {
-        let message = if groups.is_complete {
+        let message = if group_role.is_complete {
             "none of your groups is mapped to a role; ask an administrator"
         } else {
             "the identity provider did not send your groups, or you are in too many; ask an administrator to check the groups claim"
@@ -100,7 +103,7 @@ fn effective_role(
 }
 
 async fn create(
-    shared: &ApiContext,
+    context: &ApiContext,
     claims: &OidcClaims,
     name: Option<String>,
     role: AccessRole,
@@ -112,7 +115,7 @@ async fn create(
     })?;
     // The password is random and discarded, because the account signs in through the provider.
     let password = generate_token().map_err(SignInError::internal)?;
-    let password = shared.passwords.hash(&name, &password).await;
+    let password = context.passwords.hash(&name, &password).await;
     let user = User {
         username: name.clone(),
         full_name: claims.text("name").unwrap_or_default().to_owned(),
@@ -120,11 +123,11 @@ async fn create(
         role,
         disabled: false,
         password: password.map_err(SignInError::internal)?,
-        password_changed_ms: shared.registry.store().now_ms(),
+        password_changed_ms: context.registry.store().now_ms(),
     };
     audit.user = name.as_str().into();
     let (audit, identity) = (audit.with("role", role.as_str()), claims.identity());
-    let registry = &shared.registry;
+    let registry = &context.registry;
     match registry
         .add_user_with_identity(&user, &identity, &audit)
         .await
@@ -143,14 +146,14 @@ async fn create(
 }
 
 async fn change_role(
-    shared: &ApiContext,
+    context: &ApiContext,
     user: User,
     (version, kept_session): (Revision, Option<&str>),
     mut audit: AuditAction,
 ) -> Result<(), SignInError> {
     audit.user = user.username.as_str().into();
     let audit = audit.with("role", user.role.as_str());
-    match shared
+    match context
         .registry
         .save_user(&user, version, kept_session, &audit)
         .await

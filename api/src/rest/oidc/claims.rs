@@ -7,13 +7,13 @@ use super::{LoginFailure, SignInError, settings::OidcSettings};
 use crate::access::is_username;
 
 /// Tolerated clock skew, in seconds.
-const SKEW_S: u64 = 120;
+const MAX_SKEW_S: u64 = 120;
 
 /// Maximum length of a username, in characters.
-const NAME_MAX: usize = 64;
+const MAX_NAME_CHARS: usize = 64;
 
 /// Maximum length of a subject, in bytes. Source: OpenID Connect Core 1.0, section 2
-const SUBJECT_MAX: usize = 255;
+const MAX_SUBJECT_BYTES: usize = 255;
 
 /// Google attests an organization's domain only through the `hd` claim, since a personal account
 /// can have any address.
@@ -64,13 +64,13 @@ impl OidcClaims {
     pub(super) fn check(
         &self,
         issuer: &str,
-        client: &str,
+        client_id: &str,
         nonce: &str,
         now_s: u64,
     ) -> Result<(), SignInError> {
         let is_audience = match self.values.get("aud") {
-            Some(Value::Array(all)) => all.iter().any(|entry| entry == client),
-            Some(entry) => entry == client,
+            Some(Value::Array(audiences)) => audiences.iter().any(|entry| entry == client_id),
+            Some(entry) => entry == client_id,
             None => false,
         };
         let time = |name| {
@@ -80,15 +80,15 @@ impl OidcClaims {
         let subject = self.text("sub").unwrap_or_default();
         let message = if self.text("iss") != Some(issuer) {
             "the ID token was issued by a different provider"
-        } else if !is_audience || self.text("azp").is_some_and(|party| party != client) {
+        } else if !is_audience || self.text("azp").is_some_and(|party| party != client_id) {
             "the ID token was issued to a different client"
         } else if self.text("nonce") != Some(nonce) {
             "the ID token belongs to a different sign-in"
-        } else if time("exp").saturating_add(SKEW_S) < now_s {
+        } else if time("exp").saturating_add(MAX_SKEW_S) < now_s {
             "the ID token has expired; check the clocks of the node and the provider"
-        } else if time("nbf") > now_s + SKEW_S {
+        } else if time("nbf") > now_s + MAX_SKEW_S {
             "the ID token is not valid yet; check the clocks of the node and the provider"
-        } else if !(1..=SUBJECT_MAX).contains(&subject.len()) {
+        } else if !(1..=MAX_SUBJECT_BYTES).contains(&subject.len()) {
             "the ID token has no valid `sub` claim"
         } else {
             return Ok(());
@@ -155,7 +155,7 @@ impl OidcClaims {
     pub(super) fn group_role(&self, settings: &OidcSettings) -> GroupRole {
         let claim = settings.groups_claim.as_deref().unwrap_or("groups");
         let groups: Option<Vec<&str>> = match self.find(claim) {
-            Some(Value::Array(all)) => Some(all.iter().filter_map(Value::as_str).collect()),
+            Some(Value::Array(items)) => Some(items.iter().filter_map(Value::as_str).collect()),
             // A single group. Splitting it would turn `not admins` into `admins`.
             Some(Value::String(name)) => Some(vec![name]),
             _ => None,
@@ -166,9 +166,9 @@ impl OidcClaims {
             || (claim == "groups" && flag(&self.values, "hasgroups") == Some(true));
         let roles = groups.iter().flatten().filter_map(|group| {
             // Keycloak writes groups as paths.
-            let plain = group.strip_prefix('/').unwrap_or(group);
+            let unprefixed = group.strip_prefix('/').unwrap_or(group);
             let role = settings.roles.get(*group);
-            role.or_else(|| settings.roles.get(plain))
+            role.or_else(|| settings.roles.get(unprefixed))
         });
         GroupRole {
             highest: roles.max().copied(),
@@ -185,7 +185,7 @@ impl OidcClaims {
                 return None;
             }
             let lowercase = text.to_lowercase();
-            let chars = lowercase.chars().take(NAME_MAX).map(|c| match c {
+            let chars = lowercase.chars().take(MAX_NAME_CHARS).map(|c| match c {
                 'a'..='z' | '0'..='9' | '.' | '_' | '-' | '@' => c,
                 _ => '-',
             });
@@ -237,9 +237,9 @@ mod tests {
 
     #[test]
     fn accepts_only_current_token_for_this_sign_in() {
-        let good = json!({"iss": "i", "aud": ["x", "us"], "nonce": "n", "exp": 1_000, "sub": "s"});
+        let valid = json!({"iss": "i", "aud": ["x", "us"], "nonce": "n", "exp": 1_000, "sub": "s"});
         let check = |name: &str, value: Value| {
-            let mut changed = good.clone();
+            let mut changed = valid.clone();
             changed[name] = value;
             claims(changed).check("i", "us", "n", 1_050).is_ok()
         };
@@ -261,15 +261,19 @@ mod tests {
 
     #[test]
     fn parses_provider_specific_names_and_groups() {
-        let known = claims(json!({
+        let keycloak = claims(json!({
             "preferred_username": "Ann Lee", "realm_access": {"roles": ["/ops", "else", "chiefs"]},
         }));
-        let role = known.group_role(&settings());
+        let role = keycloak.group_role(&settings());
         assert_eq!(role.highest, Some(AccessRole::Administrator));
-        assert_eq!(known.username(None).as_deref(), Some("ann-lee"));
-        let unknown = claims(json!({"preferred_username": "王伟", "email": "Bob@Example.org"}));
-        assert!(!unknown.group_role(&settings()).is_complete);
-        assert_eq!(unknown.username(None).as_deref(), Some("bob@example.org"));
+        assert_eq!(keycloak.username(None).as_deref(), Some("ann-lee"));
+        let without_groups =
+            claims(json!({"preferred_username": "王伟", "email": "Bob@Example.org"}));
+        assert!(!without_groups.group_role(&settings()).is_complete);
+        assert_eq!(
+            without_groups.username(None).as_deref(),
+            Some("bob@example.org")
+        );
     }
 
     #[test]

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use super::{LoginFailure, SignInError, ring_backend};
 
 /// Maximum number of keys tried for one token (I9).
-const CANDIDATES_MAX: usize = 16;
+const MAX_CANDIDATE_KEYS: usize = 16;
 
 /// The provider's public keys. Each is parsed separately, so that an unknown key type does not
 /// invalidate the set.
@@ -35,7 +35,7 @@ pub(super) fn verify(token: &str, keys: &KeySet) -> Result<Map<String, Value>, S
         .filter(|key| may_have_signed(key, &header))
         .filter_map(|key| DecodingKey::from_jwk(&key).ok())
         .filter(|key| key.family() == header.alg.family())
-        .take(CANDIDATES_MAX);
+        .take(MAX_CANDIDATE_KEYS);
     let verified = candidates.find_map(|key| decode(token, &key, &validation).ok());
     verified.map(|token| token.claims).ok_or_else(|| {
         invalid("the ID token's signature matches none of the provider's published keys")
@@ -59,10 +59,10 @@ fn header(token: &str) -> Result<Header, SignInError> {
 
 fn may_have_signed(key: &Jwk, header: &Header) -> bool {
     let key = &key.common;
-    let is_named = header.kid.is_none() || key.key_id.is_none() || key.key_id == header.kid;
+    let key_id_matches = header.kid.is_none() || key.key_id.is_none() || key.key_id == header.kid;
     let mut usage = key.public_key_use.iter();
     let mut algorithm = key.key_algorithm.iter();
-    is_named
+    key_id_matches
         && usage.all(|usage| *usage == PublicKeyUse::Signature)
         && algorithm.all(|algorithm| json!(algorithm) == json!(header.alg))
 }

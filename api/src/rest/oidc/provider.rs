@@ -15,7 +15,7 @@ use super::{
 };
 
 /// Maximum size of a response, in bytes (I9).
-const RESPONSE_BYTES_MAX: usize = 1 << 20;
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// The provider's discovery document.
 #[derive(Deserialize)]
@@ -147,18 +147,25 @@ impl OidcProviderMetadata {
         let mut request = http.post(self.token_endpoint.clone());
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
         // Basic is the default. Source: OpenID Connect Discovery 1.0, section 3
-        let is_basic =
-            methods.is_none_or(|all| all.iter().any(|method| method == "client_secret_basic"));
+        let is_basic = methods.is_none_or(|supported| {
+            supported
+                .iter()
+                .any(|method| method == "client_secret_basic")
+        });
         let secret = settings.client_secret.as_deref();
         match secret.filter(|secret| !secret.is_empty()) {
             Some(secret) if is_basic => {
                 // Both parts are form-encoded first. Source: RFC 6749, section 2.3.1
-                let encoded = |text: &str| {
+                let form_encode = |text: &str| {
                     Serializer::new(String::new())
                         .append_key_only(text)
                         .finish()
                 };
-                let pair = format!("{}:{}", encoded(&settings.client_id), encoded(secret));
+                let pair = format!(
+                    "{}:{}",
+                    form_encode(&settings.client_id),
+                    form_encode(secret)
+                );
                 request = request.header(AUTHORIZATION, format!("Basic {}", STANDARD.encode(pair)));
             }
             secret => {
@@ -191,7 +198,7 @@ async fn fetch_json<T: DeserializeOwned>(
     let mut response = response.map_err(unreachable)?;
     let (status, mut body) = (response.status(), Vec::new());
     while let Some(chunk) = response.chunk().await.map_err(unreachable)? {
-        if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
+        if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
             return Err(failure("returned more than 1 MiB".to_owned()));
         }
         body.extend_from_slice(&chunk);
@@ -226,8 +233,8 @@ mod tests {
         assert_eq!(validate("userinfo_endpoint", Value::Null), Ok(()));
         assert!(validate("jwks_uri", Value::Null).is_err());
         for name in ["issuer", "token_endpoint", "jwks_uri", "userinfo_endpoint"] {
-            let plain = json!("http://id.example.org");
-            assert!(validate(name, plain).is_err(), "{name}");
+            let insecure_url = json!("http://id.example.org");
+            assert!(validate(name, insecure_url).is_err(), "{name}");
         }
     }
 }

@@ -4,7 +4,7 @@ use percent_encoding::percent_decode_str;
 use url::{Position, Url};
 
 /// Maximum length of the path, in bytes. It must fit in a cookie.
-const BYTES_MAX: usize = 2_000;
+const MAX_PATH_BYTES: usize = 2_000;
 
 /// Returns `to` as a browser would resolve it if it is a path on this origin, and `/` otherwise.
 pub(super) fn sanitize(to: &str) -> String {
@@ -19,7 +19,7 @@ fn resolve(to: &str) -> Option<String> {
     // Dot segments can hide a second slash, and a proxy may decode the path before it redirects.
     let decoded = percent_decode_str(url.path()).decode_utf8_lossy();
     let path = &url[Position::BeforePath..];
-    (is_plain_path(&decoded) && path.len() <= BYTES_MAX).then(|| path.to_owned())
+    (is_plain_path(&decoded) && path.len() <= MAX_PATH_BYTES).then(|| path.to_owned())
 }
 
 /// Browsers read `\` as `/` and drop tabs and line breaks. Source: WHATWG URL, basic URL parser
@@ -35,11 +35,11 @@ mod tests {
 
     #[test]
     fn i10_never_redirects_to_another_site() {
-        for inside in ["/", "/workflows/a?view=table#b", "/logs?q=a%5Cb&u=//c"] {
-            assert_eq!(sanitize(inside), inside);
+        for local_path in ["/", "/workflows/a?view=table#b", "/logs?q=a%5Cb&u=//c"] {
+            assert_eq!(sanitize(local_path), local_path);
         }
         assert_eq!(sanitize("/logs?q=ä b"), "/logs?q=%C3%A4%20b");
-        for outside in [
+        for unsafe_path in [
             "",
             "evil",
             "//evil",
@@ -59,9 +59,9 @@ mod tests {
             "/%2Fevil",
             "/%5cevil",
             "/%09/evil",
-            &"/a".repeat(BYTES_MAX),
+            &"/a".repeat(MAX_PATH_BYTES),
         ] {
-            assert_eq!(sanitize(outside), "/", "{outside:?}");
+            assert_eq!(sanitize(unsafe_path), "/", "{unsafe_path:?}");
         }
     }
 }

@@ -39,53 +39,53 @@ pub(super) struct PendingDatabase {
 }
 
 pub(super) async fn pending(
-    shared: Arc<ApiContext>,
+    context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let pending = shared.platform.cluster.pending_database();
+    let pending = context.platform.cluster.pending_database();
     Ok(ApiResponse::json(&PendingDatabase { pending }))
 }
 
 pub(super) async fn test(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (_, change) = audited_test(&shared, &call).await?;
+    let (_, change) = audited_test(&context, &request).await?;
     Ok(ApiResponse::json(&change))
 }
 
 pub(super) async fn save(
-    shared: Arc<ApiContext>,
-    call: ApiRequest,
+    context: Arc<ApiContext>,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (requested, change) = audited_test(&shared, &call).await?;
+    let (requested, change) = audited_test(&context, &request).await?;
     // Write the audit entry before making the change.
-    let audit = call
+    let audit = request
         .audit("database.update")
-        .with("before", json!(shared.platform.cluster.database()))
+        .with("before", json!(context.platform.cluster.database()))
         .with("after", json!(change.database));
-    let entry = audit.draft_of("node", &shared.platform.cluster.node().name);
-    shared.registry.record(entry).await?;
+    let entry = audit.draft_of("node", &context.platform.cluster.node().name);
+    context.registry.record(entry).await?;
     Ok(ApiResponse::json(
-        &shared.platform.cluster.save_database(&requested).await?,
+        &context.platform.cluster.save_database(&requested).await?,
     ))
 }
 
 async fn audited_test(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
 ) -> Result<(StoreConnectionSettings, DatabaseChange), HttpProblem> {
-    let DatabaseDraft { kind, conn } = call.body()?;
+    let DatabaseDraft { kind, conn } = request.body()?;
     let requested = StoreConnectionSettings { kind, conn };
-    let tested = shared.platform.cluster.test_database(&requested).await;
-    let audit = call.audit("database.test").with("ok", tested.is_ok());
+    let result = context.platform.cluster.test_database(&requested).await;
+    let audit = request.audit("database.test").with("ok", result.is_ok());
     // I10: a failing connection string may be malformed, in which case its password cannot be
     // reliably masked.
-    let audit = match &tested {
+    let audit = match &result {
         Ok(change) => audit.with("database", json!(change.database)),
         Err(error) => audit.with("error", error.message.as_str()),
     };
-    let entry = audit.draft_of("node", &shared.platform.cluster.node().name);
-    shared.registry.record(entry).await?;
-    Ok((requested, tested?))
+    let entry = audit.draft_of("node", &context.platform.cluster.node().name);
+    context.registry.record(entry).await?;
+    Ok((requested, result?))
 }

@@ -88,10 +88,14 @@ mod tests {
         let schema = json!({"properties": {"port": {"type": "integer", "default": 5432}}});
         let destination = |config: Value| SecretDestination::from_config(&config, Some(&schema));
         let saved = destination(json!({"host": "a", "tls": {"ca_file": "ca"}, "table": "x"}));
-        let same = json!({"host": "a", "port": "5432", "tls": {"ca_file": "ca", "key_file": null}});
-        assert_eq!(destination(same).changed_key(&saved, "/password"), None);
-        let plain = destination(json!({"host": "a"}));
-        assert_eq!(plain.changed_key(&saved, "/password").unwrap(), "tls");
-        assert_eq!(plain.changed_key(&saved, "/proxy/password"), None);
+        let equivalent =
+            json!({"host": "a", "port": "5432", "tls": {"ca_file": "ca", "key_file": null}});
+        assert_eq!(
+            destination(equivalent).changed_key(&saved, "/password"),
+            None
+        );
+        let without_tls = destination(json!({"host": "a"}));
+        assert_eq!(without_tls.changed_key(&saved, "/password").unwrap(), "tls");
+        assert_eq!(without_tls.changed_key(&saved, "/proxy/password"), None);
     }
 }

@@ -52,16 +52,16 @@ pub(super) fn check(
     requested: &Value,
 ) -> Result<(), HttpProblem> {
     let bindings = BINDINGS.iter().filter(|binding| binding.setting == setting);
-    let problems = bindings.filter_map(|binding| {
+    let errors = bindings.filter_map(|binding| {
         let secret = binding.secret;
-        let is_kept =
+        let keeps_secret =
             requested[secret].get("$secret").is_some() && normalized(&before[secret]).is_some();
         let is_sent = binding
             .enabled_by
             .is_none_or(|key| normalized(&after[key]).is_some());
         let mut keys = binding.destination.iter().copied();
         let changed = keys.find(|key| normalized(&before[*key]) != normalized(&after[*key]))?;
-        (is_kept && is_sent).then(|| DocumentDiagnostic {
+        (keeps_secret && is_sent).then(|| DocumentDiagnostic {
             pointer: format!("/value/{secret}"),
             message: format!(
                 "`{changed}` has changed, so enter `{secret}` again: a stored secret is sent only to the address it was saved for"
@@ -69,11 +69,11 @@ pub(super) fn check(
             warning: false,
         })
     });
-    let problems: Vec<_> = problems.collect();
-    if problems.is_empty() {
+    let errors: Vec<_> = errors.collect();
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(invalid(problems))
+        Err(invalid(errors))
     }
 }
 

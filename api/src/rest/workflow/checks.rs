@@ -15,42 +15,42 @@ use crate::{
 
 /// Returns all errors and warnings for a workflow document, with pointers into it.
 pub(super) async fn findings(
-    shared: &ApiContext,
+    context: &ApiContext,
     document: &Map<String, Value>,
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
-    let bundle = shared.registry.bundle_of(document).await?;
-    let mut problems = dangling_references(document, &bundle);
+    let bundle = context.registry.bundle_of(document).await?;
+    let mut diagnostics = dangling_references(document, &bundle);
     // Dangling references have already been reported, so skip the validator's duplicates.
-    let has_dangling = !problems.is_empty();
-    for problem in shared.platform.workflows.validate(&bundle) {
-        match problem.pointer.strip_prefix("/workflow") {
+    let has_dangling = !diagnostics.is_empty();
+    for diagnostic in context.platform.workflows.validate(&bundle) {
+        match diagnostic.pointer.strip_prefix("/workflow") {
             Some(pointer)
                 if has_dangling
                     && (pointer.ends_with("/ref_id") || pointer.ends_with("/config/source")) => {}
-            Some(pointer) => problems.push(DocumentDiagnostic {
+            Some(pointer) => diagnostics.push(DocumentDiagnostic {
                 pointer: pointer.to_owned(),
-                ..problem
+                ..diagnostic
             }),
-            None => problems.push(DocumentDiagnostic {
+            None => diagnostics.push(DocumentDiagnostic {
                 pointer: String::new(),
                 message: format!(
                     "{}: {}",
-                    describe_part(&bundle, &problem.pointer),
-                    problem.message
+                    describe_connection(&bundle, &diagnostic.pointer),
+                    diagnostic.message
                 ),
-                ..problem
+                ..diagnostic
             }),
         }
     }
-    Ok(problems)
+    Ok(diagnostics)
 }
 
 /// Names the source or sink of a bundle that a pointer refers to.
-fn describe_part(bundle: &Value, pointer: &str) -> String {
-    let mut parts = pointer.split('/').skip(1);
+fn describe_connection(bundle: &Value, pointer: &str) -> String {
+    let mut segments = pointer.split('/').skip(1);
     let (list, index) = (
-        parts.next().unwrap_or_default(),
-        parts.next().unwrap_or_default(),
+        segments.next().unwrap_or_default(),
+        segments.next().unwrap_or_default(),
     );
     let id = bundle
         .pointer(&format!("/{list}/{index}/id"))
@@ -64,96 +64,97 @@ fn describe_part(bundle: &Value, pointer: &str) -> String {
 /// Finds references to sources and sinks that do not exist.
 fn dangling_references(document: &Map<String, Value>, bundle: &Value) -> Vec<DocumentDiagnostic> {
     let exists = |list: &str, id: &str| {
-        let all = bundle.get(list).and_then(Value::as_array);
-        all.into_iter()
+        let items = bundle.get(list).and_then(Value::as_array);
+        items
+            .into_iter()
             .flatten()
             .any(|item| item.get("id").and_then(Value::as_str) == Some(id))
     };
-    let problem = |pointer: String, list: &str, id: &str| DocumentDiagnostic {
+    let missing = |pointer: String, list: &str, id: &str| DocumentDiagnostic {
         pointer,
         message: format!("there is no {} `{id}`", list.trim_end_matches('s')),
         warning: false,
     };
-    let mut problems = Vec::new();
-    let nodes = document.get("nodes").and_then(Value::as_array);
-    for (at, node) in nodes.into_iter().flatten().enumerate() {
-        let list = match node.get("type").and_then(Value::as_str) {
+    let mut diagnostics = Vec::new();
+    let steps = document.get("nodes").and_then(Value::as_array);
+    for (index, step) in steps.into_iter().flatten().enumerate() {
+        let list = match step.get("type").and_then(Value::as_str) {
             Some("source") => "sources",
             Some("sink") => "sinks",
             _ => continue,
         };
-        if let Some(id) = node.get("ref_id").and_then(Value::as_str)
+        if let Some(id) = step.get("ref_id").and_then(Value::as_str)
             && !exists(list, id)
         {
-            problems.push(problem(format!("/nodes/{at}/ref_id"), list, id));
+            diagnostics.push(missing(format!("/nodes/{index}/ref_id"), list, id));
         }
     }
     let referenced_sources = lookup_sources(document).filter(|(_, id)| !exists("sources", id));
-    problems.extend(referenced_sources.map(|(at, id)| {
-        let pointer = format!("/nodes/{at}/config/source");
-        problem(pointer, "sources", id)
+    diagnostics.extend(referenced_sources.map(|(index, id)| {
+        let pointer = format!("/nodes/{index}/config/source");
+        missing(pointer, "sources", id)
     }));
     let referenced_sinks = auxiliary_sinks(document).filter(|(_, id)| !exists("sinks", id));
-    problems.extend(referenced_sinks.map(|(keys, id)| {
+    diagnostics.extend(referenced_sinks.map(|(keys, id)| {
         let pointer = keys
             .iter()
-            .fold(String::new(), |at, key| join_pointer(&at, key));
-        problem(pointer, "sinks", id)
+            .fold(String::new(), |index, key| join_pointer(&index, key));
+        missing(pointer, "sinks", id)
     }));
-    problems
+    diagnostics
 }
 
 /// Validates a stored workflow. Unknown step keys, which an earlier release may have stored, are
 /// only warnings so that the workflow can still start.
 pub(super) async fn stored_findings(
-    shared: &ApiContext,
+    context: &ApiContext,
     document: &Map<String, Value>,
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
-    let mut problems = findings(shared, document).await?;
-    for problem in &mut problems {
-        problem.warning |=
-            problem.pointer.starts_with("/nodes/") && problem.message.starts_with("unknown key `");
+    let mut diagnostics = findings(context, document).await?;
+    for diagnostic in &mut diagnostics {
+        diagnostic.warning |= diagnostic.pointer.starts_with("/nodes/")
+            && diagnostic.message.starts_with("unknown key `");
     }
-    Ok(problems)
+    Ok(diagnostics)
 }
 
 /// Rejects a document that is invalid or that the caller may not save. Hold the returned claim
 /// until the document is saved.
 pub(super) async fn validate_and_claim(
-    shared: &ApiContext,
-    call: &ApiRequest,
+    context: &ApiContext,
+    request: &ApiRequest,
     document: &Map<String, Value>,
 ) -> Result<EndpointClaim, HttpProblem> {
-    resources::authorize_workflow(shared, call, document, "").await?;
-    reject_errors(findings(shared, document).await?)?;
-    claim_endpoints(shared, document).await
+    resources::authorize_workflow(context, request, document, "").await?;
+    reject_errors(findings(context, document).await?)?;
+    claim_endpoints(context, document).await
 }
 
 pub(super) fn reject_errors(findings: Vec<DocumentDiagnostic>) -> Result<(), HttpProblem> {
-    let problems = errors_only(findings);
-    if problems.is_empty() {
+    let errors = errors_only(findings);
+    if errors.is_empty() {
         Ok(())
     } else {
-        Err(invalid(problems))
+        Err(invalid(errors))
     }
 }
 
 pub(super) async fn claim_endpoints(
-    shared: &ApiContext,
+    context: &ApiContext,
     document: &Map<String, Value>,
 ) -> Result<EndpointClaim, HttpProblem> {
-    let bundle = shared.registry.bundle_of(document).await?;
+    let bundle = context.registry.bundle_of(document).await?;
     let relocate = |pointer: &str| endpoints::step_pointer(&bundle, pointer);
-    endpoints::claim(shared, &bundle, relocate).await
+    endpoints::claim(context, &bundle, relocate).await
 }
 
 /// Lists the workflow's endpoints that belong to other workflows.
 pub(super) async fn endpoint_conflicts(
-    shared: &ApiContext,
+    context: &ApiContext,
     document: &Map<String, Value>,
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
-    let bundle = shared.registry.bundle_of(document).await?;
-    let mut conflicts = endpoints::conflicts(shared, &bundle).await;
+    let bundle = context.registry.bundle_of(document).await?;
+    let mut conflicts = endpoints::conflicts(context, &bundle).await;
     for conflict in &mut conflicts {
         conflict.pointer = endpoints::step_pointer(&bundle, &conflict.pointer);
     }

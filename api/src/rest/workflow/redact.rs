@@ -34,14 +34,14 @@ pub(crate) trait Redact {
 }
 
 /// Returns whether the caller may see the contents of messages.
-pub(crate) fn may_see_payloads(call: &ApiRequest) -> bool {
-    let caller = call.caller.as_ref();
+pub(crate) fn may_see_payloads(request: &ApiRequest) -> bool {
+    let caller = request.caller.as_ref();
     caller.is_some_and(|caller| caller.role >= AccessRole::Editor)
 }
 
 /// Redacts a response unless the caller may see message contents.
-pub(crate) fn redact_for_caller<T: Redact>(call: &ApiRequest, mut response: T) -> T {
-    if !may_see_payloads(call) {
+pub(crate) fn redact_for_caller<T: Redact>(request: &ApiRequest, mut response: T) -> T {
+    if !may_see_payloads(request) {
         response.redact();
     }
     response
@@ -88,8 +88,8 @@ impl Redact for ExtendedWorkflowStatus {
                 summarize(&mut outage.blocked);
             }
         }
-        for node in &mut self.nodes {
-            if let Some(error) = &mut node.last_error {
+        for step in &mut self.nodes {
+            if let Some(error) = &mut step.last_error {
                 summarize(&mut error.message);
             }
         }
@@ -234,13 +234,13 @@ mod tests {
         assert_eq!(redacted::<Alert>(alert)["text"], summary);
         let line = |alert: &str, text: &str| json!({"what": "begun", "alert": alert, "text": text, "path": "/workflows/w"});
         let lag = "workflow `w` is 5 min behind";
-        let notice = redacted::<AlertNotification>(json!({
+        let notification = redacted::<AlertNotification>(json!({
             "id": "1", "at_ms": 1, "left_out": 0,
             "lines": [line("workflow_stalled.w", text), line("lag.w", lag), line("newer.w", text)],
             "deliveries": [{"channel": "webhook", "state": "waits", "attempts": 1, "error": text}],
         }));
-        assert_eq!(notice["lines"][0]["text"], summary);
-        assert_eq!(notice["lines"][1]["text"], lag);
+        assert_eq!(notification["lines"][0]["text"], summary);
+        assert_eq!(notification["lines"][1]["text"], lag);
     }
 
     #[test]

@@ -23,7 +23,7 @@ use crate::{http::transport::ClientTransport, server::worker::CallDirection};
 /// A single timer per connection checks it periodically. Resetting a timer on every request, as
 /// hyper does, would cost more than all the other work for a small request.
 pub(super) struct ConnectionActivity {
-    opened: Instant,
+    opened_at: Instant,
     /// Either [`BUSY`], or the milliseconds since `opened` shifted left by one, with the low bit
     /// set while a request head is arriving.
     state: AtomicU64,
@@ -41,20 +41,24 @@ impl ConnectionActivity {
     /// Creates the state for a new connection that is waiting for its first request.
     pub(super) fn new() -> Self {
         Self {
-            opened: Instant::now(),
+            opened_at: Instant::now(),
             state: AtomicU64::new(1),
             worker: OnceLock::new(),
         }
     }
 
-    /// Returns when the connection times out if there is no further activity. `head` is the time
-    /// allowed to receive a request head, and `idle` the time allowed between requests.
-    pub(super) fn deadline(&self, head: Duration, idle: Duration) -> Instant {
+    /// Returns when the connection times out if there is no further activity, given the time
+    /// allowed to receive a request head and the time allowed between requests.
+    pub(super) fn deadline(&self, head_timeout: Duration, idle_timeout: Duration) -> Instant {
         match self.state.load(Ordering::Relaxed) {
-            BUSY => Instant::now() + head,
+            BUSY => Instant::now() + head_timeout,
             state => {
-                let timeout = if state & 1 == 1 { head } else { idle };
-                self.opened + Duration::from_millis(state >> 1) + timeout
+                let timeout = if state & 1 == 1 {
+                    head_timeout
+                } else {
+                    idle_timeout
+                };
+                self.opened_at + Duration::from_millis(state >> 1) + timeout
             }
         }
     }
@@ -65,7 +69,7 @@ impl ConnectionActivity {
     }
 
     fn elapsed_ms(&self) -> u64 {
-        self.opened.elapsed().as_millis() as u64
+        self.opened_at.elapsed().as_millis() as u64
     }
 
     /// Records incoming bytes. On an idle connection, they start the next request head.
@@ -98,12 +102,12 @@ impl AsyncRead for ActivityTrackingStream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let read = ready!(Pin::new(&mut self.stream).poll_read(cx, buffer));
-        if buffer.filled().len() > before {
+        let filled_before = buffer.filled().len();
+        let result = ready!(Pin::new(&mut self.stream).poll_read(cx, buffer));
+        if buffer.filled().len() > filled_before {
             self.activity.record_read();
         }
-        Poll::Ready(read)
+        Poll::Ready(result)
     }
 }
 
@@ -148,7 +152,7 @@ mod tests {
     fn idle_timeout_is_separate_from_head_timeout() {
         let activity = Arc::new(ConnectionActivity::new());
         let state = || activity.state.load(Ordering::Relaxed);
-        let time_to_deadline = || activity.deadline(HEAD, IDLE) - activity.opened;
+        let time_to_deadline = || activity.deadline(HEAD, IDLE) - activity.opened_at;
         assert_eq!(
             time_to_deadline(),
             HEAD,

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::CallDirection;
 
 /// Maximum size of a response body.
-const RESPONSE_BYTES_MAX: usize = 16 << 10;
+const MAX_RESPONSE_BYTES: usize = 16 << 10;
 
 /// Requests a protocol upgrade over a stream connected to the platform's HTTP port and returns the
 /// upgraded stream.
@@ -73,22 +73,22 @@ async fn exchange<T>(
     handle_response: impl AsyncFnOnce(Response<Incoming>) -> io::Result<T>,
 ) -> io::Result<T> {
     let request = request.body(Body::empty()).map_err(io::Error::other)?;
-    let opened = http1::handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = opened.map_err(io::Error::other)?;
-    let exchanged = async {
+    let handshake = http1::handshake(TokioIo::new(stream)).await;
+    let (mut sender, connection) = handshake.map_err(io::Error::other)?;
+    let exchange = async {
         let response = sender.send_request(request).await;
         handle_response(response.map_err(io::Error::other)?).await
     };
-    let (mut exchanged, mut connection) = (pin!(exchanged), pin!(connection.with_upgrades()));
+    let (mut exchange, mut connection) = (pin!(exchange), pin!(connection.with_upgrades()));
     tokio::select! {
-        done = &mut exchanged => done,
+        result = &mut exchange => result,
         // The connection has finished, but the data it received can still be read.
-        _ = &mut connection => exchanged.await,
+        _ = &mut connection => exchange.await,
     }
 }
 
 async fn read_body(response: Response<Incoming>) -> io::Result<Vec<u8>> {
-    let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect();
+    let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect();
     let body = body.await.map_err(io::Error::other)?;
     Ok(body.to_bytes().into())
 }

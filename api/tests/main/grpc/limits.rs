@@ -90,8 +90,8 @@ async fn closes_idle_connection() {
     intake.gate.add_permits(1);
     publish(&channel, request_to("orders")).await.unwrap();
     let timeout = Duration::from_mins(1);
-    let ended = tokio::time::timeout(timeout, connection).await.unwrap();
-    ended.unwrap().unwrap();
+    let result = tokio::time::timeout(timeout, connection).await.unwrap();
+    result.unwrap().unwrap();
 }
 
 #[tokio::test]
@@ -102,10 +102,10 @@ async fn closes_connection_that_never_sends_data() {
     let mut stream = tokio::net::TcpStream::connect(server.grpc.unwrap())
         .await
         .unwrap();
-    let mut sent = Vec::new();
+    let mut received = Vec::new();
     let timeout = Duration::from_mins(1);
-    let end = tokio::time::timeout(timeout, stream.read_to_end(&mut sent));
-    end.await.unwrap().unwrap();
+    let read = tokio::time::timeout(timeout, stream.read_to_end(&mut received));
+    read.await.unwrap().unwrap();
 }
 
 #[tokio::test]
@@ -144,8 +144,8 @@ async fn shutdown_aborts_call_after_stop_timeout() {
 async fn rejects_invalid_grpc_requests() {
     let server = run(mock_node([])).await;
     let (mut channel, _connection) = connect(server.grpc.unwrap()).await;
-    let plain = Request::post(PUBLISH).body(Body::empty()).unwrap();
-    let response = channel.call(plain).await.unwrap();
+    let non_grpc = Request::post(PUBLISH).body(Body::empty()).unwrap();
+    let response = channel.call(non_grpc).await.unwrap();
     assert_eq!(response.status(), StatusCode::UNSUPPORTED_MEDIA_TYPE);
     for (path, timeout, code) in [
         ("http://hermod.test/other.Service/Call", "1S", "12"),

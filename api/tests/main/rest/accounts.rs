@@ -20,9 +20,12 @@ async fn session_authenticates_until_logout() {
     let capabilities = me["capabilities"].as_array().unwrap();
     assert!(capabilities.contains(&json!("createUser")));
     assert_eq!(api.send(&ann, "POST", "/api/logout", "").await.status, 204);
-    let after = api.get(&ann, "/api/me").await;
-    assert_eq!((after.status, after.code()), (401, "HMD-0133".to_owned()));
-    assert_eq!(after.header("www-authenticate"), Some("Bearer"));
+    let after_logout = api.get(&ann, "/api/me").await;
+    assert_eq!(
+        (after_logout.status, after_logout.code()),
+        (401, "HMD-0133".to_owned())
+    );
+    assert_eq!(after_logout.header("www-authenticate"), Some("Bearer"));
 }
 
 #[tokio::test]
@@ -58,11 +61,11 @@ async fn sessions_expire_on_idle_and_absolute_timeouts() {
         .id
         .clone();
     let hash = key.split_once('/').unwrap().1.to_owned();
-    let check = async |created: u64, seen: u64, status: u16| {
+    let check = async |age_hours: u64, idle_hours: u64, status: u16| {
         let (version, old) = api.registry.session("ann", &hash).await.unwrap().unwrap();
         let session = UserSession {
-            created_ms: now - created * hour,
-            seen_ms: now - seen * hour,
+            created_ms: now - age_hours * hour,
+            seen_ms: now - idle_hours * hour,
             ..old
         };
         let registry = &api.registry;
@@ -84,28 +87,33 @@ async fn sessions_expire_on_idle_and_absolute_timeouts() {
 #[tokio::test]
 async fn logout_everywhere_revokes_all_sessions() {
     let (api, ann) = TestApi::start_with_admin().await;
-    let other = api.log_in("ann").await;
+    let other_session = api.log_in("ann").await;
     let response = api.send(&ann, "POST", "/api/logout-everywhere", "").await;
     assert_eq!(response.status, 204);
-    assert_eq!(api.get(&other, "/api/me").await.status, 401);
+    assert_eq!(api.get(&other_session, "/api/me").await.status, 401);
 }
 
 #[tokio::test]
 async fn password_change_revokes_other_sessions() {
     let (api, ann) = TestApi::start_with_admin().await;
-    let other = api.log_in("ann").await;
-    let wrong = json!({"current": "not this one", "new": "another long password"});
-    let response = api.put(&ann, "/api/me/password", &wrong).await;
+    let other_session = api.log_in("ann").await;
+    let wrong_current = json!({"current": "not this one", "new": "another long password"});
+    let response = api.put(&ann, "/api/me/password", &wrong_current).await;
     assert_eq!(response.json()["errors"][0]["pointer"], "/current");
-    let right = json!({"current": PASSWORD, "new": "another long password"});
-    assert_eq!(api.put(&ann, "/api/me/password", &right).await.status, 204);
+    let valid_change = json!({"current": PASSWORD, "new": "another long password"});
+    assert_eq!(
+        api.put(&ann, "/api/me/password", &valid_change)
+            .await
+            .status,
+        204
+    );
     assert_eq!(api.get(&ann, "/api/me").await.status, 200);
-    assert_eq!(api.get(&other, "/api/me").await.status, 401);
+    assert_eq!(api.get(&other_session, "/api/me").await.status, 401);
     let login = json!({"username": "ann", "password": PASSWORD});
-    let old = api
+    let old_password_login = api
         .post(&TestCaller::anonymous(), "/api/login", &login)
         .await;
-    assert_eq!(old.status, 401);
+    assert_eq!(old_password_login.status, 401);
 }
 
 #[tokio::test]
@@ -184,8 +192,8 @@ async fn creates_updates_and_deletes_users() {
 #[tokio::test]
 async fn last_administrator_cannot_be_demoted_disabled_or_deleted() {
     let (api, ann) = TestApi::start_with_admin().await;
-    let read = api.get(&ann, "/api/users/ann").await;
-    let caller = ann.if_match(&read);
+    let fetched = api.get(&ann, "/api/users/ann").await;
+    let caller = ann.if_match(&fetched);
     let demoted = api
         .put(&caller, "/api/users/ann", &json!({"role": "Editor"}))
         .await;
@@ -210,9 +218,11 @@ async fn last_administrator_cannot_be_demoted_disabled_or_deleted() {
 async fn password_reset_revokes_all_sessions() {
     let (api, ann) = TestApi::start_with_admin().await;
     let bob = api.add_and_log_in("bob", AccessRole::Viewer).await;
-    let new = json!({"new": "another long password"});
+    let reset = json!({"new": "another long password"});
     assert_eq!(
-        api.put(&ann, "/api/users/bob/password", &new).await.status,
+        api.put(&ann, "/api/users/bob/password", &reset)
+            .await
+            .status,
         204
     );
     assert_eq!(api.get(&bob, "/api/me").await.status, 401);
@@ -309,11 +319,13 @@ async fn token_scopes_are_validated_and_listed() {
 async fn revoking_one_session_leaves_others_valid() {
     let (api, ann) = TestApi::start_with_admin().await;
     let bob = api.add_and_log_in("bob", AccessRole::Viewer).await;
-    let theirs = api.get(&bob, "/api/sessions").await.json();
-    let theirs = theirs["data"].as_array().unwrap();
-    assert!(theirs.iter().all(|session| session["user"] == "bob"));
-    let own = theirs.iter().find(|session| session["current"] == true);
-    let path = format!("/api/sessions/{}", own.unwrap()["id"].as_str().unwrap());
+    let bob_sessions = api.get(&bob, "/api/sessions").await.json();
+    let bob_sessions = bob_sessions["data"].as_array().unwrap();
+    assert!(bob_sessions.iter().all(|session| session["user"] == "bob"));
+    let current = bob_sessions
+        .iter()
+        .find(|session| session["current"] == true);
+    let path = format!("/api/sessions/{}", current.unwrap()["id"].as_str().unwrap());
     let eve = api.add_and_log_in("eve", AccessRole::Editor).await;
     assert_eq!(api.send(&eve, "DELETE", &path, "").await.status, 404);
     assert_eq!(api.get(&bob, "/api/me").await.status, 200);

@@ -20,9 +20,9 @@ async fn creates_reads_updates_and_deletes_connectors() {
     assert_eq!(created.json()["later"].to_string(), "9007199254740993");
     assert_eq!(api.post(&ann, "/api/sinks", &body).await.status, 409);
 
-    let without = api.put(&ann, "/api/sinks/s", &body).await;
+    let without_etag = api.put(&ann, "/api/sinks/s", &body).await;
     assert_eq!(
-        (without.status, without.code()),
+        (without_etag.status, without_etag.code()),
         (428, "HMD-0123".to_owned())
     );
     let changed = api
@@ -71,7 +71,7 @@ async fn lists_support_pagination_and_search() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|s| s["id"].clone())
+        .map(|source| source["id"].clone())
         .collect();
     assert_eq!(
         (ids, &page["total"]),
@@ -85,18 +85,20 @@ async fn lists_support_pagination_and_search() {
         (even["data"].as_array().unwrap().len(), &even["total"]),
         (2, &json!(4))
     );
-    for wrong in [
+    for invalid_query in [
         "page=0",
         "limit=201",
         "limit=x",
         "limit=1&limit=2",
         "sort=name",
     ] {
-        let response = api.get(&ann, &format!("/api/sources?{wrong}")).await;
+        let response = api
+            .get(&ann, &format!("/api/sources?{invalid_query}"))
+            .await;
         assert_eq!(
             (response.status, response.code()),
             (400, "HMD-0105".to_owned()),
-            "{wrong}"
+            "{invalid_query}"
         );
     }
 }
@@ -121,9 +123,11 @@ async fn i10_secrets_are_encrypted_and_never_returned() {
         .put(&ann.if_match(&created), "/api/sinks/s", &created.json())
         .await;
     assert_eq!(echoed.status, 200, "{}", echoed.json());
-    let part = json!({"type": "http", "config": {"url": "u", "headers": {}}});
-    let part = api.put(&ann.if_match(&echoed), "/api/sinks/s", &part).await;
-    assert_eq!(part.status, 200, "{}", part.json());
+    let partial = json!({"type": "http", "config": {"url": "u", "headers": {}}});
+    let partial = api
+        .put(&ann.if_match(&echoed), "/api/sinks/s", &partial)
+        .await;
+    assert_eq!(partial.status, 200, "{}", partial.json());
     assert_eq!(
         api.send(&ann, "POST", "/api/sinks/s/test", "").await.status,
         200
@@ -131,14 +135,16 @@ async fn i10_secrets_are_encrypted_and_never_returned() {
     let tested = api.platform.tested.lock().unwrap().pop().unwrap();
     assert_eq!(
         tested["config"]["token"], SECRET,
-        "a probe gets it decrypted"
+        "the connection test receives the decrypted secret"
     );
     assert_eq!(tested["config"]["headers"]["x-key"], SECRET);
     let null = json!({"type": "http", "config": {"url": "u", "token": null, "headers": {}}});
-    let null = api.put(&ann.if_match(&part), "/api/sinks/s", &null).await;
+    let null = api
+        .put(&ann.if_match(&partial), "/api/sinks/s", &null)
+        .await;
     assert!(
         null.json()["config"].get("token").is_none(),
-        "null removes it"
+        "`null` removes the secret"
     );
 
     // The secret appears in neither the store, the audit log nor any response.
@@ -195,17 +201,21 @@ async fn i10_secret_in_array_does_not_move_to_another_element() {
     let body = json!({"id": "s", "type": "http", "config": {"hosts": hosts}});
     let created = api.post(&ann, "/api/sinks", &body).await;
     let mut echoed = created.json();
-    let same = api
+    let unchanged = api
         .put(&ann.if_match(&created), "/api/sinks/s", &echoed)
         .await;
-    assert_eq!(same.status, 200, "{}", same.json());
+    assert_eq!(unchanged.status, 200, "{}", unchanged.json());
     echoed["config"]["hosts"].as_array_mut().unwrap().swap(0, 1);
-    let reordered = api.put(&ann.if_match(&same), "/api/sinks/s", &echoed).await;
+    let reordered = api
+        .put(&ann.if_match(&unchanged), "/api/sinks/s", &echoed)
+        .await;
     assert_eq!(reordered.status, 422);
     let errors = reordered.json()["errors"].as_array().unwrap().len();
     assert_eq!(errors, 2, "both must be entered again");
     let absent = json!({"type": "http", "config": {"hosts": [{"name": "b"}, {"name": "a"}]}});
-    let absent = api.put(&ann.if_match(&same), "/api/sinks/s", &absent).await;
+    let absent = api
+        .put(&ann.if_match(&unchanged), "/api/sinks/s", &absent)
+        .await;
     assert_eq!(absent.status, 200);
     assert!(absent.json()["config"]["hosts"][0].get("key").is_none());
 }
@@ -337,10 +347,13 @@ async fn rejects_invalid_and_reserved_ids() {
 async fn lists_connectors_with_their_schemas() {
     let (api, _) = TestApi::start_with_admin().await;
     let eve = api.add_and_log_in("eve", AccessRole::Viewer).await;
-    let all = api.get(&eve, "/api/connectors").await.json();
-    assert_eq!(all["data"].as_array().unwrap().len(), 2);
-    let one = api.get(&eve, "/api/connectors/sink/http").await.json();
-    assert_eq!(one["schema"]["properties"]["token"]["writeOnly"], true);
+    let connectors = api.get(&eve, "/api/connectors").await.json();
+    assert_eq!(connectors["data"].as_array().unwrap().len(), 2);
+    let connector = api.get(&eve, "/api/connectors/sink/http").await.json();
+    assert_eq!(
+        connector["schema"]["properties"]["token"]["writeOnly"],
+        true
+    );
     assert_eq!(
         api.get(&eve, "/api/connectors/source/http").await.status,
         404

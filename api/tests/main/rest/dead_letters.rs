@@ -18,12 +18,12 @@ async fn replays_one_dead_letter_with_exact_replacement_payload() {
         json!({"message": {"payload": "{\"n\": 9007199254740993.10}"}}),
         json!({"message": {"payload": "/w==", "encoding": "base64"}}),
     ] {
-        let done = api.post(&ann, &path, &body).await;
-        assert_eq!(done.status, 204, "{body}");
+        let outcome = api.post(&ann, &path, &body).await;
+        assert_eq!(outcome.status, 204, "{body}");
     }
-    let done = api.platform.calls.lock().unwrap().clone();
+    let outcome = api.platform.calls.lock().unwrap().clone();
     assert_eq!(
-        done,
+        outcome,
         [
             "replay w n1 2 None",
             r#"replay w n1 2 Some(b"{\"n\": 9007199254740993.10}")"#,
@@ -61,12 +61,12 @@ async fn groups_are_redacted_for_viewers_and_list_unresponsive_nodes() {
     let detailed = api.get(&ann, &format!("{PATH}/groups")).await.json();
     assert_eq!(detailed["groups"][0]["reason"], "row # is refused");
     assert_eq!(groups["nodes"][1], json!({"node": "n2", "answered": false}));
-    let all = api.get(&eve, "/api/dead-letters/groups").await.json();
-    assert_eq!(all["groups"][0]["workflow"], "any");
-    let none = api
+    let all_groups = api.get(&eve, "/api/dead-letters/groups").await.json();
+    assert_eq!(all_groups["groups"][0]["workflow"], "any");
+    let unknown_workflow = api
         .get(&eve, "/api/workflows/none/dead-letters/groups")
         .await;
-    assert_eq!(none.status, 404);
+    assert_eq!(unknown_workflow.status, 404);
 }
 
 #[tokio::test]

@@ -34,15 +34,19 @@ async fn drafts_are_per_user_and_list_other_authors() {
     assert_eq!(others["data"][0]["user"], "ann");
     assert_eq!(others["data"][0]["base_version"], 1);
     let others = api.get(&ann, "/api/workflows/w/drafts").await.json();
-    assert_eq!(others["data"], json!([]), "other users see no drafts");
+    assert_eq!(
+        others["data"],
+        json!([]),
+        "the caller's own draft is not listed"
+    );
 
     api.put(&bob, PATH, &json!({"document": {"mine": true}}))
         .await;
-    let own = api.get(&ann, PATH).await.json();
-    assert_eq!(own["document"], sample_draft()["document"]);
-    let all = api.get(&bob, "/api/drafts").await.json();
-    assert_eq!(all["data"][0]["workflow"], "w");
-    assert_eq!(all["data"].as_array().unwrap().len(), 1);
+    let ann_draft = api.get(&ann, PATH).await.json();
+    assert_eq!(ann_draft["document"], sample_draft()["document"]);
+    let bob_drafts = api.get(&bob, "/api/drafts").await.json();
+    assert_eq!(bob_drafts["data"][0]["workflow"], "w");
+    assert_eq!(bob_drafts["data"].as_array().unwrap().len(), 1);
     assert_eq!(api.send(&bob, "DELETE", PATH, "").await.status, 204);
     assert_eq!(api.send(&bob, "DELETE", PATH, "").await.status, 204);
     assert!(!has_draft(&api, &bob).await);
@@ -98,14 +102,17 @@ async fn i9_draft_count_and_size_are_limited() {
         let path = format!("/api/workflows/w{index}/draft");
         assert_eq!(api.put(&ann, &path, &sample_draft()).await.status, 200);
     }
-    let more = api
+    let over_limit = api
         .put(&ann, "/api/workflows/more/draft", &sample_draft())
         .await;
-    assert_eq!((more.status, more.code()), (409, "HMD-0122".to_owned()));
-    let again = api
+    assert_eq!(
+        (over_limit.status, over_limit.code()),
+        (409, "HMD-0122".to_owned())
+    );
+    let updated = api
         .put(&ann, "/api/workflows/w0/draft", &sample_draft())
         .await;
-    assert_eq!(again.status, 200, "an existing draft can be updated");
+    assert_eq!(updated.status, 200, "an existing draft can be updated");
     let large = json!({"document": {"text": "x".repeat(1 << 20)}});
     let large = api.put(&ann, "/api/workflows/w0/draft", &large).await;
     assert_eq!(large.status, 413);
@@ -126,8 +133,8 @@ async fn i10_connector_secrets_in_drafts_are_encrypted_and_redacted() {
         &json!({"url": "http://x", "token": {"$secret": "set"}})
     );
     // Sending the placeholder back leaves the secret unchanged.
-    let again = api.put(&ann, PATH, &sink(shown["token"].clone())).await;
-    assert_eq!(again.json()["document"], saved_draft["document"]);
+    let resaved = api.put(&ann, PATH, &sink(shown["token"].clone())).await;
+    assert_eq!(resaved.json()["document"], saved_draft["document"]);
     let drafts = api
         .registry
         .drafts_of("ann", ReadConsistency::Local)

@@ -65,10 +65,10 @@ async fn i9_login_flood_writes_few_entries_and_password_reset_ends_lockout() {
     assert_eq!(lines[10..], ["bob locked_out"; 3]);
     assert_eq!(page["data"][0]["details"]["rate_limited"], true);
 
-    let new = "another long password";
-    let reset = json!({"new": new});
+    let new_password = "another long password";
+    let reset = json!({"new": new_password});
     api.put(&ann, "/api/users/bob/password", &reset).await;
-    assert_eq!(log_in(&api, "bob", new, None).await, 200);
+    assert_eq!(log_in(&api, "bob", new_password, None).await, 200);
     // Attempts against the new password are rate limited as before.
     for attempt in 0..12 {
         let expected = if attempt < 10 { 401 } else { 429 };

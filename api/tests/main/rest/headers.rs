@@ -93,28 +93,30 @@ async fn cors_allows_only_configured_origins() {
         ..api_options()
     };
     let api = TestApi::with_store(options, Arc::new(MemoryStore::new())).await;
-    let from = |origin: &str| TestCaller::anonymous().with("origin", origin);
-    let allowed = api.get(&from("https://ui.example"), "/api/setup").await;
+    let from_origin = |origin: &str| TestCaller::anonymous().with("origin", origin);
+    let allowed = api
+        .get(&from_origin("https://ui.example"), "/api/setup")
+        .await;
     assert_eq!(
         allowed.header("access-control-allow-origin"),
         Some("https://ui.example")
     );
     assert_eq!(allowed.header("vary"), Some("origin"));
     assert!(allowed.header("strict-transport-security").is_some());
-    for other in [
+    for disallowed in [
         "https://ui.example.evil",
         "https://evil",
         "null",
         "http://ui.example",
     ] {
-        let response = api.get(&from(other), "/api/setup").await;
+        let response = api.get(&from_origin(disallowed), "/api/setup").await;
         assert_eq!(
             response.header("access-control-allow-origin"),
             None,
-            "{other}"
+            "{disallowed}"
         );
     }
-    let preflight = from("https://ui.example").with("access-control-request-method", "PUT");
+    let preflight = from_origin("https://ui.example").with("access-control-request-method", "PUT");
     let preflight_response = api.send(&preflight, "OPTIONS", "/api/users/x", "").await;
     assert_eq!(preflight_response.status, 204);
     assert!(
@@ -123,7 +125,7 @@ async fn cors_allows_only_configured_origins() {
             .unwrap()
             .contains("x-csrf-token")
     );
-    let preflight = from("https://evil").with("access-control-request-method", "PUT");
+    let preflight = from_origin("https://evil").with("access-control-request-method", "PUT");
     let preflight_response = api.send(&preflight, "OPTIONS", "/api/users/x", "").await;
     assert_eq!(
         preflight_response.header("access-control-allow-methods"),
@@ -170,17 +172,17 @@ async fn rejects_insecure_api_options() {
 async fn large_response_is_compressed_when_client_accepts_gzip() {
     let (api, ann) = TestApi::start_with_admin().await;
     let path = "/api/openapi.json";
-    let plain = api.get(&ann, path).await;
-    assert_eq!(plain.header("content-encoding"), None);
+    let uncompressed = api.get(&ann, path).await;
+    assert_eq!(uncompressed.header("content-encoding"), None);
     let compressed = api
         .get(&ann.with("accept-encoding", "br, gzip;q=0.5"), path)
         .await;
     assert_eq!(compressed.header("content-encoding"), Some("gzip"));
     assert_eq!(compressed.header("vary"), Some("accept-encoding"));
-    assert!(compressed.body.len() < plain.body.len() / 4);
+    assert!(compressed.body.len() < uncompressed.body.len() / 4);
     let mut text = Vec::new();
     flate2::read::GzDecoder::new(&compressed.body[..])
         .read_to_end(&mut text)
         .unwrap();
-    assert_eq!(text, plain.body);
+    assert_eq!(text, uncompressed.body);
 }

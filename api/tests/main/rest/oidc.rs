@@ -44,8 +44,8 @@ impl Fixture {
             "roles": {"data team": "Editor", "admins": "Administrator"},
         });
         let body = json!({"value": merged(base, &setting)});
-        let creating = admin.clone().with("if-match", "\"0\"");
-        let saved = api.put(&creating, "/api/settings/oidc", &body).await;
+        let create_only = admin.clone().with("if-match", "\"0\"");
+        let saved = api.put(&create_only, "/api/settings/oidc", &body).await;
         assert_eq!(saved.status, 200, "{}", saved.json());
         Self {
             api,
@@ -57,12 +57,12 @@ impl Fixture {
     /// Runs the whole flow and returns the callback's response.
     async fn callback(
         &self,
-        to: &str,
+        redirect_to: &str,
         claims: &Value,
         sign: impl Fn(&Value) -> String,
     ) -> RawHttpResponse {
-        let start = format!("/api/auth/oidc?to={to}");
-        let started = self.api.get(&TestCaller::anonymous(), &start).await;
+        let start_path = format!("/api/auth/oidc?to={redirect_to}");
+        let started = self.api.get(&TestCaller::anonymous(), &start_path).await;
         let location = Url::parse(started.header("location").unwrap()).unwrap();
         let query: BTreeMap<_, _> = location.query_pairs().into_owned().collect();
         let expires = self.api.registry.store().now_ms() / 1_000 + 300;
@@ -158,11 +158,11 @@ async fn i10_id_token_must_be_signed_by_published_key() {
         SigningKey::ecdsa(),
         SigningKey::ed25519(),
     );
-    let (other, none) = (SigningKey::ecdsa(), SigningKey::None);
+    let (unpublished, unsigned) = (SigningKey::ecdsa(), SigningKey::None);
     let secret = SigningKey::Hmac(b"secret".to_vec());
     let public_key_as_secret = SigningKey::Hmac(rsa.jwk("rsa").to_string().into_bytes());
     let published = [
-        (&none, "new"),
+        (&unsigned, "new"),
         (&secret, "oct"),
         (&rsa, "rsa"),
         (&ecdsa, "ec"),
@@ -179,10 +179,10 @@ async fn i10_id_token_must_be_signed_by_published_key() {
         (&rsa, json!({"alg": "PS256"}), accepted),
         (&ecdsa, json!({"alg": "ES256", "kid": "ec"}), accepted),
         (&ed25519, json!({"alg": "EdDSA", "kid": "ed"}), accepted),
-        (&other, json!({"alg": "ES256", "kid": "ec"}), rejected),
+        (&unpublished, json!({"alg": "ES256", "kid": "ec"}), rejected),
         (
-            &other,
-            json!({"alg": "ES256", "jwk": other.jwk("x")}),
+            &unpublished,
+            json!({"alg": "ES256", "jwk": unpublished.jwk("x")}),
             rejected,
         ),
         (&rsa, json!({"alg": "RS256", "kid": "ec"}), rejected),
@@ -191,8 +191,8 @@ async fn i10_id_token_must_be_signed_by_published_key() {
             json!({"alg": "RS256", "crit": ["x"], "x": 1}),
             rejected,
         ),
-        (&none, json!({"alg": "none"}), rejected),
-        (&none, json!({"alg": "RS256", "kid": "rsa"}), rejected),
+        (&unsigned, json!({"alg": "none"}), rejected),
+        (&unsigned, json!({"alg": "RS256", "kid": "rsa"}), rejected),
         (&secret, json!({"alg": "HS256", "kid": "oct"}), rejected),
         (
             &public_key_as_secret,
@@ -203,12 +203,12 @@ async fn i10_id_token_must_be_signed_by_published_key() {
         assert_eq!(outcome(key, &header).await, expected, "{header}");
     }
     // The provider rotates its keys.
-    fixture.provider.state().keys = vec![other.jwk("ec")];
+    fixture.provider.state().keys = vec![unpublished.jwk("ec")];
     let header = json!({"alg": "ES256", "kid": "ec"});
-    assert_eq!(outcome(&other, &header).await, accepted);
+    assert_eq!(outcome(&unpublished, &header).await, accepted);
     assert_eq!(outcome(&ecdsa, &header).await, rejected);
     fixture.provider.state().keys.clear();
-    assert_eq!(outcome(&other, &header).await, rejected);
+    assert_eq!(outcome(&unpublished, &header).await, rejected);
 }
 
 #[tokio::test]
@@ -303,11 +303,11 @@ async fn rejects_unverified_emails_and_disallowed_domains() {
 #[tokio::test]
 async fn i10_post_login_redirect_stays_on_this_site() {
     let fixture = Fixture::new(json!({})).await;
-    for (to, expected) in [
+    for (redirect_to, expected) in [
         ("/workflows%3Fq%3Da", "/workflows?q=a"),
         ("/%09/other.test", "/"),
     ] {
-        let response = fixture.callback(to, &json!({}), signed).await;
+        let response = fixture.callback(redirect_to, &json!({}), signed).await;
         assert_eq!(response.header("location"), Some(expected));
     }
 }

@@ -30,8 +30,8 @@ async fn lists_shows_and_replays_dead_letters_across_nodes() {
         "the list omits messages"
     );
     assert_eq!(page["nodes"][1], json!({"node": "n2", "answered": false}));
-    let one = api.get(&ann, &format!("{path}/n1/2")).await.json();
-    assert_eq!(one["message"]["payload"], "private");
+    let dead_letter = api.get(&ann, &format!("{path}/n1/2")).await.json();
+    assert_eq!(dead_letter["message"]["payload"], "private");
     assert_eq!(api.get(&ann, &format!("{path}/n1/9")).await.status, 404);
     let unreachable = api.get(&ann, &format!("{path}/n2/1")).await;
     assert_eq!(
@@ -51,11 +51,11 @@ async fn lists_shows_and_replays_dead_letters_across_nodes() {
             "{invalid}"
         );
     }
-    let some = json!({"node": "n1", "seqs": [1, 2]});
-    assert_eq!(api.post(&ann, &replay, &some).await.json()["changed"], 1);
-    let all = json!({"all": true, "sink": "out"});
+    let by_seq = json!({"node": "n1", "seqs": [1, 2]});
+    assert_eq!(api.post(&ann, &replay, &by_seq).await.json()["changed"], 1);
+    let by_sink = json!({"all": true, "sink": "out"});
     assert_eq!(
-        api.post(&ann, &format!("{path}/discard"), &all)
+        api.post(&ann, &format!("{path}/discard"), &by_sink)
             .await
             .status,
         200
@@ -120,33 +120,33 @@ async fn audit_log_records_user_action_and_address() {
     let (api, ann) = TestApi::start_with_admin().await;
     api.create_fixtures(&ann).await;
     api.send(&ann, "POST", "/api/workflows/w/start", "").await;
-    let first = api.get(&ann, "/api/audit?limit=2").await.json();
-    assert_eq!(first["data"][0]["action"], "workflow.start");
-    assert_eq!(first["data"][0]["user"], "ann");
-    assert_eq!(first["data"][0]["details"]["address"], "127.0.0.1");
-    let next = format!("/api/audit?limit=100&before={}", first["next"]);
-    let rest = api.get(&ann, &next).await.json();
-    assert!(rest.get("next").is_none());
-    let actions: Vec<_> = rest["data"]
+    let first_page = api.get(&ann, "/api/audit?limit=2").await.json();
+    assert_eq!(first_page["data"][0]["action"], "workflow.start");
+    assert_eq!(first_page["data"][0]["user"], "ann");
+    assert_eq!(first_page["data"][0]["details"]["address"], "127.0.0.1");
+    let next_path = format!("/api/audit?limit=100&before={}", first_page["next"]);
+    let second_page = api.get(&ann, &next_path).await.json();
+    assert!(second_page.get("next").is_none());
+    let actions: Vec<_> = second_page["data"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|e| e["action"].as_str().unwrap())
+        .map(|entry| entry["action"].as_str().unwrap())
         .collect();
     assert!(
         actions.contains(&"user.login") && actions.contains(&"source.create"),
         "{actions:?}"
     );
-    let one = api
+    let filtered = api
         .get(
             &ann,
             "/api/audit?action=workflow.start&entity_id=w&user=ann&from_ms=1",
         )
         .await;
-    assert_eq!(one.json()["data"].as_array().unwrap().len(), 1);
-    let trim = json!({"first": first["data"][0]["sequence"]});
+    assert_eq!(filtered.json()["data"].as_array().unwrap().len(), 1);
+    let trim = json!({"first": first_page["data"][0]["sequence"]});
     let trimmed = api.post(&ann, "/api/audit/trim", &trim).await.json();
-    assert_eq!(trimmed["first"], first["data"][0]["sequence"]);
+    assert_eq!(trimmed["first"], first_page["data"][0]["sequence"]);
     let remaining = api.get(&ann, "/api/audit").await.json();
     assert_eq!(remaining["data"][0]["action"], "audit.trim");
     assert_eq!(remaining["data"].as_array().unwrap().len(), 2);
@@ -155,17 +155,17 @@ async fn audit_log_records_user_action_and_address() {
 #[tokio::test]
 async fn i10_settings_redact_secrets() {
     let (api, ann) = TestApi::start_with_admin().await;
-    let new = ann.clone().with("if-match", "\"0\"");
+    let create_only = ann.clone().with("if-match", "\"0\"");
     let value = json!({"value": {"smtp_host": "h", "smtp_password": "hunter2"}});
     let path = "/api/settings/notifications";
-    let created = api.put(&new, path, &value).await;
+    let created = api.put(&create_only, path, &value).await;
     assert_eq!(created.status, 200, "{}", created.json());
     let redacted = created.json()["value"].clone();
     assert_eq!(
         redacted,
         json!({"smtp_host": "h", "smtp_password": {"$secret": "set"}})
     );
-    assert_eq!(api.put(&new, path, &value).await.status, 412);
+    assert_eq!(api.put(&create_only, path, &value).await.status, 412);
     let echoed = api
         .put(&ann.if_match(&created), path, &json!({"value": redacted}))
         .await;
@@ -180,7 +180,7 @@ async fn i10_settings_redact_secrets() {
     assert_eq!(
         listed["data"].as_array().unwrap().len(),
         1,
-        "its own are not listed"
+        "internal settings are not listed"
     );
     assert_eq!(
         api.get(&ann, "/api/settings/.administrators").await.status,
@@ -226,18 +226,21 @@ async fn filters_log_lines() {
     let (api, ann) = TestApi::start_with_admin().await;
     api.platform.log.push(line(LogLevel::Info, "fine"));
     api.platform.log.push(line(LogLevel::Error, "broken"));
-    let all = api.get(&ann, "/api/logs").await.json();
+    let unfiltered = api.get(&ann, "/api/logs").await.json();
     assert_eq!(
-        (all["data"].as_array().unwrap().len(), &all["next"]),
+        (
+            unfiltered["data"].as_array().unwrap().len(),
+            &unfiltered["next"]
+        ),
         (2, &json!(2))
     );
-    let bad = api
+    let warnings = api
         .get(&ann, "/api/logs?level=warn&workflow=w")
         .await
         .json();
-    assert_eq!(bad["data"][0]["message"], "broken");
-    let none = api.get(&ann, "/api/logs?workflow=other").await.json();
-    assert_eq!(none["data"], json!([]));
+    assert_eq!(warnings["data"][0]["message"], "broken");
+    let other_workflow = api.get(&ann, "/api/logs?workflow=other").await.json();
+    assert_eq!(other_workflow["data"], json!([]));
 }
 
 /// Reads events until one is named `name`, and returns its data.

@@ -243,8 +243,11 @@ impl Platform for MockPlatform {
         if let Some(status) = &*self.owner_status.lock().unwrap() {
             return Ok(Some(status.clone()));
         }
-        let all = self.statuses.lock().unwrap();
-        Ok(all.iter().find(|item| item.workflow == workflow).cloned())
+        let statuses = self.statuses.lock().unwrap();
+        Ok(statuses
+            .iter()
+            .find(|item| item.workflow == workflow)
+            .cloned())
     }
 
     async fn ask_source(
@@ -439,14 +442,14 @@ impl Platform for MockPlatform {
         Ok(())
     }
 
-    fn seal(&self, owner: &ObjectKey, plain: &Value) -> Result<Value, PlatformError> {
+    fn seal(&self, owner: &ObjectKey, plaintext: &Value) -> Result<Value, PlatformError> {
         if self.encryption_fails.load(Ordering::Relaxed) {
             return Err(PlatformError::new(
                 PlatformErrorKind::Unavailable,
                 "there is no store key",
             ));
         }
-        let text: String = plain.to_string().chars().rev().collect();
+        let text: String = plaintext.to_string().chars().rev().collect();
         Ok(json!({"$sealed": format!("{owner} {text}")}))
     }
 
@@ -454,9 +457,9 @@ impl Platform for MockPlatform {
         if let Value::Object(members) = sealed
             && !members.contains_key("$sealed")
         {
-            let open =
+            let decrypt_member =
                 |(name, value): (&String, &Value)| Ok((name.clone(), self.unseal(owner, value)?));
-            return members.iter().map(open).collect();
+            return members.iter().map(decrypt_member).collect();
         }
         let Some(text) = sealed["$sealed"].as_str() else {
             return Ok(sealed.clone());

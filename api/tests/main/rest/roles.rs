@@ -9,7 +9,7 @@ use super::harness::{REGISTRATION, TestApi, TestCaller};
 /// in, and its definition.
 pub(super) fn operations() -> Vec<(String, String, Value)> {
     let document = hermod_api::openapi();
-    let mut all = Vec::new();
+    let mut operations = Vec::new();
     let paths = document["paths"].as_object().unwrap().iter();
     // Sink streams are not in the route table and have their own tokens.
     for (path, methods) in paths.filter(|(path, _)| path.starts_with("/api/")) {
@@ -19,11 +19,15 @@ pub(super) fn operations() -> Vec<(String, String, Value)> {
                 .replace("{seq}", "1")
                 .replace("{direction}", "sink")
                 .replace(['{', '}'], "");
-            all.push((method.to_uppercase(), path, operation.clone()));
+            operations.push((method.to_uppercase(), path, operation.clone()));
         }
     }
-    assert!(all.len() > 60, "the spec lists all routes: {}", all.len());
-    all
+    assert!(
+        operations.len() > 60,
+        "the spec lists all routes: {}",
+        operations.len()
+    );
+    operations
 }
 
 /// Returns whether a response is anything other than an authentication or authorization failure.
@@ -48,8 +52,8 @@ async fn call_route(api: &TestApi, caller: &TestCaller, method: &str, path: &str
     (response.status, code)
 }
 
-fn allowed(role: &str, caller_role: AccessRole) -> bool {
-    match role {
+fn allowed(required_role: &str, caller_role: AccessRole) -> bool {
+    match required_role {
         "Public" | "Own" | "Viewer" => true,
         "Editor" => caller_role >= AccessRole::Editor,
         "Administrator" | "Registration" => caller_role >= AccessRole::Administrator,
@@ -97,11 +101,11 @@ async fn every_route_enforces_its_required_role() {
                     code, denial_code,
                     "{name} as {caller_role} without a CSRF token"
                 );
-                let wrong = TestCaller {
+                let wrong_csrf = TestCaller {
                     csrf: Some("0".repeat(64)),
                     ..caller.clone()
                 };
-                let (_, code) = call_route(&api, &wrong, &method, &path).await;
+                let (_, code) = call_route(&api, &wrong_csrf, &method, &path).await;
                 assert_eq!(
                     code, denial_code,
                     "{name} as {caller_role} with a bad CSRF token"
@@ -134,12 +138,12 @@ async fn scoped_token_reaches_only_routes_in_its_scopes() {
     let mut permitted = Vec::new();
     for (method, path, operation) in operations() {
         let name = operation["operationId"].as_str().unwrap();
-        let area = path.split('/').nth(2).unwrap();
+        let scope = path.split('/').nth(2).unwrap();
         if operation["x-role"] == "Public" || name == "changePassword" {
             continue;
         }
         let (status, code) = call_route(&api, &token_client, &method, &path).await;
-        if ["workflows", "sinks", "me"].contains(&area) {
+        if ["workflows", "sinks", "me"].contains(&scope) {
             assert!(was_authorized(status, &code), "{name}: {status} {code}");
             permitted.push(name.to_owned());
         } else {
@@ -214,8 +218,11 @@ async fn registration_token_only_allows_worker_registration() {
     let created = api.post(&worker, "/api/workers", &body).await;
     assert_eq!(created.status, 201, "{}", created.json());
     assert_eq!(created.json()["name"], "w1");
-    let wrong = TestCaller::anonymous().with("x-worker-registration-token", "");
-    assert_eq!(api.post(&wrong, "/api/workers", &body).await.status, 401);
+    let empty_token = TestCaller::anonymous().with("x-worker-registration-token", "");
+    assert_eq!(
+        api.post(&empty_token, "/api/workers", &body).await.status,
+        401
+    );
     for (method, path, operation) in operations() {
         let role = operation["x-role"].as_str().unwrap();
         if role != "Public" && role != "Registration" {

@@ -23,9 +23,9 @@ async fn versions_are_numbered_retained_and_checked_for_compatibility() {
     assert_eq!(first.status, 201, "{}", first.json());
     assert_eq!(first.json()["version"], 1);
     assert_eq!(first.json()["compatibility"], "backward");
-    let again = api.post(&ann, PATH, &order(&json!([field("id")]))).await;
+    let duplicate = api.post(&ann, PATH, &order(&json!([field("id")]))).await;
     assert_eq!(
-        (again.status, again.json()["version"].clone()),
+        (duplicate.status, duplicate.json()["version"].clone()),
         (200, json!(1))
     );
 
@@ -55,8 +55,8 @@ async fn versions_are_numbered_retained_and_checked_for_compatibility() {
     assert_eq!(versions["data"][0]["author"], "ann");
     let history = api.get(&ann, "/api/schemas/order/history").await.json();
     assert_eq!(history, versions);
-    let old = api.get(&ann, "/api/schemas/order/versions/1").await.json();
-    assert!(!old["schema"].as_str().unwrap().contains("note"));
+    let first_version = api.get(&ann, "/api/schemas/order/versions/1").await.json();
+    assert!(!first_version["schema"].as_str().unwrap().contains("note"));
 
     let settings = json!({"owner": "sales", "compatibility": "none"});
     let changed = api
@@ -86,9 +86,9 @@ async fn versions_are_numbered_retained_and_checked_for_compatibility() {
 async fn rejects_invalid_schemas_and_unauthorized_users() {
     let (api, ann) = TestApi::start_with_admin().await;
     let viewer = api.add_and_log_in("vic", AccessRole::Viewer).await;
-    let good = order(&json!([field("id")]));
-    assert_eq!(api.post(&viewer, PATH, &good).await.status, 403);
-    for (body, part) in [
+    let valid = order(&json!([field("id")]));
+    assert_eq!(api.post(&viewer, PATH, &valid).await.status, 403);
+    for (body, expected_text) in [
         (
             json!({"name": "a", "type": "json", "schema": "{"}),
             "line 1",
@@ -103,7 +103,7 @@ async fn rejects_invalid_schemas_and_unauthorized_users() {
         let rejected = api.post(&ann, PATH, &body).await;
         assert_eq!(rejected.status, 422, "{body}");
         assert!(
-            rejected.json().to_string().contains(part),
+            rejected.json().to_string().contains(expected_text),
             "{}",
             rejected.json()
         );
@@ -120,8 +120,8 @@ async fn schema_referenced_by_workflow_cannot_be_deleted() {
     referencing["schema"] = json!("registry:order@1");
     let saved = api.post(&ann, "/api/workflows", &referencing).await;
     assert_eq!(saved.status, 201, "{}", saved.json());
-    let users = api.get(&ann, "/api/schemas/order/workflows").await.json();
-    assert_eq!(users["workflows"], json!(["named"]));
+    let dependents = api.get(&ann, "/api/schemas/order/workflows").await.json();
+    assert_eq!(dependents["workflows"], json!(["named"]));
     let blocked = api
         .send(&ann.if_match(&created), "DELETE", "/api/schemas/order", "")
         .await;
@@ -142,8 +142,9 @@ async fn schema_referenced_by_workflow_cannot_be_deleted() {
         api.get(&ann, "/api/schemas/order/versions/1").await.status,
         404
     );
-    let other = json!({"name": "order", "type": "json", "schema": {}, "compatibility": "none"});
-    api.post(&ann, PATH, &other).await;
+    let conflicting =
+        json!({"name": "order", "type": "json", "schema": {}, "compatibility": "none"});
+    api.post(&ann, PATH, &conflicting).await;
     bundle["workflow"]["id"] = json!("again");
     for part in ["sources", "sinks"] {
         bundle[part] = json!([]);

@@ -15,7 +15,7 @@ use super::{
 
 /// Object kinds, each with its scope and a marker string that only the stored object of that kind
 /// contains.
-const AREAS: [(ObjectKind, &str, &str); 7] = [
+const SCOPED_KINDS: [(ObjectKind, &str, &str); 7] = [
     (ObjectKind::Workflow, "workflows", "in-the-workflow"),
     (ObjectKind::Source, "sources", "in-the-source"),
     (ObjectKind::Sink, "sinks", "in-the-sink"),
@@ -57,16 +57,19 @@ async fn start_with_fixtures() -> (TestApi, TestCaller) {
         let created = api.post(&ann, path, &body).await;
         assert_eq!(created.status, 201, "{path}: {}", created.json());
     }
-    let creating = ann.clone().with("if-match", "\"0\"");
+    let create_only = ann.clone().with("if-match", "\"0\"");
     let setting = json!({"value": "in-the-setting"});
-    api.put(&creating, "/api/settings/name", &setting).await;
+    api.put(&create_only, "/api/settings/name", &setting).await;
     (api, ann)
 }
 
 /// Returns the versions of all objects that other scopes cover.
 async fn versions_outside_scope(api: &TestApi, scope: &str) -> BTreeMap<String, Revision> {
     let mut versions = BTreeMap::new();
-    for (kind, ..) in AREAS.iter().filter(|(_, area, _)| *area != scope) {
+    for (kind, ..) in SCOPED_KINDS
+        .iter()
+        .filter(|(_, kind_scope, _)| *kind_scope != scope)
+    {
         let objects = api.registry.all(*kind).await.unwrap().into_iter();
         let public = objects.filter(|object| !object.key.id.starts_with('.'));
         versions.extend(public.map(|object| (object.key.to_string(), object.version)));
@@ -121,11 +124,11 @@ async fn i10_no_route_changes_or_exports_an_object_of_another_scope() {
         if !tokens.contains_key(&scope) {
             tokens.insert(scope.clone(), token(&api, &ann, &[&scope]).await);
         }
-        let object: Vec<_> = path.split('/').take(4).collect();
+        let object_path: Vec<_> = path.split('/').take(4).collect();
         let mut caller = tokens[&scope].clone();
         if method != "GET" {
-            let read = api.get(&ann, &object.join("/")).await;
-            caller = caller.with("if-match", read.header("etag").unwrap_or("\"0\""));
+            let current = api.get(&ann, &object_path.join("/")).await;
+            caller = caller.with("if-match", current.header("etag").unwrap_or("\"0\""));
         }
         let (body, status) = request(name).unzip();
         let body = match body {
@@ -151,8 +154,11 @@ async fn i10_no_route_changes_or_exports_an_object_of_another_scope() {
         }
         // The audit log describes changes to objects of every kind; that is what its scope is for.
         if method == "GET" && scope != "audit" {
-            for (_, area, marker) in AREAS {
-                assert!(area == scope || !text.contains(marker), "{name}: {text}");
+            for (_, marker_scope, marker) in SCOPED_KINDS {
+                assert!(
+                    marker_scope == scope || !text.contains(marker),
+                    "{name}: {text}"
+                );
             }
         }
     }
@@ -161,17 +167,20 @@ async fn i10_no_route_changes_or_exports_an_object_of_another_scope() {
 #[tokio::test]
 async fn import_requires_scope_of_every_changed_object() {
     let (api, ann) = start_with_fixtures().await;
-    let (import, all) = (
+    let (import_path, all_scopes) = (
         "/api/workflows/import?replace=true",
         ["workflows", "sources", "sinks", "schemas"],
     );
-    for missing in &all[1..] {
-        let scopes: Vec<_> = all.into_iter().filter(|scope| scope != missing).collect();
+    for missing in &all_scopes[1..] {
+        let scopes: Vec<_> = all_scopes
+            .into_iter()
+            .filter(|scope| scope != missing)
+            .collect();
         let (caller, before) = (
             token(&api, &ann, &scopes).await,
             versions_outside_scope(&api, "").await,
         );
-        let rejected = api.post(&caller, import, &bundle("-2")).await;
+        let rejected = api.post(&caller, import_path, &bundle("-2")).await;
         assert_eq!(rejected.status, 403, "{missing}");
         let detail = rejected.json()["detail"].to_string();
         assert!(detail.contains(&format!("scope `{missing}`")), "{detail}");
@@ -180,17 +189,25 @@ async fn import_requires_scope_of_every_changed_object() {
         assert_eq!(export.status, 403, "{missing}");
     }
     // Unchanged parts need no scope, and are not written.
-    let full = token(&api, &ann, &all).await;
-    let mut exported = api.get(&full, "/api/workflows/id/export").await.json();
+    let full_access = token(&api, &ann, &all_scopes).await;
+    let mut exported = api
+        .get(&full_access, "/api/workflows/id/export")
+        .await
+        .json();
     exported["workflow"]["name"] = "Renamed".into();
     let (caller, before) = (
-        token(&api, &ann, &all[..1]).await,
+        token(&api, &ann, &all_scopes[..1]).await,
         versions_outside_scope(&api, "workflows").await,
     );
-    let imported = api.post(&caller, import, &exported).await;
+    let imported = api.post(&caller, import_path, &exported).await;
     assert_eq!(imported.status, 201, "{}", imported.json());
     assert_eq!(versions_outside_scope(&api, "workflows").await, before);
-    assert_eq!(api.post(&full, import, &bundle("-2")).await.status, 201);
+    assert_eq!(
+        api.post(&full_access, import_path, &bundle("-2"))
+            .await
+            .status,
+        201
+    );
 }
 
 #[tokio::test]

@@ -221,10 +221,12 @@ async fn encryption_failure_does_not_store_plaintext() {
     api.platform.encryption_fails.store(true, Ordering::Relaxed);
     let sink = json!({"id": "s", "type": "http", "config": {"token": "hunter2"}});
     assert_eq!(api.post(&ann, "/api/sinks", &sink).await.status, 503);
-    let new = ann.clone().with("if-match", "\"0\"");
+    let create_only = ann.clone().with("if-match", "\"0\"");
     let setting = json!({"value": {"client_secret": "hunter2"}});
     assert_eq!(
-        api.put(&new, "/api/settings/oidc", &setting).await.status,
+        api.put(&create_only, "/api/settings/oidc", &setting)
+            .await
+            .status,
         503
     );
     assert!(api.registry.all(ObjectKind::Sink).await.unwrap().is_empty());
@@ -260,10 +262,10 @@ async fn demotion_takes_effect_immediately() {
     let bob = api.add_and_log_in("bob", AccessRole::Editor).await;
     let source = json!({"id": "s", "type": "webhook"});
     assert_eq!(api.post(&bob, "/api/sources", &source).await.status, 201);
-    let read = api.get(&ann, "/api/users/bob").await;
+    let fetched = api.get(&ann, "/api/users/bob").await;
     let change = api
         .put(
-            &ann.if_match(&read),
+            &ann.if_match(&fetched),
             "/api/users/bob",
             &json!({"role": "Viewer"}),
         )
@@ -295,14 +297,14 @@ async fn token_in_query_string_does_not_authenticate() {
 async fn spoofed_client_address_does_not_reset_login_rate_limit() {
     let (api, _) = TestApi::start_with_admin().await;
     let login = json!({"username": "ann", "password": "a wrong password"});
-    let mut last = 0;
+    let mut last_status = 0;
     for number in 0..11 {
         let caller = TestCaller::anonymous()
             .with("x-forwarded-for", &format!("10.0.0.{number}"))
             .with("x-real-ip", &format!("10.0.0.{number}"));
-        last = api.post(&caller, "/api/login", &login).await.status;
+        last_status = api.post(&caller, "/api/login", &login).await.status;
     }
-    assert_eq!(last, 429);
+    assert_eq!(last_status, 429);
 }
 
 #[tokio::test]

@@ -10,13 +10,13 @@ const OIDC: &str = "/api/settings/oidc";
 
 /// Reads a setting, with placeholders for its secrets, and saves it with some keys changed.
 async fn change(api: &TestApi, admin: &TestCaller, path: &str, changes: &Value) -> RawHttpResponse {
-    let read = api.get(admin, path).await;
-    let mut value = read.json()["value"]
+    let current = api.get(admin, path).await;
+    let mut value = current.json()["value"]
         .as_object()
         .cloned()
         .unwrap_or_default();
     value.extend(changes.as_object().unwrap().clone());
-    let version = read.header("etag").unwrap_or("\"0\"");
+    let version = current.header("etag").unwrap_or("\"0\"");
     let admin = admin.clone().with("if-match", version);
     api.put(&admin, path, &json!({"value": value})).await
 }

@@ -24,8 +24,11 @@ async fn setup_token_creates_one_administrator_and_is_single_use() {
     assert!(matches!(pending, SetupOffer::Pending { .. }));
 
     let mut body = json!({"token": "wrong", "username": "ann", "password": PASSWORD});
-    let wrong = api.post(&anonymous, "/api/setup", &body).await;
-    assert_eq!((wrong.status, wrong.code()), (403, "HMD-0129".to_owned()));
+    let wrong_token = api.post(&anonymous, "/api/setup", &body).await;
+    assert_eq!(
+        (wrong_token.status, wrong_token.code()),
+        (403, "HMD-0129".to_owned())
+    );
     body["token"] = token.into();
     body["password"] = "short".into();
     let weak = api.post(&anonymous, "/api/setup", &body).await;
@@ -39,8 +42,8 @@ async fn setup_token_creates_one_administrator_and_is_single_use() {
     assert_eq!(api.get(&ann, "/api/users").await.status, 200);
 
     body["username"] = "eve".into();
-    let again = api.post(&anonymous, "/api/setup", &body).await;
-    assert_eq!(again.status, 409);
+    let repeated = api.post(&anonymous, "/api/setup", &body).await;
+    assert_eq!(repeated.status, 409);
     assert_eq!(
         api.get(&anonymous, "/api/setup").await.json(),
         json!({"needed": false})
@@ -64,10 +67,10 @@ async fn setup_token_expires_and_is_stored_only_as_hash() {
     };
     api.registry.offer_setup(&expired, true).await.unwrap();
     let body = json!({"token": token, "username": "ann", "password": PASSWORD});
-    let late = api
+    let rejected = api
         .post(&TestCaller::anonymous(), "/api/setup", &body)
         .await;
-    assert_eq!(late.status, 403);
+    assert_eq!(rejected.status, 403);
     assert!(matches!(
         offer_setup(&api.registry, false).await.unwrap(),
         SetupOffer::Made { .. }
@@ -79,14 +82,14 @@ async fn setup_token_guesses_are_rate_limited() {
     let api = TestApi::start().await;
     create_setup_token(&api).await;
     let body = json!({"token": "wrong", "username": "ann", "password": PASSWORD});
-    let mut last = 0;
+    let mut last_status = 0;
     for _ in 0..11 {
         let response = api
             .post(&TestCaller::anonymous(), "/api/setup", &body)
             .await;
-        last = response.status;
+        last_status = response.status;
     }
-    assert_eq!(last, 429);
+    assert_eq!(last_status, 429);
 }
 
 #[tokio::test]
@@ -97,6 +100,6 @@ async fn creates_first_administrator_without_the_api() {
         .await
         .unwrap();
     api.log_in("ann").await;
-    let again = create_first_administrator(&api.registry, "bob", PASSWORD).await;
-    assert!(again.is_err());
+    let second = create_first_administrator(&api.registry, "bob", PASSWORD).await;
+    assert!(second.is_err());
 }

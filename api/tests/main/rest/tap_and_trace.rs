@@ -68,8 +68,8 @@ async fn tap_streams_messages_counts_and_end_reason() {
     assert_eq!(first[0]["message"]["payload"], "{\"n\": 1E400}");
     let count = event(&mut client, "count").await;
     assert_eq!(count, json!({"seen": 2, "shown": 1, "dropped": 1}));
-    let next = event(&mut client, "messages").await;
-    assert_eq!(next.as_array().unwrap().len(), 2);
+    let second = event(&mut client, "messages").await;
+    assert_eq!(second.as_array().unwrap().len(), 2);
     let count = event(&mut client, "count").await;
     assert_eq!(count, json!({"seen": 5, "shown": 3, "dropped": 1}));
     let end = event(&mut client, "end").await;

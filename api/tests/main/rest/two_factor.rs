@@ -67,13 +67,15 @@ async fn login_requires_second_factor_and_codes_are_single_use() {
 #[tokio::test]
 async fn enrollment_requires_password_and_reset_requires_administrator() {
     let (api, ann) = TestApi::start_with_admin().await;
-    let wrong = json!({"password": "not this one"});
-    let rejected = api.post(&ann, "/api/me/second-factor", &wrong).await;
+    let wrong_password = json!({"password": "not this one"});
+    let rejected = api
+        .post(&ann, "/api/me/second-factor", &wrong_password)
+        .await;
     assert_eq!(rejected.json()["errors"][0]["pointer"], "/password");
     enable_two_factor(&api, &ann).await;
-    let twice = json!({"password": PASSWORD});
-    let twice = api.post(&ann, "/api/me/second-factor", &twice).await;
-    assert_eq!(twice.status, 409);
+    let repeated = json!({"password": PASSWORD});
+    let repeated = api.post(&ann, "/api/me/second-factor", &repeated).await;
+    assert_eq!(repeated.status, 409);
     let bob = api.add_and_log_in("bob", AccessRole::Editor).await;
     let path = "/api/users/ann/second-factor";
     assert_eq!(api.send(&bob, "DELETE", path, "").await.status, 403);
@@ -94,8 +96,8 @@ async fn totp_secret_is_encrypted_and_deleted_with_its_user() {
         "{:?}",
         factor.secret
     );
-    let read = api.get(&ann, "/api/users/bob").await;
-    let caller = ann.if_match(&read);
+    let fetched = api.get(&ann, "/api/users/bob").await;
+    let caller = ann.if_match(&fetched);
     let deleted = api.send(&caller, "DELETE", "/api/users/bob", "").await;
     assert_eq!(deleted.status, 204);
     assert_eq!(api.registry.second_factor("bob").await.unwrap(), None);
@@ -104,7 +106,7 @@ async fn totp_secret_is_encrypted_and_deleted_with_its_user() {
 #[tokio::test]
 async fn oidc_setting_is_validated_before_it_is_saved() {
     let (api, ann) = TestApi::start_with_admin().await;
-    let good = json!({
+    let valid = json!({
         "issuer_url": "https://id.example/realms/us", "client_id": "hermod", "client_secret": "s",
         "redirect_url": "https://hermod.example/api/auth/callback", "roles": {"ops": "Editor"},
     });
@@ -121,9 +123,9 @@ async fn oidc_setting_is_validated_before_it_is_saved() {
         ),
         ("roles", json!({"ops": "Chief"}), "/value"),
     ] {
-        let mut bad = good.clone();
-        bad[key] = value;
-        let body = json!({"value": bad});
+        let mut invalid = valid.clone();
+        invalid[key] = value;
+        let body = json!({"value": invalid});
         let response = api
             .put(
                 &ann.clone().with("if-match", "\"0\""),
@@ -134,7 +136,7 @@ async fn oidc_setting_is_validated_before_it_is_saved() {
         assert_eq!(response.status, 422, "{}", response.json());
         assert_eq!(response.json()["errors"][0]["pointer"], pointer);
     }
-    let body = json!({"value": good});
+    let body = json!({"value": valid});
     let response = api
         .put(&ann.with("if-match", "\"0\""), "/api/settings/oidc", &body)
         .await;

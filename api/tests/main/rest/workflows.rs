@@ -47,7 +47,10 @@ async fn each_save_creates_version_that_can_be_rolled_back_to() {
         (&third["version"], &third["name"]),
         (&json!(3), &json!("Orders"))
     );
-    assert_eq!(third["active"], true, "a rollback does not stop it");
+    assert_eq!(
+        third["active"], true,
+        "a rollback does not stop the workflow"
+    );
     assert_eq!(
         api.get(&ann, "/api/workflows/w/versions/9").await.status,
         404
@@ -81,20 +84,20 @@ async fn reports_all_validation_errors_with_json_pointers() {
             "/nodes/1/type"
         ]
     );
-    let checked = json!({"workflow": {"nodes": []}});
-    let checked = api
-        .post(&ann, "/api/workflows/validate", &checked)
+    let validation = json!({"workflow": {"nodes": []}});
+    let validation = api
+        .post(&ann, "/api/workflows/validate", &validation)
         .await
         .json();
-    assert_eq!(checked["valid"], false);
-    assert_eq!(checked["problems"][0]["pointer"], "/workflow/nodes");
+    assert_eq!(validation["valid"], false);
+    assert_eq!(validation["problems"][0]["pointer"], "/workflow/nodes");
     api.create_fixtures(&ann).await;
-    let saved = json!({"workflow": workflow("new")});
-    let saved = api
-        .post(&ann, "/api/workflows/validate", &saved)
+    let valid = json!({"workflow": workflow("new")});
+    let valid = api
+        .post(&ann, "/api/workflows/validate", &valid)
         .await
         .json();
-    assert_eq!(saved, json!({"valid": true, "problems": []}));
+    assert_eq!(valid, json!({"valid": true, "problems": []}));
     let mut invalid = json!({"workflow": workflow("new")});
     invalid["workflow"]["nodes"][1]["ref_id"] = "gone".into();
     let invalid = api
@@ -143,10 +146,10 @@ async fn active_workflow_or_one_with_backlog_cannot_be_deleted() {
     let active = api.send(&ann.if_match(&started), "DELETE", path, "").await;
     assert_eq!(active.status, 409);
     let stopped = api.send(&ann, "POST", "/api/workflows/w/stop", "").await;
-    let again = api.send(&ann, "POST", "/api/workflows/w/stop", "").await;
+    let stopped_again = api.send(&ann, "POST", "/api/workflows/w/stop", "").await;
     assert_eq!(
         stopped.header("etag"),
-        again.header("etag"),
+        stopped_again.header("etag"),
         "a second stop changes nothing"
     );
     let caller = ann.if_match(&stopped);
@@ -172,7 +175,7 @@ async fn active_workflow_or_one_with_backlog_cannot_be_deleted() {
     assert_eq!(
         api.send(&caller, "DELETE", discard, "").await.status,
         409,
-        "it is still stopping"
+        "the workflow is still stopping"
     );
     let release = StoreOperation::Release {
         lease: "workflow/w".into(),
@@ -222,9 +225,9 @@ async fn i5_workflow_shows_owner_lease_and_epoch() {
     let status = api.get(&ann, "/api/workflows/w/status").await.json();
     assert_eq!(status["dead_letters"], 3);
     // Read-only fields are ignored when they are sent back.
-    let read = api.get(&ann, "/api/workflows/w").await;
+    let fetched = api.get(&ann, "/api/workflows/w").await;
     let saved = api
-        .put(&ann.if_match(&read), "/api/workflows/w", &read.json())
+        .put(&ann.if_match(&fetched), "/api/workflows/w", &fetched.json())
         .await;
     assert_eq!(saved.status, 200, "{}", saved.json());
     let stored = api.registry.version("w", 2).await.unwrap().document;
@@ -246,37 +249,42 @@ async fn export_redacts_secrets_and_import_is_atomic() {
         json!({"$secret": "set"})
     );
 
-    let again = api.post(&ann, "/api/workflows/import", &bundle).await;
-    assert_eq!(again.status, 409, "nothing is overwritten unless requested");
+    let conflict = api.post(&ann, "/api/workflows/import", &bundle).await;
+    assert_eq!(
+        conflict.status, 409,
+        "nothing is overwritten unless requested"
+    );
     let replaced = api
         .post(&ann, "/api/workflows/import?replace=true", &bundle)
         .await;
     assert_eq!(replaced.status, 201, "{}", replaced.json());
     assert_eq!(replaced.json()["version"], 2);
 
-    let (other, bob) = TestApi::start_with_admin().await;
-    let rejected = other.post(&bob, "/api/workflows/import", &bundle).await;
+    let (other_api, bob) = TestApi::start_with_admin().await;
+    let rejected = other_api.post(&bob, "/api/workflows/import", &bundle).await;
     assert_eq!(rejected.status, 422);
     assert_eq!(
         rejected.json()["errors"][0]["pointer"],
         "/sinks/0/config/token"
     );
     assert_eq!(
-        other.get(&bob, "/api/sources/in").await.status,
+        other_api.get(&bob, "/api/sources/in").await.status,
         404,
         "all or nothing"
     );
     let mut completed = bundle;
     completed["sinks"][0]["config"]["token"] = "hunter3".into();
     completed["workflow"]["active"] = true.into();
-    let imported = other.post(&bob, "/api/workflows/import", &completed).await;
+    let imported = other_api
+        .post(&bob, "/api/workflows/import", &completed)
+        .await;
     assert_eq!(imported.status, 201, "{}", imported.json());
     assert_eq!(
         imported.json()["active"],
         false,
         "imported workflows do not auto-start"
     );
-    assert_eq!(other.get(&bob, "/api/sources/in").await.status, 200);
+    assert_eq!(other_api.get(&bob, "/api/sources/in").await.status, 200);
 }
 
 #[tokio::test]
@@ -316,24 +324,24 @@ async fn overview_lists_workflow_states_without_documents() {
     assert_eq!(created.status, 201);
     let status = WorkflowStatus::new("w", WorkflowState::Running, 1);
     api.platform.statuses.lock().unwrap().push(status);
-    let all = api.get(&ann, "/api/overview").await.json();
+    let overview = api.get(&ann, "/api/overview").await.json();
     assert_eq!(
-        all["data"][0],
+        overview["data"][0],
         json!({"id": "idle", "name": "Orders", "active": false})
     );
     assert_eq!(
         (
-            &all["data"][1]["active"],
-            &all["data"][1]["status"]["state"]
+            &overview["data"][1]["active"],
+            &overview["data"][1]["status"]["state"]
         ),
         (&json!(true), &json!("running"))
     );
     let sink =
         json!({"id": "lake", "name": "Big orders", "type": "http", "config": {"url": "http://x"}});
     assert_eq!(api.post(&ann, "/api/sinks", &sink).await.status, 201);
-    let all = api.get(&ann, "/api/overview").await.json();
+    let overview = api.get(&ann, "/api/overview").await.json();
     assert_eq!(
-        (&all["sources"], &all["sinks"]),
+        (&overview["sources"], &overview["sinks"]),
         (&json!({}), &json!({"lake": "Big orders"}))
     );
     assert_eq!(

@@ -22,8 +22,8 @@ fn push(n: u64, attempts: u32, acknowledged: bool) -> PushRecord {
         key: 0,
         n,
         attempts,
-        began: 0,
-        acknowledged: acknowledged.then_some(1),
+        started_at: 0,
+        acknowledged_at: acknowledged.then_some(1),
     }
 }
 
@@ -35,7 +35,7 @@ fn clean_takeover_has_no_violations() {
             row(2, 13, "k0", 3),
             row(3, 14, "k0", 2),
         ],
-        changes: vec![
+        offset_updates: vec![
             change(10, "a", 5),
             change(11, "a", 5),
             // The new owner raises the old stream's epoch and starts its own stream. A drainer of
@@ -66,20 +66,20 @@ fn clean_takeover_has_no_violations() {
 fn i5_detects_injected_stale_write() {
     let effects = SinkEffects {
         rows: vec![row(1, 13, "k0", 1), row(2, 99, "k0", 2)],
-        changes: vec![change(11, "a", 5), change(12, "a", 6), change(13, "a", 5)],
+        offset_updates: vec![change(11, "a", 5), change(12, "a", 6), change(13, "a", 5)],
     };
     let verdict = effects.verify_pushed(&[push(1, 1, true), push(2, 1, true)], &HashSet::new());
     assert_eq!(
         verdict.stale, 2,
-        "one under an old epoch, one without a token"
+        "one row has an old epoch, the other has no offset update"
     );
 }
 
 #[test]
 fn detects_injected_loss_unless_message_is_dead_lettered() {
     let pushes = [push(1, 1, true), push(2, 1, true), push(3, 2, false)];
-    let dead = HashSet::from(["k0-2".to_owned()]);
-    let verdict = SinkEffects::default().verify_pushed(&pushes, &dead);
+    let dead_letters = HashSet::from(["k0-2".to_owned()]);
+    let verdict = SinkEffects::default().verify_pushed(&pushes, &dead_letters);
     assert_eq!(verdict.lost, ["k0-1"]);
 }
 
@@ -93,11 +93,11 @@ fn duplicates_are_attributed_to_sender_up_to_its_attempt_count() {
             row(4, 1, "k0", 2),
             row(5, 1, "k1", 7),
         ],
-        changes: vec![change(1, "a", 1)],
+        offset_updates: vec![change(1, "a", 1)],
     };
     let verdict = effects.verify_pushed(&[push(1, 2, true), push(2, 1, true)], &HashSet::new());
     assert_eq!(verdict.duplicated, 2);
-    assert_eq!(verdict.unexplained, ["k0-2"]);
+    assert_eq!(verdict.unexplained_duplicates, ["k0-2"]);
     assert_eq!(verdict.unexpected, ["k1-7"]);
 }
 
@@ -105,20 +105,23 @@ fn duplicates_are_attributed_to_sender_up_to_its_attempt_count() {
 fn detects_reordering_within_a_stream_but_not_across_streams() {
     let rows = vec![row(1, 1, "k0", 2), row(2, 2, "k0", 1)];
     let pushes = [push(1, 1, true), push(2, 1, true)];
-    let one = SinkEffects {
+    let one_stream = SinkEffects {
         rows: rows.clone(),
-        changes: vec![change(1, "a", 1), change(2, "a", 1)],
+        offset_updates: vec![change(1, "a", 1), change(2, "a", 1)],
     };
     assert_eq!(
-        one.verify_pushed(&pushes, &HashSet::new()).inversions,
+        one_stream
+            .verify_pushed(&pushes, &HashSet::new())
+            .inversions,
         ["k0-1"]
     );
-    let two = SinkEffects {
+    let two_streams = SinkEffects {
         rows,
-        changes: vec![change(1, "a", 1), change(2, "b", 1)],
+        offset_updates: vec![change(1, "a", 1), change(2, "b", 1)],
     };
     assert!(
-        two.verify_pushed(&pushes, &HashSet::new())
+        two_streams
+            .verify_pushed(&pushes, &HashSet::new())
             .inversions
             .is_empty()
     );
@@ -128,8 +131,11 @@ fn detects_reordering_within_a_stream_but_not_across_streams() {
 fn detects_gap_and_duplicate_in_generated_messages() {
     let effects = SinkEffects {
         rows: vec![row(1, 1, "", 0), row(2, 1, "", 2), row(3, 1, "", 2)],
-        changes: vec![change(1, "a", 1)],
+        offset_updates: vec![change(1, "a", 1)],
     };
     let verdict = effects.verify_generated(&HashSet::new());
-    assert_eq!((verdict.lost.len(), verdict.unexplained.len()), (1, 1));
+    assert_eq!(
+        (verdict.lost.len(), verdict.unexplained_duplicates.len()),
+        (1, 1)
+    );
 }

@@ -11,8 +11,8 @@ fn write(
         register: 0,
         value,
         based_on,
-        began: started,
-        ended,
+        started_at: started,
+        ended_at: ended,
         outcome,
     }
 }
@@ -20,14 +20,14 @@ fn write(
 fn check_history(
     writes: Vec<RegisterWrite>,
     reads: Vec<RegisterRead>,
-    last: u64,
+    final_value: u64,
 ) -> RegisterVerdict {
     let history = RegisterHistory {
         writes,
         reads,
         status_counts: BTreeMap::new(),
     };
-    check(&history, &[last])
+    check(&history, &[final_value])
 }
 
 #[test]
@@ -58,8 +58,8 @@ fn detects_lost_write_and_lost_update() {
 
 #[test]
 fn detects_visible_rejected_write_and_never_written_value() {
-    let refused = vec![write(1, 0, 0, 10, RegisterWriteOutcome::Rejected)];
-    assert_eq!(check_history(refused, vec![], 1).violations.len(), 1);
+    let rejected = vec![write(1, 0, 0, 10, RegisterWriteOutcome::Rejected)];
+    assert_eq!(check_history(rejected, vec![], 1).violations.len(), 1);
     assert_eq!(check_history(vec![], vec![], 9).violations.len(), 1);
 }
 
@@ -84,7 +84,7 @@ fn counts_stale_reads_and_flags_reads_of_unapplied_writes() {
     let read = |value, started| RegisterRead {
         register: 0,
         value,
-        began: started,
+        started_at: started,
     };
     let verdict = check_history(writes(), vec![read(1, 15), read(1, 25), read(2, 30)], 2);
     assert_eq!((verdict.stale_reads, verdict.violations.len()), (1, 0));

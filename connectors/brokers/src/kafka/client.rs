@@ -50,18 +50,18 @@ pub(crate) trait KafkaProducer: Send + Sync {
 pub(crate) struct ProducerBatching {
     pub(crate) compression: Compression,
     /// The topic's size limit.
-    pub(crate) bytes_max: usize,
+    pub(crate) max_bytes: usize,
 }
 
 impl ProducerBatching {
     fn producer(self, kafka: &Kafka) -> ProducerBuilder {
         // The library estimates the size of a batch before compressing it.
-        let batch_bytes_max = (self.bytes_max / 4 * 3).max(1);
+        let max_batch_bytes = (self.max_bytes / 4 * 3).max(1);
         kafka
             .producer()
             .compression(self.compression)
-            .batch_size(BATCH_BYTES.min(batch_bytes_max))
-            .buffer_memory(BUFFER_BYTES.max(2 * self.bytes_max))
+            .batch_size(BATCH_BYTES.min(max_batch_bytes))
+            .buffer_memory(BUFFER_BYTES.max(2 * self.max_bytes))
             .delivery_timeout(DELIVERY_TIMEOUT)
             .max_block(DELIVERY_TIMEOUT)
             .metrics_push(false)
@@ -87,11 +87,11 @@ impl KafkaProducer for KafkaIdempotentProducer {
         &self,
         records: Vec<TopicRecord>,
     ) -> Result<Vec<Option<String>>, ConnectorError> {
-        let mut sent = Vec::with_capacity(records.len());
+        let mut handles = Vec::with_capacity(records.len());
         let mut failure = None;
         for record in records {
             match self.0.enqueue(to_library_record(record)).await {
-                Ok(handle) => sent.push(handle),
+                Ok(handle) => handles.push(handle),
                 Err(error) => {
                     failure = Some(error);
                     break;
@@ -103,8 +103,8 @@ impl KafkaProducer for KafkaIdempotentProducer {
             .flush()
             .await
             .map_err(|error| connector_error(&error))?;
-        let mut outcomes = Vec::with_capacity(sent.len());
-        for handle in sent {
+        let mut outcomes = Vec::with_capacity(handles.len());
+        for handle in handles {
             match handle.await {
                 Ok(_) => outcomes.push(None),
                 Err(KrafkaError::Broker { code, message }) if is_record_rejection(code) => {
@@ -174,14 +174,14 @@ impl KafkaProducer for KafkaTransactionalProducer {
     }
 }
 
-fn to_library_record(routed: TopicRecord) -> krafka::Record {
+fn to_library_record(topic_record: TopicRecord) -> krafka::Record {
     let OutgoingKafkaRecord {
         key,
         value,
         headers,
         timestamp,
-    } = routed.record;
-    let mut record = krafka::Record::new(&*routed.topic, value.clone().unwrap_or_default());
+    } = topic_record.record;
+    let mut record = krafka::Record::new(&*topic_record.topic, value.clone().unwrap_or_default());
     if value.is_none() {
         record = record.without_value();
     }

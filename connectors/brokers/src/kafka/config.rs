@@ -61,13 +61,13 @@ impl KafkaAuth {
 
 /// The connection settings shared by the source and the sink.
 #[derive(Clone, Copy)]
-pub(crate) struct KafkaAccess<'a> {
+pub(crate) struct KafkaConnectionConfig<'a> {
     pub(crate) brokers: &'a [String],
     pub(crate) tls: Option<&'a TlsSettings>,
     pub(crate) auth: Option<&'a KafkaAuth>,
 }
 
-impl KafkaAccess<'_> {
+impl KafkaConnectionConfig<'_> {
     pub(crate) fn check(&self, problems: &mut ConfigProblems) {
         if self.brokers.is_empty() {
             problems.add("/brokers", "list at least one broker as `host:port`");
@@ -98,17 +98,17 @@ impl KafkaAccess<'_> {
             let brokers = self.brokers.join("`, `");
             // The library lists the brokers again before it gives the cause.
             let text = error.to_string();
-            let cause = text.split_once("; last error: ").map_or(text.as_str(), |(_, last)| last);
+            let cause = text.split_once("; last error: ").map_or(text.as_str(), |(_, last_error)| last_error);
             let cause = cause.trim_start_matches("network error: ");
             let message = format!("cannot connect to Kafka at `{brokers}`: {cause}");
-            let remedy = match (self.tls, error.kind()) {
+            let hint = match (self.tls, error.kind()) {
                 (_, ErrorKind::Auth) => {
                     "check `auth` and `tls`: the username, the password, and the CA of the broker's certificate"
                 }
                 (None, _) => "check that a broker is listening at that address; if it uses TLS, set `tls: {}`",
                 (Some(_), _) => "check that a broker is listening at that address and uses TLS; if it does not, remove `tls`",
             };
-            error.reworded(message).with_remedy(remedy)
+            error.reworded(message).with_remedy(hint)
         })
     }
 

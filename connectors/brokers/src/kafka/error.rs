@@ -5,16 +5,16 @@
 use hermod_sdk::{ConnectorError, ErrorKind};
 use krafka::{KrafkaError, error::ErrorCode};
 
-/// Converts a library error, adding the kind that tells the engine how to react and a remedy for
-/// the user.
+/// Converts a library error, adding the kind that tells the engine how to react and a hint for the
+/// user.
 pub(crate) fn connector_error(error: &KrafkaError) -> ConnectorError {
-    let connector = ConnectorError::new(kind(error), error.to_string()).denied_if(is_denial(error));
+    let converted = ConnectorError::new(kind(error), error.to_string()).denied_if(is_denial(error));
     match error {
-        KrafkaError::Broker { code, .. } => match remedy_for(*code) {
-            Some(remedy) => connector.with_remedy(remedy),
-            None => connector,
+        KrafkaError::Broker { code, .. } => match hint_for(*code) {
+            Some(hint) => converted.with_remedy(hint),
+            None => converted,
         },
-        _ => connector,
+        _ => converted,
     }
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn is_record_rejection(code: ErrorCode) -> bool {
     )
 }
 
-fn remedy_for(code: ErrorCode) -> Option<&'static str> {
+fn hint_for(code: ErrorCode) -> Option<&'static str> {
     use ErrorCode as E;
     Some(match code {
         E::TopicAuthorizationFailed => {

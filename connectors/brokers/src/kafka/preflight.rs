@@ -28,10 +28,10 @@ pub(crate) async fn discover(kafka: &Kafka) -> Result<Vec<Dataset>, ConnectorErr
     Ok(datasets.collect())
 }
 
-pub(crate) fn fault(error: &ConnectorError) -> PreflightFinding {
+pub(crate) fn fault_finding(error: &ConnectorError) -> PreflightFinding {
     let finding = PreflightFinding::new(FindingSeverity::Fault, error.to_string());
     match error.remedy() {
-        Some(remedy) => finding.with_remedy(remedy),
+        Some(hint) => finding.with_remedy(hint),
         None => finding,
     }
 }

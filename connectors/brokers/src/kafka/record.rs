@@ -22,8 +22,8 @@ pub(crate) struct OutgoingKafkaRecord {
 impl OutgoingKafkaRecord {
     pub(crate) fn from_message(message: &Message, format: OutputFormat) -> Self {
         let is_tombstone = format == OutputFormat::Payload && message.payload.is_absent();
-        let nulls = message.metadata.get(NULL_HEADERS);
-        let nulls: Vec<usize> = nulls.map_or_else(Vec::new, |indices| {
+        let null_headers = message.metadata.get(NULL_HEADERS);
+        let null_headers: Vec<usize> = null_headers.map_or_else(Vec::new, |indices| {
             indices
                 .split(',')
                 .filter_map(|index| index.parse().ok())
@@ -35,7 +35,7 @@ impl OutgoingKafkaRecord {
             value: (!is_tombstone).then(|| format.body(message)),
             headers: headers
                 .map(|(index, (name, value))| {
-                    let is_null = value.is_empty() && nulls.contains(&index);
+                    let is_null = value.is_empty() && null_headers.contains(&index);
                     (name.to_string(), (!is_null).then(|| value.clone()))
                 })
                 .collect(),
@@ -49,21 +49,20 @@ impl OutgoingKafkaRecord {
     /// Source: `DefaultRecordBatch.java` and `DefaultRecord.java` of Apache Kafka 4.4.
     pub(crate) fn size(&self) -> usize {
         const BATCH_HEADER_BYTES: usize = 61;
-        let field = |bytes: Option<usize>| match bytes {
+        let field_size = |bytes: Option<usize>| match bytes {
             Some(length) => varint_len(length) + length,
             None => 1,
         };
-        let headers = self
-            .headers
-            .iter()
-            .map(|(name, value)| field(Some(name.len())) + field(value.as_ref().map(Bytes::len)));
+        let header_sizes = self.headers.iter().map(|(name, value)| {
+            field_size(Some(name.len())) + field_size(value.as_ref().map(Bytes::len))
+        });
         // One byte each for the attributes and for the timestamp and offset deltas, which are zero.
-        let body = 3
-            + field(self.key.as_ref().map(Bytes::len))
-            + field(self.value.as_ref().map(Bytes::len))
+        let body_size = 3
+            + field_size(self.key.as_ref().map(Bytes::len))
+            + field_size(self.value.as_ref().map(Bytes::len))
             + varint_len(self.headers.len())
-            + headers.sum::<usize>();
-        BATCH_HEADER_BYTES + varint_len(body) + body
+            + header_sizes.sum::<usize>();
+        BATCH_HEADER_BYTES + varint_len(body_size) + body_size
     }
 }
 
@@ -95,16 +94,16 @@ pub(crate) fn record_to_message(record: ConsumerRecord) -> Message {
     }
     message.key = record.key;
     message.event_time_ms = (record.timestamp >= 0).then_some(record.timestamp);
-    let mut nulls = String::new();
+    let mut null_headers = String::new();
     for (index, (name, value)) in record.headers.into_iter().enumerate() {
         if value.is_none() {
-            let comma = if nulls.is_empty() { "" } else { "," };
-            nulls.push_str(&format!("{comma}{index}"));
+            let comma = if null_headers.is_empty() { "" } else { "," };
+            null_headers.push_str(&format!("{comma}{index}"));
         }
         message = message.with_header(name, value.unwrap_or_default());
     }
-    if !nulls.is_empty() {
-        message.metadata.set(NULL_HEADERS, nulls);
+    if !null_headers.is_empty() {
+        message.metadata.set(NULL_HEADERS, null_headers);
     }
     message
 }

@@ -20,7 +20,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(200);
 pub(crate) struct KafkaTopicScanner {
     consumer: Consumer,
     topic: String,
-    ends: Vec<(i32, i64)>,
+    end_offsets: Vec<(i32, i64)>,
 }
 
 impl KafkaTopicScanner {
@@ -40,7 +40,7 @@ impl KafkaTopicScanner {
         count: usize,
         from: i64,
     ) -> Result<Self, ConnectorError> {
-        let failed = |error| connector_error(&error);
+        let convert_error = |error| connector_error(&error);
         let partitions = describe(kafka, topic).await?.partitions;
         let consumer = kafka
             .consumer_without_group()
@@ -50,42 +50,45 @@ impl KafkaTopicScanner {
             .metrics_push(false)
             .build()
             .await
-            .map_err(failed)?;
+            .map_err(convert_error)?;
         let partitions: Vec<i32> = partitions.iter().map(|info| info.partition).collect();
-        let ends = end_offsets(kafka, topic, &partitions, true)
+        let ends_by_partition = end_offsets(kafka, topic, &partitions, true)
             .await
-            .map_err(failed)?;
-        consumer.assign(topic, partitions).await.map_err(failed)?;
+            .map_err(convert_error)?;
+        consumer
+            .assign(topic, partitions)
+            .await
+            .map_err(convert_error)?;
         if from > 0 {
-            consumer.seek(topic, 0, from).await.map_err(failed)?;
+            consumer.seek(topic, 0, from).await.map_err(convert_error)?;
         }
         Ok(Self {
             consumer,
             topic: topic.to_owned(),
-            ends,
+            end_offsets: ends_by_partition,
         })
     }
 
     /// Returns the end offset that the first partition had when the scan started.
     pub(crate) fn end(&self) -> i64 {
-        self.ends.first().map_or(0, |(_, end)| *end)
+        self.end_offsets.first().map_or(0, |(_, end)| *end)
     }
 
     /// Restarts the scan for a range of the first partition; `end` is exclusive.
     pub(crate) async fn seek_range(&mut self, from: i64, end: i64) -> Result<(), ConnectorError> {
-        let at = self.consumer.position(&self.topic, 0).await;
-        if at != Some(from) {
+        let position = self.consumer.position(&self.topic, 0).await;
+        if position != Some(from) {
             let result = self.consumer.seek(&self.topic, 0, from).await;
             result.map_err(|error| connector_error(&error))?;
         }
-        self.ends = vec![(0, end)];
+        self.end_offsets = vec![(0, end)];
         Ok(())
     }
 
     async fn is_finished(&self) -> bool {
-        for (partition, end) in &self.ends {
-            let at = self.consumer.position(&self.topic, *partition).await;
-            if at.is_none_or(|at| at < *end) {
+        for (partition, end) in &self.end_offsets {
+            let position = self.consumer.position(&self.topic, *partition).await;
+            if position.is_none_or(|position| position < *end) {
                 return false;
             }
         }
@@ -105,8 +108,8 @@ impl KafkaTopicScanner {
     }
 
     pub(crate) async fn close(&self) -> Result<(), ConnectorError> {
-        let closed = self.consumer.close().await;
-        closed.map_err(|error| connector_error(&error))
+        let result = self.consumer.close().await;
+        result.map_err(|error| connector_error(&error))
     }
 }
 
@@ -133,8 +136,8 @@ impl TargetScan for KafkaTopicScanner {
 /// less, because brokers acknowledge a commit before they have written its marker to every
 /// partition.
 pub(crate) async fn high_watermark(kafka: &Kafka, topic: &str) -> Result<i64, KrafkaError> {
-    let ends = end_offsets(kafka, topic, &[0], false).await?;
-    Ok(ends.first().map_or(0, |(_, end)| *end))
+    let offsets = end_offsets(kafka, topic, &[0], false).await?;
+    Ok(offsets.first().map_or(0, |(_, end)| *end))
 }
 
 /// Returns the end offsets of partitions, optionally as seen by read-committed consumers.
@@ -142,12 +145,12 @@ async fn end_offsets(
     kafka: &Kafka,
     topic: &str,
     partitions: &[i32],
-    is_committed: bool,
+    read_committed: bool,
 ) -> Result<Vec<(i32, i64)>, KrafkaError> {
     let specs = partitions
         .iter()
-        .map(|at| (TopicPartition::new(topic, *at), OffsetSpec::Latest));
-    let options = ListOffsetsOptions::default().read_committed(is_committed);
+        .map(|partition| (TopicPartition::new(topic, *partition), OffsetSpec::Latest));
+    let options = ListOffsetsOptions::default().read_committed(read_committed);
     let admin = kafka.admin();
     let listed = admin.list_offsets(specs.collect::<Vec<_>>(), options);
     let end = |(key, end): (TopicPartition, Result<ListedOffset, KrafkaError>)| {

@@ -77,9 +77,9 @@ impl Sink for KafkaSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut session = self.session().await?;
         match session.write(&self.target, batch).await {
-            Ok(written) => {
+            Ok(result) => {
                 self.session = Some(session);
-                Ok(written)
+                Ok(result)
             }
             Err(error) => Err(self.handle_failure(session, error).await),
         }
@@ -149,12 +149,12 @@ impl SinkConnector for KafkaSink {
     }
 
     fn terms(config: &Self::Config) -> SinkCapabilities {
-        let terms = SinkCapabilities::new().appending();
+        let capabilities = SinkCapabilities::new().appending();
         if config.exactly_once {
             // A single committed offset covers all messages, so they cannot be split into lanes.
-            terms
+            capabilities
         } else {
-            terms.with_parallel_lanes()
+            capabilities.with_parallel_lanes()
         }
     }
 

@@ -58,7 +58,7 @@ pub struct KafkaSource {
     ready: VecDeque<PartitionRecords>,
     partitions: Arc<KafkaPartitionTracker>,
     generation: u64,
-    marks_each: bool,
+    position_per_message: bool,
     report: watch::Receiver<SourceReport>,
     /// Signals the task to stop.
     shutdown: watch::Sender<bool>,
@@ -78,7 +78,7 @@ impl KafkaSource {
                 self.ready.pop_front();
                 continue;
             };
-            let before = messages.len();
+            let count_before = messages.len();
             while let Some(record) = run.records.front() {
                 bytes += estimated_message_size(record);
                 is_full = messages.len() >= limit.messages.max(1) || bytes > limit.bytes;
@@ -94,16 +94,16 @@ impl KafkaSource {
                 }
                 partition.next = record.offset + 1;
                 let mut message = record_to_message(record);
-                if self.marks_each {
+                if self.position_per_message {
                     message.position = Some(partition.position(self.generation, &run.partition)?);
                 }
                 messages.push(message);
             }
-            if messages.len() > before {
-                let after = partition.position(self.generation, &run.partition)?;
+            if messages.len() > count_before {
+                let partition_position = partition.position(self.generation, &run.partition)?;
                 match &mut position {
-                    Some(position) => position.merge(&after),
-                    None => position = Some(after),
+                    Some(position) => position.merge(&partition_position),
+                    None => position = Some(partition_position),
                 }
             }
             if run.records.is_empty() {
@@ -139,15 +139,15 @@ impl Source for KafkaSource {
                 biased;
                 () = self.partitions.position_changed() => {}
                 fetched = self.fetched.recv() => {
-                    let ended = || ConnectorError::new(ErrorKind::Unavailable, "the consumer has left its group");
-                    self.ready = fetched.ok_or_else(ended)??.into();
+                    let left_group = || ConnectorError::new(ErrorKind::Unavailable, "the consumer has left its group");
+                    self.ready = fetched.ok_or_else(left_group)??.into();
                 }
             }
         }
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.position_per_message = enabled;
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
@@ -159,8 +159,8 @@ impl Source for KafkaSource {
         self.consumer.wakeup();
         self.fetched.close();
         while self.fetched.try_recv().is_ok() {}
-        let ended = async { while self.tasks.join_next().await.is_some() {} };
-        if timeout(SHUTDOWN_TIMEOUT, ended).await.is_err() {
+        let tasks_finished = async { while self.tasks.join_next().await.is_some() {} };
+        if timeout(SHUTDOWN_TIMEOUT, tasks_finished).await.is_err() {
             tracing::debug!(
                 "timed out leaving the consumer group; the membership expires on its own"
             );
@@ -220,7 +220,7 @@ impl SourceConnector for KafkaSource {
             ready: VecDeque::new(),
             partitions,
             generation: cx.generation,
-            marks_each: false,
+            position_per_message: false,
             report,
             shutdown,
             tasks,
@@ -252,8 +252,8 @@ impl SourceConnector for KafkaSource {
     }
 
     fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
-        let is_own = config.group_id.is_none();
-        is_own.then(|| format!("group `{}`", default_group_id(cx)).into())
+        let has_dedicated_group = config.group_id.is_none();
+        has_dedicated_group.then(|| format!("group `{}`", default_group_id(cx)).into())
     }
 
     async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {

@@ -16,7 +16,7 @@ use super::{error::connector_error, record::OutgoingKafkaRecord};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KafkaTopicLimits {
     /// Maximum size of a record batch.
-    pub(crate) bytes_max: usize,
+    pub(crate) max_bytes: usize,
     /// Whether the topic keeps only the last record for each key.
     pub(crate) is_compacted: bool,
     /// How far a record's timestamp may be behind and ahead of the broker's clock, in milliseconds.
@@ -28,7 +28,7 @@ impl Default for KafkaTopicLimits {
     /// Kafka's default settings.
     fn default() -> Self {
         Self {
-            bytes_max: 1_048_588,
+            max_bytes: 1_048_588,
             is_compacted: false,
             timestamp_tolerance: Some((i64::MAX, 3_600_000)),
         }
@@ -44,7 +44,7 @@ impl KafkaTopicLimits {
         let options = DescribeConfigsOptions::default();
         let described = admin.describe_configs([resource], options).await;
         let entries = described
-            .map(|mut all| all.drain().next().map(|(_, entries)| entries))
+            .map(|mut results| results.drain().next().map(|(_, entries)| entries))
             .map_err(|error| connector_error(&error))?;
         match entries {
             Some(Ok(entries)) => Ok(Self::from_config(&entries)),
@@ -66,8 +66,8 @@ impl KafkaTopicLimits {
         let defaults = Self::default();
         let uses_append_time = value("message.timestamp.type") == Some("LogAppendTime");
         Self {
-            bytes_max: number("max.message.bytes")
-                .map_or(defaults.bytes_max, |bytes| bytes as usize),
+            max_bytes: number("max.message.bytes")
+                .map_or(defaults.max_bytes, |bytes| bytes as usize),
             is_compacted: value("cleanup.policy").is_some_and(|text| text.contains("compact")),
             timestamp_tolerance: (!uses_append_time).then(|| {
                 (
@@ -78,17 +78,17 @@ impl KafkaTopicLimits {
         }
     }
 
-    /// Returns why the topic would reject a record, if it would. `now` is in milliseconds since the
-    /// Unix epoch.
+    /// Returns why the topic would reject a record at the given time (in milliseconds since the
+    /// Unix epoch), if it would.
     pub(crate) fn rejection_reason(
         &self,
         record: &OutgoingKafkaRecord,
-        now: i64,
+        now_ms: i64,
     ) -> Option<String> {
         let size = record.size();
         // Check the uncompressed size, as the Java client does.
-        if size > self.bytes_max {
-            let limit = self.bytes_max;
+        if size > self.max_bytes {
+            let limit = self.max_bytes;
             return Some(format!(
                 "the record is {size} bytes, but the topic's `max.message.bytes` is {limit}"
             ));
@@ -96,10 +96,13 @@ impl KafkaTopicLimits {
         if self.is_compacted && record.key.is_none() {
             return Some("the topic is compacted, but the message has no key".to_owned());
         }
-        let (time, (before, after)) = (record.timestamp?, self.timestamp_tolerance?);
-        let is_out_of_range = now.saturating_sub(time) > before || time.saturating_sub(now) > after;
+        let (timestamp, (max_behind, max_ahead)) = (record.timestamp?, self.timestamp_tolerance?);
+        let is_out_of_range = now_ms.saturating_sub(timestamp) > max_behind
+            || timestamp.saturating_sub(now_ms) > max_ahead;
         is_out_of_range.then(|| {
-            format!("the timestamp {time} is further from the broker's clock than the topic allows")
+            format!(
+                "the timestamp {timestamp} is further from the broker's clock than the topic allows"
+            )
         })
     }
 }
@@ -140,6 +143,6 @@ pub(crate) async fn create_topic(kafka: &Kafka, topic: NewTopic) -> Result<(), C
 
 fn missing_topic_error(name: &str) -> ConnectorError {
     let message = format!("the topic `{name}` does not exist");
-    let remedy = format!("kafka-topics.sh --create --topic {name}");
-    ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(remedy)
+    let hint = format!("kafka-topics.sh --create --topic {name}");
+    ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(hint)
 }

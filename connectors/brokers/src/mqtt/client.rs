@@ -61,7 +61,7 @@ pub(crate) struct MqttClientOptions<'a> {
     pub(crate) id: &'a str,
     /// How long the broker should keep the session after a disconnect, in seconds; `None` for no
     /// session.
-    pub(crate) session_s: Option<u32>,
+    pub(crate) session_expiry_s: Option<u32>,
     /// Maximum number of unacknowledged messages that the broker may send (version 5 only).
     pub(crate) receive_max: u16,
 }
@@ -72,11 +72,11 @@ pub(crate) struct MqttBrokerCapabilities {
     /// Whether the broker resumed an existing session.
     pub(crate) session_present: bool,
     /// How long the broker keeps the session, in seconds, if it announced that.
-    pub(crate) session_s: Option<u32>,
+    pub(crate) session_expiry_s: Option<u32>,
     /// Maximum number of unacknowledged messages that the broker accepts.
     pub(crate) receive_max: u16,
-    pub(crate) packet_max: Option<u32>,
-    pub(crate) qos_max: u8,
+    pub(crate) max_packet_bytes: Option<u32>,
+    pub(crate) max_qos: u8,
     pub(crate) retain_available: bool,
 }
 
@@ -84,7 +84,7 @@ pub(crate) struct MqttConnection {
     pub(crate) version: MqttVersion,
     pub(crate) capabilities: MqttBrokerCapabilities,
     endpoint: String,
-    client: String,
+    client_id: String,
     /// A hint about what may be wrong with the URL.
     hint: &'static str,
     reader: ReadHalf<Box<dyn MqttTransport>>,
@@ -102,7 +102,7 @@ impl MqttConnection {
     /// Connects and authenticates.
     pub(crate) async fn open(
         access: &MqttAccess,
-        client: MqttClientOptions<'_>,
+        options: MqttClientOptions<'_>,
     ) -> Result<Self, ConnectorError> {
         let address = access.address()?;
         let endpoint = format!("{}:{}", address.host, address.port);
@@ -111,12 +111,12 @@ impl MqttConnection {
         } else {
             TLS_REQUIRED_HINT
         };
-        let opening = async {
+        let attempt = async {
             let stream = connect(access, &endpoint).await?;
-            Self::handshake(access, client, stream, (&endpoint, hint)).await
+            Self::handshake(access, options, stream, (&endpoint, hint)).await
         };
-        let opened = timeout(access.timeout(), opening).await;
-        opened.unwrap_or_else(|_| {
+        let result = timeout(access.timeout(), attempt).await;
+        result.unwrap_or_else(|_| {
             let message = format!("timed out connecting to `{endpoint}`{hint}");
             Err(ConnectorError::new(ErrorKind::Unavailable, message))
         })
@@ -124,25 +124,25 @@ impl MqttConnection {
 
     async fn handshake(
         access: &MqttAccess,
-        client: MqttClientOptions<'_>,
+        options: MqttClientOptions<'_>,
         stream: Box<dyn MqttTransport>,
         (endpoint, hint): (&str, &'static str),
     ) -> Result<Self, ConnectorError> {
         let password = access.password.as_ref().map(Secret::resolve).transpose()?;
         let connect_packet = ConnectPacket {
-            client_id: client.id,
-            is_clean: client.session_s.is_none(),
+            client_id: options.id,
+            is_clean: options.session_expiry_s.is_none(),
             keep_alive_s: access.keepalive,
             username: access.username.as_deref(),
             password: password.as_deref(),
             properties: MqttProperties(vec![
                 (
                     SESSION_EXPIRY,
-                    MqttPropertyValue::Number(client.session_s.unwrap_or(0)),
+                    MqttPropertyValue::Number(options.session_expiry_s.unwrap_or(0)),
                 ),
                 (
                     RECEIVE_MAXIMUM,
-                    MqttPropertyValue::Number(client.receive_max.into()),
+                    MqttPropertyValue::Number(options.receive_max.into()),
                 ),
             ]),
         };
@@ -159,7 +159,7 @@ impl MqttConnection {
             version: access.version,
             capabilities: MqttBrokerCapabilities::from_connack(false, &MqttProperties::default()),
             endpoint: endpoint.to_owned(),
-            client: client.id.to_owned(),
+            client_id: options.id.to_owned(),
             hint,
             reader,
             read_buffer: BytesMut::new(),
@@ -181,7 +181,7 @@ impl MqttConnection {
             return Err(error::connack_error(
                 endpoint,
                 access.version,
-                client.id,
+                options.id,
                 &reason,
             ));
         }
@@ -199,8 +199,8 @@ impl MqttConnection {
 
     /// Queues a packet for sending.
     pub(crate) async fn send(&self, packet: Bytes) -> Result<(), ConnectorError> {
-        let sent = timeout(self.response_timeout, self.sender.send(packet)).await;
-        match sent {
+        let result = timeout(self.response_timeout, self.sender.send(packet)).await;
+        match result {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(self.connection_error("was lost")),
             Err(_) => Err(self.connection_error("timed out while sending")),
@@ -217,7 +217,7 @@ impl MqttConnection {
                 Ok(Some(IncomingMqttPacket::Disconnect(reason))) => {
                     return Err(error::disconnect_error(
                         &self.endpoint,
-                        &self.client,
+                        &self.client_id,
                         &reason,
                     ));
                 }
@@ -244,7 +244,7 @@ impl MqttConnection {
     /// Waits for a broker response, up to the timeout. Ping responses do not count.
     pub(crate) async fn recv_response(&mut self) -> Result<IncomingMqttPacket, ConnectorError> {
         let limit = self.response_timeout;
-        let waiting = async {
+        let response = async {
             loop {
                 match self.recv().await? {
                     IncomingMqttPacket::PingResp => {}
@@ -252,7 +252,7 @@ impl MqttConnection {
                 }
             }
         };
-        match timeout(limit, waiting).await {
+        match timeout(limit, response).await {
             Ok(packet) => packet,
             Err(_) => Err(self.connection_error("timed out waiting for a response")),
         }
@@ -274,9 +274,9 @@ impl MqttConnection {
         if self.is_connecting() {
             return error;
         }
-        let client = &self.client;
+        let client_id = &self.client_id;
         let message = format!(
-            "{error}; if this keeps happening, another client is using the client ID `{client}`"
+            "{error}; if this keeps happening, another client is using the client ID `{client_id}`"
         );
         ConnectorError::new(ErrorKind::Unavailable, message)
     }
@@ -312,10 +312,10 @@ impl MqttBrokerCapabilities {
         let number = |id| properties.number(id);
         Self {
             session_present,
-            session_s: number(SESSION_EXPIRY),
+            session_expiry_s: number(SESSION_EXPIRY),
             receive_max: number(RECEIVE_MAXIMUM).map_or(u16::MAX, |max| max as u16),
-            packet_max: number(MAXIMUM_PACKET_SIZE),
-            qos_max: number(MAXIMUM_QOS).map_or(2, |max| max as u8),
+            max_packet_bytes: number(MAXIMUM_PACKET_SIZE),
+            max_qos: number(MAXIMUM_QOS).map_or(2, |max| max as u8),
             retain_available: number(RETAIN_AVAILABLE) != Some(0),
         }
     }
@@ -354,39 +354,39 @@ async fn connect(
 /// connection closes or all senders are dropped.
 async fn write_loop(
     mut stream: WriteHalf<Box<dyn MqttTransport>>,
-    mut waiting: mpsc::Receiver<Bytes>,
+    mut packets: mpsc::Receiver<Bytes>,
     ping_interval: Duration,
 ) {
-    let mut out = BytesMut::new();
+    let mut buffer = BytesMut::new();
     let mut next_ping = Instant::now() + ping_interval;
     let mut is_done = false;
     while !is_done {
-        out.clear();
+        buffer.clear();
         tokio::select! {
-            packet = waiting.recv() => match packet {
+            packet = packets.recv() => match packet {
                 Some(packet) => {
                     is_done = packet == DISCONNECT;
-                    out.extend_from_slice(&packet);
+                    buffer.extend_from_slice(&packet);
                 }
                 None => break,
             },
             () = sleep_until(next_ping) => {
-                out.extend_from_slice(&PINGREQ);
+                buffer.extend_from_slice(&PINGREQ);
                 next_ping = Instant::now() + ping_interval;
             }
         }
         while !is_done
-            && out.len() < WRITE_BYTES
-            && let Ok(packet) = waiting.try_recv()
+            && buffer.len() < WRITE_BYTES
+            && let Ok(packet) = packets.try_recv()
         {
             is_done = packet == DISCONNECT;
-            out.extend_from_slice(&packet);
+            buffer.extend_from_slice(&packet);
         }
-        let written = async {
-            stream.write_all(&out).await?;
+        let write = async {
+            stream.write_all(&buffer).await?;
             stream.flush().await
         };
-        if written.await.is_err() {
+        if write.await.is_err() {
             return;
         }
     }

@@ -154,7 +154,7 @@ impl MqttAccess {
 
 /// Maximum length of a generated client ID. Version 3.1.1 guarantees only 23 bytes, but brokers
 /// accept far more.
-pub(crate) const CLIENT_ID_BYTES_MAX: usize = 64;
+pub(crate) const MAX_CLIENT_ID_BYTES: usize = 64;
 
 pub(crate) fn default_qos() -> u8 {
     1
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn rejects_invalid_url_without_leaking_password() {
-        for (url, part) in [
+        for (url, expected) in [
             ("mqtt://ann:swordfish@host", "set `username`"),
             ("http://host", "scheme `http`"),
             ("wss://host/mqtt", "WebSockets"),
@@ -192,7 +192,7 @@ mod tests {
             ("mqtt://", "use `mqtt://host:1883`"),
         ] {
             let message = MqttAccess::new(url).parse_url().unwrap_err();
-            assert!(message.contains(part), "{url}: {message}");
+            assert!(message.contains(expected), "{url}: {message}");
             assert!(!message.contains("swordfish"), "{message}");
         }
     }

@@ -57,7 +57,7 @@ pub(crate) fn describe_reason(reason: &MqttReason) -> String {
 pub(crate) fn connack_error(
     endpoint: &str,
     version: MqttVersion,
-    client: &str,
+    client_id: &str,
     reason: &MqttReason,
 ) -> ConnectorError {
     // Version 3.1.1 has its own return codes, and brokers without version 5 support send them to
@@ -76,16 +76,16 @@ pub(crate) fn connack_error(
     };
     match code {
         0x84 => {
-            let (requested, other) = match version {
+            let (requested, alternative) = match version {
                 MqttVersion::V3 => ("3.1.1", "v5"),
                 MqttVersion::V5 => ("5", "v3.1.1"),
             };
             let message = format!("`{endpoint}` does not support MQTT version {requested}");
             let error = ConnectorError::new(ErrorKind::Auth, message);
-            error.with_remedy(format!("set `version` to `{other}`"))
+            error.with_remedy(format!("set `version` to `{alternative}`"))
         }
         0x85 => {
-            let message = format!("`{endpoint}` rejected the client ID `{client}`");
+            let message = format!("`{endpoint}` rejected the client ID `{client_id}`");
             let error = ConnectorError::new(ErrorKind::Auth, message);
             error.with_remedy("set `client_id` to an ID that the broker accepts")
         }
@@ -108,12 +108,12 @@ pub(crate) fn connack_error(
 /// Returns the error for a DISCONNECT from the broker.
 pub(crate) fn disconnect_error(
     endpoint: &str,
-    client: &str,
+    client_id: &str,
     reason: &MqttReason,
 ) -> ConnectorError {
     if reason.code == TAKEN_OVER {
         let message = format!(
-            "client ID `{client}` is in use: another client connected to `{endpoint}` with it"
+            "client ID `{client_id}` is in use: another client connected to `{endpoint}` with it"
         );
         let error = ConnectorError::new(ErrorKind::Fenced, message);
         return error.with_remedy("stop the other client, or set `client_id` to a unique ID");

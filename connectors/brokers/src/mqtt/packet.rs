@@ -205,7 +205,7 @@ impl MqttVersion {
 
     fn decode(self, header: u8, mut body: Bytes) -> Result<IncomingMqttPacket, Error> {
         let body = &mut body;
-        let step = match header >> 4 {
+        let ack_kind = match header >> 4 {
             2 => return self.decode_connack(body),
             3 => {
                 return self
@@ -227,7 +227,7 @@ impl MqttVersion {
             _ => return Err(Error::MalformedPacket),
         };
         Ok(IncomingMqttPacket::PublishAck(
-            step,
+            ack_kind,
             read_u16(body)?,
             self.read_reason(body)?,
         ))
@@ -262,13 +262,13 @@ impl MqttVersion {
             .then_some("its topic is not a valid MQTT string");
         let mut properties = MqttProperties::default();
         if self.has_properties() && !body.is_empty() {
-            let (prefix, bytes) = length(body.iter())?;
-            if body.len() < prefix + bytes {
-                return Err(Error::BoundaryCrossed(bytes));
+            let (prefix_len, block_len) = length(body.iter())?;
+            if body.len() < prefix_len + block_len {
+                return Err(Error::BoundaryCrossed(block_len));
             }
-            let mut block = body.split_to(prefix + bytes);
+            let mut block = body.split_to(prefix_len + block_len);
             match MqttProperties::read(&mut block) {
-                Ok(read) => properties = read,
+                Ok(parsed) => properties = parsed,
                 Err(_) => malformed = Some("one of its properties is malformed or not valid UTF-8"),
             }
         }
@@ -307,14 +307,14 @@ impl MqttVersion {
 }
 
 /// Encodes a successful acknowledgment, which has no reason code.
-pub(crate) fn encode_ack(step: PublishAckKind, id: u16) -> Bytes {
-    let flags = if step == PublishAckKind::Release {
+pub(crate) fn encode_ack(kind: PublishAckKind, id: u16) -> Bytes {
+    let flags = if kind == PublishAckKind::Release {
         2
     } else {
         0
     };
     let [high, low] = id.to_be_bytes();
-    Bytes::copy_from_slice(&[(step as u8) << 4 | flags, 2, high, low])
+    Bytes::copy_from_slice(&[(kind as u8) << 4 | flags, 2, high, low])
 }
 
 fn encode_packet(header: u8, body: &[u8]) -> Result<Bytes, Error> {

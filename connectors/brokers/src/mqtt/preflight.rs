@@ -1,4 +1,4 @@
-//! The connection test, and discovery of the topics that are active.
+//! The connection test, topic discovery and message sampling.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -20,13 +20,13 @@ use super::{
 /// How long to listen for messages.
 const LISTEN_DURATION: Duration = Duration::from_secs(2);
 /// Maximum number of topics to list (I9).
-const TOPICS_MAX: usize = 1000;
+const MAX_TOPICS: usize = 1000;
 
 /// Connects with a client ID that no running workflow uses, since the broker would disconnect that
 /// workflow.
 pub(crate) async fn connect_for_check(
     access: &MqttAccess,
-    session_s: Option<u32>,
+    session_expiry_s: Option<u32>,
 ) -> Result<MqttConnection, ConnectorError> {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let id = if let Some(id) = &access.client_id {
@@ -35,12 +35,12 @@ pub(crate) async fn connect_for_check(
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         format!("hermod-check-{}-{number}", std::process::id())
     };
-    let client = MqttClientOptions {
+    let options = MqttClientOptions {
         id: &id,
-        session_s,
+        session_expiry_s,
         receive_max: 100,
     };
-    MqttConnection::open(access, client).await
+    MqttConnection::open(access, options).await
 }
 
 pub(crate) async fn probe(access: &MqttAccess) -> Result<(), ConnectorError> {
@@ -55,15 +55,17 @@ pub(crate) async fn listen(
     duration: Duration,
     mut on_publish: impl FnMut(PublishPacket) -> bool,
 ) -> Result<(), ConnectorError> {
-    let (mut early, deadline) = (VecDeque::new(), Instant::now() + duration);
+    let (mut received_before_suback, deadline) = (VecDeque::new(), Instant::now() + duration);
     let filters = TopicFilters {
         topics: &[topic],
         qos: 0,
     };
-    let reasons = connection.subscribe(filters, &mut early).await?;
+    let reasons = connection
+        .subscribe(filters, &mut received_before_suback)
+        .await?;
     check_granted(filters, &reasons)?;
     loop {
-        let packet = match early.pop_front() {
+        let packet = match received_before_suback.pop_front() {
             Some(packet) => packet,
             None => match timeout_at(deadline, connection.recv()).await {
                 Ok(packet) => packet?,
@@ -84,7 +86,7 @@ pub(crate) async fn topics(access: &MqttAccess) -> Result<Vec<Dataset>, Connecto
     let mut topics: BTreeMap<String, u64> = BTreeMap::new();
     let on_publish = |publish: PublishPacket| {
         *topics.entry(publish.topic).or_default() += 1;
-        topics.len() == TOPICS_MAX
+        topics.len() == MAX_TOPICS
     };
     let result = listen(&mut connection, "#", LISTEN_DURATION, on_publish).await;
     connection.close().await;

@@ -47,14 +47,14 @@ impl MqttSink {
     /// incomplete exchanges.
     async fn connect(&mut self) -> Result<MqttConnection, ConnectorError> {
         let config = &self.state.config;
-        let client = MqttClientOptions {
+        let options = MqttClientOptions {
             id: &self.client_id,
-            session_s: (config.qos == 2).then_some(SESSION_EXPIRY_S),
+            session_expiry_s: (config.qos == 2).then_some(SESSION_EXPIRY_S),
             receive_max: 1,
         };
-        let connection = MqttConnection::open(&config.access, client).await?;
+        let connection = MqttConnection::open(&config.access, options).await?;
         if !connection.capabilities.session_present {
-            self.state.unfinished.clear();
+            self.state.qos2_exchanges.clear();
         }
         Ok(connection)
     }
@@ -68,13 +68,13 @@ impl MqttSink {
     async fn in_flight_limit(&self) -> u16 {
         let mut access = self.state.config.access.clone();
         access.version = MqttVersion::V5;
-        let client = MqttClientOptions {
+        let options = MqttClientOptions {
             id: &self.client_id,
-            session_s: None,
+            session_expiry_s: None,
             receive_max: 1,
         };
         let Ok(Ok(mut connection)) =
-            timeout(LIMIT_QUERY_TIMEOUT, MqttConnection::open(&access, client)).await
+            timeout(LIMIT_QUERY_TIMEOUT, MqttConnection::open(&access, options)).await
         else {
             tracing::info!(
                 "the broker does not announce an in-flight limit over MQTT 5; sending QoS 2 messages one at a time"
@@ -88,13 +88,13 @@ impl MqttSink {
     /// Clears the session left by an earlier run, whose packet identifiers referred to other
     /// messages.
     async fn clear_session(&self) -> Result<(), ConnectorError> {
-        let client = MqttClientOptions {
+        let options = MqttClientOptions {
             id: &self.client_id,
-            session_s: None,
+            session_expiry_s: None,
             receive_max: 1,
         };
         let access = &self.state.config.access;
-        MqttConnection::open(access, client).await?.close().await;
+        MqttConnection::open(access, options).await?.close().await;
         Ok(())
     }
 }
@@ -117,9 +117,9 @@ impl Sink for MqttSink {
                 } else {
                     self.connection = Some(connection);
                 }
-                Ok(delivery.into_written(None))
+                Ok(delivery.into_write_result(None))
             }
-            Err(error) if delivery.has_outcome() => Ok(delivery.into_written(Some(&error))),
+            Err(error) if delivery.has_outcome() => Ok(delivery.into_write_result(Some(&error))),
             Err(error) => Err(error),
         }
     }
@@ -132,7 +132,7 @@ impl Sink for MqttSink {
     async fn close(&mut self) -> Result<(), ConnectorError> {
         if let Some(mut connection) = self.connection.take() {
             connection.close().await;
-            if self.state.config.qos == 2 && self.state.unfinished.is_empty() {
+            if self.state.config.qos == 2 && self.state.qos2_exchanges.is_empty() {
                 self.clear_session().await?;
             }
         }
@@ -158,17 +158,17 @@ impl SinkConnector for MqttSink {
     const BATCH: Option<BatchSize> = Some(BatchSize::new(4096, 8 << 20));
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let client = config.client_id(&cx);
+        let client_id = config.client_id(&cx);
         let mut sink = Self {
             state: MqttSinkState {
                 topic_template: config.topic_template()?,
                 window: config.max_in_flight,
                 config,
-                unfinished: Qos2Exchanges::default(),
-                last_id: 0,
+                qos2_exchanges: Qos2Exchanges::default(),
+                last_packet_id: 0,
                 warned_no_subscribers: false,
             },
-            client_id: client,
+            client_id,
             connection: None,
         };
         if sink.state.config.qos == 2 {

@@ -21,7 +21,7 @@ use reader::MqttSourceReader;
 pub use config::MqttSourceConfig;
 pub use position::MqttPosition;
 
-pub(crate) use super::config::{CLIENT_ID_BYTES_MAX, default_qos};
+pub(crate) use super::config::{MAX_CLIENT_ID_BYTES, default_qos};
 
 /// Subscribes to MQTT topics.
 pub struct MqttSource(MqttSourceReader);
@@ -32,8 +32,8 @@ impl Source for MqttSource {
         self.0.read(limit).await.map(ReadOutcome::Batch)
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.0.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.0.position_per_message = enabled;
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
@@ -75,8 +75,8 @@ impl SourceConnector for MqttSource {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
         let stored = position.map(|position| position.decode()).transpose()?;
-        let client = config.client_id(&cx);
-        let reader = MqttSourceReader::open(config, client, stored, cx.generation).await?;
+        let client_id = config.client_id(&cx);
+        let reader = MqttSourceReader::open(config, client_id, stored, cx.generation).await?;
         Ok(Self(reader))
     }
 
@@ -85,12 +85,12 @@ impl SourceConnector for MqttSource {
     }
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
-        let resumes = if config.has_persistent_session() {
+        let resume_mode = if config.has_persistent_session() {
             ResumeMode::Redelivers
         } else {
             ResumeMode::Never
         };
-        SourceCapabilities::of(&Self::SPEC).resumes(resumes)
+        SourceCapabilities::of(&Self::SPEC).resumes(resume_mode)
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
@@ -117,11 +117,11 @@ impl SourceConnector for MqttSource {
     async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
         // Connecting with a clean session deletes the persistent one.
         let id = config.client_id(cx);
-        let client = MqttClientOptions {
-            session_s: None,
+        let options = MqttClientOptions {
+            session_expiry_s: None,
             ..config.client_options(&id)
         };
-        MqttConnection::open(&config.access, client)
+        MqttConnection::open(&config.access, options)
             .await?
             .close()
             .await;

@@ -32,12 +32,12 @@ impl MqttConnection {
     ) -> Result<Vec<u8>, ConnectorError> {
         // Request retained messages only for a new subscription, not whenever a session resumes.
         // Version 3.1.1 has no such option.
-        let retained = if self.version == MqttVersion::V5 {
+        let retain_handling = if self.version == MqttVersion::V5 {
             1 << 4
         } else {
             0
         };
-        let options = filters.qos | retained;
+        let options = filters.qos | retain_handling;
         let packet = self
             .version
             .subscribe(REQUEST_PACKET_ID, filters.topics, options);
@@ -50,7 +50,7 @@ impl MqttConnection {
                     return Ok(reasons);
                 }
                 IncomingMqttPacket::SubAck(..) => return Err(self.unexpected_packet_error()),
-                come => buffered.push_back(come),
+                other_packet => buffered.push_back(other_packet),
             }
         }
     }
@@ -66,7 +66,7 @@ impl MqttConnection {
         loop {
             match self.recv_response().await? {
                 IncomingMqttPacket::UnsubAck(_) => return Ok(()),
-                come => buffered.push_back(come),
+                other_packet => buffered.push_back(other_packet),
             }
         }
     }

@@ -71,21 +71,21 @@ mod tests {
 
     #[test]
     fn fills_placeholders_and_rejects_reserved_topics() {
-        let topic = |route: &str, table: &'static str| {
+        let topic = |template: &str, table: &'static str| {
             let message = Message::new("1", "").with_table(table);
-            MqttTopicTemplate::parse(route).unwrap().topic(&message)
+            MqttTopicTemplate::parse(template).unwrap().topic(&message)
         };
         assert_eq!(
             topic("cdc/{table}/{operation}", "a/b").unwrap(),
             "cdc/a/b/event"
         );
         assert_eq!(topic("$own/{table}", "$x").unwrap(), "$own/$x");
-        for (route, table, reason) in [
+        for (template, table, reason) in [
             ("x/{table}", "", "the message has no {table} for its topic"),
             ("x/{table}", "a+", "`x/a+` is not a valid topic name"),
             ("{table}", "$SYS/x", "`$SYS/x` is reserved for the broker"),
         ] {
-            assert_eq!(topic(route, table).unwrap_err(), reason);
+            assert_eq!(topic(template, table).unwrap_err(), reason);
         }
         for text in ["", "a/+", "a/#", "a\0", "a/{column}", "a/{table"] {
             assert!(MqttTopicTemplate::parse(text).is_err(), "{text}");

@@ -48,7 +48,7 @@ impl NatsConnection {
         let servers = access.servers().map_err(internal_error)?;
         let (fault_sender, fault) = watch::channel(None);
         let (fault_sender, dropped) = (Arc::new(fault_sender), Arc::new(AtomicU64::new(0)));
-        let drops = Arc::clone(&dropped);
+        let drop_counter = Arc::clone(&dropped);
         let (guard, released) = watch::channel(());
         let options = access
             .options()?
@@ -67,14 +67,14 @@ impl NatsConnection {
                     });
                 }
                 Event::SlowConsumer(_) => {
-                    drops.fetch_add(1, Ordering::Relaxed);
+                    drop_counter.fetch_add(1, Ordering::Relaxed);
                 }
                 _ => {}
             }
             std::future::ready(())
         });
-        let connected = options.connect(&servers[..]).await;
-        let client = connected.map_err(|error| error::connect_error(&access.url, &error))?;
+        let result = options.connect(&servers[..]).await;
+        let client = result.map_err(|error| error::connect_error(&access.url, &error))?;
         Ok(Self {
             client,
             servers: access.url.clone(),
@@ -107,8 +107,8 @@ impl NatsConnection {
     pub(crate) fn wait_for_fault(&self) -> impl Future<Output = ConnectorError> + Send + use<> {
         let (mut fault, servers) = (self.fault.clone(), self.servers.clone());
         async move {
-            let found = fault.wait_for(Option::is_some).await;
-            match found.as_deref() {
+            let current = fault.wait_for(Option::is_some).await;
+            match current.as_deref() {
                 Ok(Some(NatsConnectionFault::ServerError(text))) => error::server_error(text),
                 _ => ConnectorError::new(
                     ErrorKind::Unavailable,
@@ -149,11 +149,11 @@ impl NatsConnection {
     /// Runs a future, failing early on a connection fault.
     pub(crate) async fn run<T>(
         &self,
-        call: impl Future<Output = Result<T, ConnectorError>>,
+        future: impl Future<Output = Result<T, ConnectorError>>,
     ) -> Result<T, ConnectorError> {
         tokio::select! {
             biased;
-            result = call => result,
+            result = future => result,
             fault = self.wait_for_fault() => Err(fault),
         }
     }

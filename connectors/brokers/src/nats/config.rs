@@ -99,8 +99,8 @@ impl NatsConnectionConfig {
             ("nkey", self.nkey.is_some()),
             ("credentials", self.credentials.is_some()),
         ];
-        let mut given = methods.iter().filter(|(_, is_given)| *is_given);
-        if let (Some((first, _)), Some((second, _))) = (given.next(), given.next()) {
+        let mut configured = methods.iter().filter(|(_, is_set)| *is_set);
+        if let (Some((first, _)), Some((second, _))) = (configured.next(), configured.next()) {
             let message =
                 format!("conflicts with `{first}`; configure only one authentication method");
             problems.add(format!("/{second}"), message);

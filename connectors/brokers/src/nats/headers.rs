@@ -46,14 +46,14 @@ fn append(headers: &mut HeaderMap, name: &str, value: Option<&str>) -> Result<()
 
 /// Adds received headers to a message, sorted by name.
 pub(crate) fn apply(mut message: Message, headers: &HeaderMap) -> Message {
-    let all = headers
+    let sorted = headers
         .iter()
         .map(|(name, values)| (name.to_string(), values));
-    let mut all: Vec<_> = all.collect();
+    let mut sorted: Vec<_> = sorted.collect();
     // The library does not preserve the order of different names, so sort them for a deterministic
     // result.
-    all.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-    for (name, values) in all {
+    sorted.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+    for (name, values) in sorted {
         for value in values {
             let value = value.as_str();
             if name.eq_ignore_ascii_case(CONTENT_TYPE) {

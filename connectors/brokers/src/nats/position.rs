@@ -58,12 +58,12 @@ impl NatsStreamPosition {
             ))
             .with_remedy(ON_LOSS_HINT));
         }
-        let first = state.first_sequence;
-        if first > self.sequence + 1 && removes_oldest_only(info) {
+        let first_sequence = state.first_sequence;
+        if first_sequence > self.sequence + 1 && removes_oldest_only(info) {
             return Err(ConnectorError::gap(format!(
                 "messages {} to {} of stream `{name}` are no longer available: it retains {}",
                 self.sequence + 1,
-                first - 1,
+                first_sequence - 1,
                 describe_retention(info)
             ))
             .with_remedy(ON_LOSS_HINT));

@@ -17,15 +17,15 @@ async fn list_streams(
     let context = connection.jetstream(access, domain);
     let listing = async {
         let mut streams = context.streams();
-        let mut all = Vec::new();
+        let mut infos = Vec::new();
         while let Some(info) = streams.next().await {
-            all.push(info.map_err(|error| error::request_error(&error))?);
-            if all.len() == MAX_STREAMS {
+            infos.push(info.map_err(|error| error::request_error(&error))?);
+            if infos.len() == MAX_STREAMS {
                 break;
             }
         }
-        all.sort_by(|one: &Info, other| one.config.name.cmp(&other.config.name));
-        Ok(all)
+        infos.sort_by(|a: &Info, b| a.config.name.cmp(&b.config.name));
+        Ok(infos)
     };
     connection.run(listing).await
 }
@@ -42,8 +42,8 @@ pub(crate) async fn discover_streams(
         dataset.findings = check_stream(&info);
         dataset
     };
-    let all = list_streams(access, domain).await?;
-    Ok(all.into_iter().map(dataset).collect())
+    let infos = list_streams(access, domain).await?;
+    Ok(infos.into_iter().map(dataset).collect())
 }
 
 /// Lists the subjects that streams are bound to.
@@ -82,13 +82,13 @@ pub(crate) fn check_storage(info: &Info) -> Option<PreflightFinding> {
     if info.config.storage == StorageType::Memory {
         let text =
             format!("stream `{name}` uses memory storage and is lost when the server restarts");
-        let fix = "recreate the stream with `--storage file`";
-        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
+        let hint = "recreate the stream with `--storage file`";
+        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
     }
     if info.config.persist_mode == Some(PersistenceMode::Async) {
         let text = format!("stream `{name}` acknowledges messages before writing them to disk");
-        let fix = format!("nats stream edit {name} --persist-mode default");
-        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
+        let hint = format!("nats stream edit {name} --persist-mode default");
+        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
     }
     None
 }

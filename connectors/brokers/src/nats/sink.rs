@@ -42,8 +42,8 @@ pub struct NatsJetStreamSink {
 impl Sink for NatsJetStreamSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let started = Instant::now();
-        let written = self.send(batch).await;
-        if written.is_ok() {
+        let result = self.send(batch).await;
+        if result.is_ok() {
             self.unacknowledged = UnacknowledgedPublishes::None;
         } else {
             // I4: on the same connection, later messages might be stored although earlier ones were
@@ -53,7 +53,7 @@ impl Sink for NatsJetStreamSink {
                 self.unacknowledged = UnacknowledgedPublishes::Since(started);
             }
         }
-        written
+        result
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -71,7 +71,7 @@ impl NatsJetStreamSink {
     async fn send(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let publisher = match &mut self.publisher {
             Some(publisher) => publisher,
-            none => none.insert(JetStreamPublisher::open(&self.options).await?),
+            slot => slot.insert(JetStreamPublisher::open(&self.options).await?),
         };
         publisher
             .load_recent_ids(&self.route, batch, self.unacknowledged)

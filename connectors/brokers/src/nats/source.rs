@@ -43,8 +43,8 @@ async fn get_stream(
     config: &NatsConfig,
     context: &Context,
 ) -> Result<Stream<Info>, ConnectorError> {
-    let found = context.get_stream(&config.stream).await;
-    found.map_err(|error| error::stream_error(&config.stream, &error))
+    let result = context.get_stream(&config.stream).await;
+    result.map_err(|error| error::stream_error(&config.stream, &error))
 }
 
 #[async_trait]
@@ -53,8 +53,8 @@ impl Source for NatsJetStreamSource {
         self.0.read(limit).await.map(ReadOutcome::Batch)
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.0.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.0.position_per_message = enabled;
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
@@ -133,7 +133,7 @@ impl SourceConnector for NatsJetStreamSource {
     async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
         let connection = NatsConnection::open(&config.access).await?;
         let context = connection.jetstream(&config.access, config.domain.as_deref());
-        let removing = consumer::remove_all(&context, &config.stream, config.consumer_name(cx));
-        connection.run(removing).await
+        let removal = consumer::remove_all(&context, &config.stream, config.consumer_name(cx));
+        connection.run(removal).await
     }
 }

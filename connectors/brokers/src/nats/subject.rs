@@ -114,21 +114,21 @@ mod tests {
 
     #[test]
     fn message_cannot_target_reserved_subjects() {
-        let subject = |route: &str, table: &'static str| {
+        let subject = |template: &str, table: &'static str| {
             let message = Message::new("1", "").with_table(table);
-            let subject = NatsSubjectRoute::parse(route).unwrap().subject(&message);
+            let subject = NatsSubjectRoute::parse(template).unwrap().subject(&message);
             subject.map(|subject| subject.to_string())
         };
-        for (route, table) in [
+        for (template, table) in [
             ("{table}", "$JS.API.STREAM.DELETE.orders"),
             ("${table}.x", "JS.API.STREAM.PURGE"),
             ("{table}.x", "_INBOX.a"),
         ] {
-            let error = subject(route, table).unwrap_err();
+            let error = subject(template, table).unwrap_err();
             assert!(error.ends_with("is a reserved subject"), "{error}");
         }
-        let kept = subject("$KV.tables.{table}", "$JS.x").unwrap();
-        assert_eq!(kept, "$KV.tables.$JS.x");
+        let allowed = subject("$KV.tables.{table}", "$JS.x").unwrap();
+        assert_eq!(allowed, "$KV.tables.$JS.x");
         assert!(NatsSubjectRoute::parse("$JS.API.STREAM.DELETE.{table}").is_err());
     }
 

@@ -32,7 +32,7 @@ use runtime::runtime;
 use sanitizer::{DefectLog, SanitizedStream};
 
 /// Heartbeat interval, in seconds. A peer that misses two heartbeats is considered dead.
-const HEARTBEAT: u16 = 10;
+const HEARTBEAT_S: u16 = 10;
 
 const TLS_REQUIRED_HINT: &str = "; if the server requires TLS, use `amqps://`";
 
@@ -63,8 +63,8 @@ impl AmqpClient {
     pub(crate) async fn open(access: &RabbitmqAccess) -> Result<Self, ConnectorError> {
         let address = access.address()?;
         let server = format!("{}:{}", address.host, address.port);
-        let opened = timeout(access.timeout(), Self::connect(access, address, &server)).await;
-        opened.unwrap_or_else(|_| {
+        let result = timeout(access.timeout(), Self::connect(access, address, &server)).await;
+        result.unwrap_or_else(|_| {
             let message = format!("`{server}` did not respond in time");
             Err(ConnectorError::new(ErrorKind::Unavailable, message))
         })
@@ -116,7 +116,7 @@ impl AmqpClient {
                 },
                 vhost: address.vhost,
                 query: AMQPQueryString {
-                    heartbeat: Some(HEARTBEAT),
+                    heartbeat: Some(HEARTBEAT_S),
                     ..AMQPQueryString::default()
                 },
             };
@@ -138,8 +138,8 @@ impl AmqpClient {
 
     /// Opens a channel. A channel error closes only that channel.
     pub(crate) async fn channel(&self) -> Result<TypeErased<Channel>, ConnectorError> {
-        let opening = self.connection.create_channel();
-        self.request("opening a channel", opening)
+        let open = self.connection.create_channel();
+        self.request("opening a channel", open)
             .await
             .map(TypeErased::new)
     }
@@ -183,8 +183,8 @@ impl AmqpClient {
 
     /// Closes the connection gracefully, if it is still open.
     pub(crate) async fn close(&self) {
-        let closing = self.connection.close(200, "OK".into());
+        let close = self.connection.close(200, "OK".into());
         // Ignore errors: dropping this value closes the connection anyway.
-        self.request("closing", closing).await.ok();
+        self.request("closing", close).await.ok();
     }
 }

@@ -176,7 +176,7 @@ mod tests {
 
     #[test]
     fn rejects_invalid_url_without_leaking_password() {
-        for (url, part) in [
+        for (url, expected) in [
             ("amqp://joe:swordfish@mq:5672", "put them in `username`"),
             ("http://mq:5672", "scheme `http`"),
             ("mq:5672", "scheme `mq`"),
@@ -184,7 +184,7 @@ mod tests {
             ("amqp://mq/?heartbeat=5", "query string or fragment"),
         ] {
             let message = RabbitmqAccess::new(url).parse_url().unwrap_err();
-            assert!(message.contains(part), "{url}: {message}");
+            assert!(message.contains(expected), "{url}: {message}");
             assert!(!message.contains("swordfish"), "{message}");
         }
     }

@@ -94,8 +94,8 @@ impl AmqpConsumer {
         let operation = format!("reading `{queue}`");
         let channel = connection.channel().await?;
         // Set the prefetch limit before consuming, or the server would send the whole queue.
-        let limit = channel.basic_qos(settings.prefetch, BasicQosOptions::default());
-        connection.request(&operation, limit).await?;
+        let set_prefetch = channel.basic_qos(settings.prefetch, BasicQosOptions::default());
+        connection.request(&operation, set_prefetch).await?;
         let options = BasicConsumeOptions {
             exclusive: settings.exclusive,
             ..BasicConsumeOptions::default()

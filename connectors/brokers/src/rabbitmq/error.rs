@@ -1,7 +1,7 @@
 //! Classifies RabbitMQ errors and attaches remedies.
 
 use hermod_sdk::{ConnectorError, ErrorKind};
-use lapin::{Error, ErrorKind as Cause, protocol::AMQPError};
+use lapin::{Error, ErrorKind as LapinErrorKind, protocol::AMQPError};
 
 /// AMQP reply codes. Source: the AMQP 0.9.1 specification, section 1.2, and RabbitMQ's
 /// `amqp0-9-1.extended.xml`.
@@ -16,7 +16,7 @@ pub(crate) mod code {
 /// Returns the server's error reply, if the error is one.
 pub(crate) fn server_error(error: &Error) -> Option<&AMQPError> {
     match error.kind() {
-        Cause::ProtocolError(reply) => Some(reply),
+        LapinErrorKind::ProtocolError(reply) => Some(reply),
         _ => None,
     }
 }

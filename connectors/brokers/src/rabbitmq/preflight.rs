@@ -16,12 +16,12 @@ pub(crate) async fn discover_named(
     name: &str,
 ) -> Result<Vec<Dataset>, ConnectorError> {
     let connection = AmqpClient::open(access).await?;
-    let found = target::find(&connection, &target::validated_name(name)?).await;
+    let queue = target::find(&connection, &target::validated_name(name)?).await;
     connection.close().await;
-    let dataset = found?.map(|found| {
+    let dataset = queue?.map(|queue| {
         let mut dataset = Dataset::new(kind, "", name.to_owned());
         // The server does not report a message count for streams.
-        dataset.rows = (kind == "queue").then(|| u64::from(found.message_count()));
+        dataset.rows = (kind == "queue").then(|| u64::from(queue.message_count()));
         dataset
     });
     Ok(dataset.into_iter().collect())
@@ -43,13 +43,13 @@ pub(crate) async fn check_stream_source(
 pub(crate) async fn check_stream_sink(
     connection: &AmqpClient,
     name: &ShortString,
-    creates: bool,
+    will_create: bool,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let mut findings = vec![stream_durability_note(name)];
     if target::find(connection, name).await?.is_some() {
         findings.extend(not_a_stream(name, target::inspect(connection, name).await?));
     } else {
-        let severity = if creates {
+        let severity = if will_create {
             FindingSeverity::Note
         } else {
             FindingSeverity::Fault

@@ -74,23 +74,26 @@ pub(crate) fn from_message(message: &Message) -> Result<BasicProperties, String>
     Ok(properties.with_headers(headers(message.headers())?))
 }
 
-fn headers(all: &[(Text, Bytes)]) -> Result<FieldTable, String> {
+fn headers(message_headers: &[(Text, Bytes)]) -> Result<FieldTable, String> {
     let mut table = FieldTable::default();
-    for (at, (name, value)) in all.iter().enumerate() {
-        if BROKER_HEADERS.contains(&&**name) || all[..at].iter().any(|(earlier, _)| earlier == name)
+    for (index, (name, value)) in message_headers.iter().enumerate() {
+        if BROKER_HEADERS.contains(&&**name)
+            || message_headers[..index]
+                .iter()
+                .any(|(earlier, _)| earlier == name)
         {
             continue;
         }
         let name = short_string(name).map_err(|reason| format!("a header name {reason}"))?;
-        let text = |value: &Bytes| AMQPValue::LongString(LongString::from(value.to_vec()));
-        let same = all[at + 1..]
+        let long_string = |value: &Bytes| AMQPValue::LongString(LongString::from(value.to_vec()));
+        let same_name = message_headers[index + 1..]
             .iter()
-            .filter(|(other, _)| *other == *name.as_str());
-        let mut repeated: Vec<_> = same.map(|(_, value)| text(value)).collect();
+            .filter(|(other_name, _)| *other_name == *name.as_str());
+        let mut repeated: Vec<_> = same_name.map(|(_, value)| long_string(value)).collect();
         let value = if repeated.is_empty() {
-            text(value)
+            long_string(value)
         } else {
-            repeated.insert(0, text(value));
+            repeated.insert(0, long_string(value));
             AMQPValue::FieldArray(FieldArray::from(repeated))
         };
         table.insert(name, value);
@@ -156,7 +159,7 @@ fn with_defects(mut message: Message, defects: &[DeliveryDefect]) -> Message {
     let Some(first) = defects.first() else {
         return message;
     };
-    let what = match first.original {
+    let problem = match first.original {
         Some(_) => format!("its {} is not valid UTF-8", first.field),
         None => "its headers are nested too deeply".to_owned(),
     };
@@ -167,7 +170,7 @@ fn with_defects(mut message: Message, defects: &[DeliveryDefect]) -> Message {
         .metadata
         .set(ORIGINAL_VALUES, originals.collect::<Vec<_>>().join("\n"));
     let reason = format!(
-        "cannot read message `{}` from `{}`: {what}",
+        "cannot read message `{}` from `{}`: {problem}",
         message.id, message.table
     );
     message.with_unreadable(reason)
@@ -204,10 +207,10 @@ fn value_text(value: &AMQPValue) -> String {
 
 fn decimal(mantissa: i32, scale: u8) -> String {
     let digits = format!("{:0>1$}", mantissa.unsigned_abs(), usize::from(scale) + 1);
-    let (whole, rest) = digits.split_at(digits.len() - usize::from(scale));
+    let (integer, fraction) = digits.split_at(digits.len() - usize::from(scale));
     let sign = if mantissa < 0 { "-" } else { "" };
-    let point = if rest.is_empty() { "" } else { "." };
-    format!("{sign}{whole}{point}{rest}")
+    let point = if fraction.is_empty() { "" } else { "." };
+    format!("{sign}{integer}{point}{fraction}")
 }
 
 fn json(value: &AMQPValue) -> serde_json::Value {

@@ -65,7 +65,7 @@ pub(crate) fn validated_name(text: &str) -> Result<ShortString, ConnectorError> 
 
 /// Looks up a queue. Returns `None` if it does not exist.
 pub(crate) async fn find(
-    link: &AmqpClient,
+    connection: &AmqpClient,
     name: &ShortString,
 ) -> Result<Option<Queue>, ConnectorError> {
     let options = QueueDeclareOptions {
@@ -73,18 +73,18 @@ pub(crate) async fn find(
         ..QueueDeclareOptions::default()
     };
     // Use a separate channel, because the broker closes it if the queue does not exist.
-    let channel = link.channel().await?;
+    let channel = connection.channel().await?;
     let operation = format!("looking up `{name}`");
     let mut is_missing = false;
     let lookup = async {
-        let found = channel.queue_declare(name.clone(), options, FieldTable::default());
-        found.await.inspect_err(|error| {
+        let declare = channel.queue_declare(name.clone(), options, FieldTable::default());
+        declare.await.inspect_err(|error| {
             let amqp_error = error::server_error(error);
             is_missing =
                 amqp_error.is_some_and(|amqp_error| amqp_error.get_id() == code::NOT_FOUND);
         })
     };
-    match link.request(&operation, lookup).await {
+    match connection.request(&operation, lookup).await {
         Ok(queue) => Ok(Some(queue)),
         Err(_) if is_missing => Ok(None),
         Err(error) => Err(error),
@@ -93,18 +93,18 @@ pub(crate) async fn find(
 
 /// Creates a durable queue if it does not exist.
 pub(crate) async fn ensure(
-    link: &AmqpClient,
+    connection: &AmqpClient,
     name: &ShortString,
     kind: AmqpQueueKind,
 ) -> Result<(), ConnectorError> {
-    if find(link, name).await?.is_some() {
+    if find(connection, name).await?.is_some() {
         return Ok(());
     }
-    let channel = link.channel().await?;
+    let channel = connection.channel().await?;
     let options = QueueDeclareOptions::durable();
-    let declaring = channel.queue_declare(name.clone(), options, kind.arguments());
-    let declared = link
-        .request(&format!("creating `{name}`"), declaring)
+    let declare = channel.queue_declare(name.clone(), options, kind.arguments());
+    let declared = connection
+        .request(&format!("creating `{name}`"), declare)
         .await?;
     tracing::info!(
         queue = declared.name().as_str(),
@@ -119,20 +119,20 @@ pub(crate) async fn ensure(
 pub(crate) struct AmqpQueueInfo {
     pub(crate) kind: Option<AmqpQueueKind>,
     /// Whether the queue has no arguments other than its type, such as a dead-letter exchange.
-    pub(crate) is_plain: bool,
+    pub(crate) has_no_extra_arguments: bool,
 }
 
 /// Determines the type of a queue. AMQP has no query for this, but redeclaring the queue with
 /// another type produces an error that names the actual one.
 pub(crate) async fn inspect(
-    link: &AmqpClient,
+    connection: &AmqpClient,
     name: &ShortString,
 ) -> Result<AmqpQueueInfo, ConnectorError> {
-    let channel = link.channel().await?;
+    let channel = connection.channel().await?;
     let options = QueueDeclareOptions::durable();
     let requested = AmqpQueueKind::Quorum;
     let mut reply_text = String::new();
-    let declaring = async {
+    let declare = async {
         let declared = channel.queue_declare(name.clone(), options, requested.arguments());
         declared.await.inspect_err(|error| {
             if let Some(amqp_error) = error::server_error(error) {
@@ -143,19 +143,19 @@ pub(crate) async fn inspect(
             }
         })
     };
-    let result = link
-        .request(&format!("inspecting `{name}`"), declaring)
+    let result = connection
+        .request(&format!("inspecting `{name}`"), declare)
         .await;
     if reply_text.is_empty() {
         result?;
         return Ok(AmqpQueueInfo {
             kind: Some(requested),
-            is_plain: true,
+            has_no_extra_arguments: true,
         });
     }
     Ok(AmqpQueueInfo {
         kind: parse_queue_kind(&reply_text),
-        is_plain: false,
+        has_no_extra_arguments: false,
     })
 }
 

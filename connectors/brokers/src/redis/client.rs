@@ -23,7 +23,7 @@ const TLS_REQUIRED_HINT: &str = "; if the server requires TLS, use `rediss://`";
 const TLS_UNSUPPORTED_HINT: &str = "; if the server does not use TLS on this port, use `redis://`";
 
 /// Read buffer size in bytes.
-const CHUNK: usize = 256 << 10;
+const READ_BUFFER_BYTES: usize = 256 << 10;
 
 /// A handle to a connection. Clones share it, one request at a time, and it closes when the last
 /// clone is dropped.
@@ -67,7 +67,7 @@ impl RedisConnection {
         address: &RedisAddress,
         endpoint: &str,
     ) -> Result<Self, ConnectorError> {
-        let dial = TransportOptions {
+        let options = TransportOptions {
             host: &address.host,
             port: address.port,
             is_encrypted: address.is_encrypted,
@@ -75,7 +75,7 @@ impl RedisConnection {
             proxy: server.proxy.as_ref(),
             plaintext_hint: TLS_UNSUPPORTED_HINT,
         };
-        let (stream, _) = transport::open(&dial).await?;
+        let (stream, _) = transport::open(&options).await?;
         let (reader, writer) = split(stream);
         let mut session = RespSession {
             reader,
@@ -134,9 +134,9 @@ impl RedisConnection {
         &self,
         command: RedisPipeline,
         operation: &str,
-        limit: Duration,
+        time_limit: Duration,
     ) -> Result<Result<RespValue, RedisErrorReply>, ConnectorError> {
-        let mut replies = self.round_trip(command, operation, limit).await?;
+        let mut replies = self.round_trip(command, operation, time_limit).await?;
         Ok(replies.pop().map_or(Ok(RespValue::Nil), into_result))
     }
 
@@ -164,7 +164,7 @@ impl RedisConnection {
         &self,
         commands: RedisPipeline,
         operation: &str,
-        limit: Duration,
+        time_limit: Duration,
     ) -> Result<Vec<RespValue>, ConnectorError> {
         let mut session = self.session.lock().await;
         let unavailable = |reason: &str| {
@@ -177,7 +177,7 @@ impl RedisConnection {
                 self.endpoint
             )));
         }
-        let (mut replies, result) = timeout(limit, session.exchange(commands))
+        let (mut replies, result) = timeout(time_limit, session.exchange(commands))
             .await
             .map_err(|_| unavailable(&format!("`{}` did not respond in time", self.endpoint)))?;
         let Err(error) = result else {
@@ -211,7 +211,7 @@ impl RespSession {
                     continue;
                 }
                 let bytes = self.decoder.bytes_mut();
-                bytes.reserve(CHUNK);
+                bytes.reserve(READ_BUFFER_BYTES);
                 if self.reader.read_buf(bytes).await? == 0 {
                     return Err(io::ErrorKind::UnexpectedEof.into());
                 }

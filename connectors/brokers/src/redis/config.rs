@@ -10,7 +10,7 @@ use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-const PORT: u16 = 6379;
+const DEFAULT_PORT: u16 = 6379;
 
 /// Server address and credentials.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -136,7 +136,7 @@ impl RedisServer {
         }
         Ok(RedisAddress {
             host,
-            port: url.port().unwrap_or(PORT),
+            port: url.port().unwrap_or(DEFAULT_PORT),
             db: self.db.or(url_db).unwrap_or(0),
             is_encrypted,
         })
@@ -148,8 +148,8 @@ mod tests {
     use super::*;
 
     fn parts(addr: &str) -> Result<(String, u16, u32, bool), String> {
-        let found = RedisServer::new(addr).parse_address()?;
-        Ok((found.host, found.port, found.db, found.is_encrypted))
+        let address = RedisServer::new(addr).parse_address()?;
+        Ok((address.host, address.port, address.db, address.is_encrypted))
     }
 
     #[test]
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn rejects_invalid_address_without_revealing_password() {
-        for (addr, part) in [
+        for (addr, expected) in [
             ("redis://:swordfish@db:6379", "put them into `username`"),
             ("http://db:6379", "scheme `http`"),
             (
@@ -183,7 +183,7 @@ mod tests {
             ("db:port", "use `host:port`"),
         ] {
             let message = parts(addr).unwrap_err();
-            assert!(message.contains(part), "{addr}: {message}");
+            assert!(message.contains(expected), "{addr}: {message}");
             assert!(!message.contains("swordfish"), "{message}");
         }
     }

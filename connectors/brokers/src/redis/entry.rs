@@ -29,7 +29,7 @@ impl RedisEntryId {
     const MIN_TIMESTAMP_MS: u64 = 1_000_000_000_000;
 
     fn time_ms(self) -> Option<i64> {
-        let time = Some(self.millis).filter(|first| *first >= Self::MIN_TIMESTAMP_MS);
+        let time = Some(self.millis).filter(|millis| *millis >= Self::MIN_TIMESTAMP_MS);
         time.and_then(|time| i64::try_from(time).ok())
     }
 
@@ -50,10 +50,10 @@ impl FromStr for RedisEntryId {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let (first, second) = text.split_once('-').ok_or(())?;
+        let (millis, sequence) = text.split_once('-').ok_or(())?;
         Ok(Self {
-            millis: first.parse().map_err(drop)?,
-            sequence: second.parse().map_err(drop)?,
+            millis: millis.parse().map_err(drop)?,
+            sequence: sequence.parse().map_err(drop)?,
         })
     }
 }
@@ -89,16 +89,19 @@ impl RedisStreamEntry {
         32 + sizes.sum::<usize>()
     }
 
-    /// Converts the entry into a message. The field named by `payload` becomes the payload and the
+    /// Converts the entry into a message. The field named by `payload_field` becomes the payload and the
     /// other fields become headers. Without that field, the payload is a JSON object of the entry's
     /// fields.
-    pub(crate) fn into_message(self, stream: &Text, payload: &str) -> Message {
+    pub(crate) fn into_message(self, stream: &Text, payload_field: &str) -> Message {
         let id = Text::from(format!("{stream}:{}", self.id));
         let time = self.id.time_ms();
-        let found = self.fields.iter().position(|(name, _)| name == payload);
+        let payload_index = self
+            .fields
+            .iter()
+            .position(|(name, _)| name == payload_field);
         let mut fields = self.fields;
-        let mut message = match found {
-            Some(at) => Message::new(id, fields.remove(at).1),
+        let mut message = match payload_index {
+            Some(index) => Message::new(id, fields.remove(index).1),
             None => Message::new(id, take_json_fields(&mut fields)),
         };
         for (name, value) in fields {

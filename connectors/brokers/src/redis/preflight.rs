@@ -13,8 +13,8 @@ use super::{
 const STREAMS_MAX: usize = 1000;
 
 /// Returns the output of `INFO`, or an empty string if the user may not run it.
-async fn info(link: &RedisConnection) -> Result<String, ConnectorError> {
-    let reply = link
+async fn info(connection: &RedisConnection) -> Result<String, ConnectorError> {
+    let reply = connection
         .try_query(cmd("INFO"), "reading server information")
         .await?;
     Ok(match reply {
@@ -31,9 +31,9 @@ fn info_field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
 
 /// Reports server settings that put streams at risk, for both sources and sinks.
 pub(crate) async fn server(
-    link: &RedisConnection,
+    connection: &RedisConnection,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let info = info(link).await?;
+    let info = info(connection).await?;
     let mut findings = Vec::new();
     if let Some(policy) = info_field(&info, "maxmemory_policy")
         && policy.starts_with("allkeys")
@@ -61,15 +61,15 @@ pub(crate) async fn server(
 
 /// Reports settings under which a crash loses acknowledged entries.
 pub(crate) async fn durability(
-    link: &RedisConnection,
+    connection: &RedisConnection,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let info = info(link).await?;
+    let info = info(connection).await?;
     let mut command = cmd("CONFIG");
     command.arg("GET").arg("appendfsync");
-    let reply = link.try_query(command, "reading a setting").await?;
+    let reply = connection.try_query(command, "reading a setting").await?;
     let reply = reply.unwrap_or(RespValue::Nil);
     let fsync_policy = reply.as_array().and_then(|pair| text(pair.get(1)?));
-    let found = match (info_field(&info, "aof_enabled"), fsync_policy) {
+    let risk = match (info_field(&info, "aof_enabled"), fsync_policy) {
         (Some("0"), _) => Some((
             FindingSeverity::Warning,
             "`appendonly` is `no`, so a server crash loses acknowledged entries",
@@ -88,23 +88,25 @@ pub(crate) async fn durability(
         _ => None,
     };
     let finding =
-        found.map(|(weight, text, hint)| PreflightFinding::new(weight, text).with_remedy(hint));
+        risk.map(|(severity, text, hint)| PreflightFinding::new(severity, text).with_remedy(hint));
     Ok(finding.into_iter().collect())
 }
 
-async fn key_type(link: &RedisConnection, key: &str) -> Result<String, ConnectorError> {
+async fn key_type(connection: &RedisConnection, key: &str) -> Result<String, ConnectorError> {
     let mut command = cmd("TYPE");
     command.arg(key);
-    let reply = link.query(command, "checking the type of a key").await?;
+    let reply = connection
+        .query(command, "checking the type of a key")
+        .await?;
     text(&reply).map(str::to_owned).ok_or_else(unexpected_reply)
 }
 
 /// Checks a stream that a sink writes to.
 pub(crate) async fn sink_stream(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     key: &str,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let kind = key_type(link, key).await?;
+    let kind = key_type(connection, key).await?;
     if matches!(&*kind, "none" | "stream") {
         return Ok(Vec::new());
     }
@@ -115,40 +117,41 @@ pub(crate) async fn sink_stream(
 
 /// Checks a stream that a source reads from.
 pub(crate) async fn source_stream(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     key: &str,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    if key_type(link, key).await? == "none" {
+    if key_type(connection, key).await? == "none" {
         let text = format!("stream `{key}` does not exist yet; the source will wait for it");
         return Ok(vec![PreflightFinding::new(FindingSeverity::Note, text)]);
     }
-    sink_stream(link, key).await
+    sink_stream(connection, key).await
 }
 
 /// Lists streams and their lengths.
-pub(crate) async fn streams(link: &RedisConnection) -> Result<Vec<Dataset>, ConnectorError> {
+pub(crate) async fn streams(connection: &RedisConnection) -> Result<Vec<Dataset>, ConnectorError> {
     let mut names: Vec<String> = Vec::new();
-    let mut from = "0".to_owned();
+    let mut cursor = "0".to_owned();
     loop {
         let mut command = cmd("SCAN");
         command
-            .arg(&from)
+            .arg(&cursor)
             .arg("COUNT")
             .number(1000_u64)
             .arg("TYPE")
             .arg("stream");
-        let reply = expect_array(link.query(command, "listing streams").await?)?;
-        let [next, found] = <[RespValue; 2]>::try_from(reply).map_err(|_| unexpected_reply())?;
+        let reply = expect_array(connection.query(command, "listing streams").await?)?;
+        let [next_cursor, keys] =
+            <[RespValue; 2]>::try_from(reply).map_err(|_| unexpected_reply())?;
         names.extend(
-            expect_array(found)?
+            expect_array(keys)?
                 .iter()
                 .filter_map(text)
                 .map(str::to_owned),
         );
-        text(&next)
+        text(&next_cursor)
             .ok_or_else(unexpected_reply)?
-            .clone_into(&mut from);
-        if from == "0" || names.len() >= STREAMS_MAX {
+            .clone_into(&mut cursor);
+        if cursor == "0" || names.len() >= STREAMS_MAX {
             break;
         }
     }
@@ -163,7 +166,7 @@ pub(crate) async fn streams(link: &RedisConnection) -> Result<Vec<Dataset>, Conn
     for name in &names {
         commands.cmd("XINFO").arg("STREAM").arg(name);
     }
-    let replies = link.pipeline(commands, "inspecting streams").await?;
+    let replies = connection.pipeline(commands, "inspecting streams").await?;
     let mut datasets = Vec::new();
     for (name, reply) in names.into_iter().zip(replies) {
         // The stream may have been deleted since the scan.
@@ -178,10 +181,10 @@ pub(crate) async fn streams(link: &RedisConnection) -> Result<Vec<Dataset>, Conn
 
 /// Returns the newest entries of a stream.
 pub(crate) async fn sample(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     stream: &str,
-    messages: usize,
-    payload: &str,
+    count: usize,
+    payload_field: &str,
 ) -> Result<Vec<Message>, ConnectorError> {
     let mut command = cmd("XREVRANGE");
     command
@@ -189,10 +192,11 @@ pub(crate) async fn sample(
         .arg("+")
         .arg("-")
         .arg("COUNT")
-        .number(messages);
-    let listed = RedisEntryList::from_reply(link.query(command, "reading a sample").await?)?;
-    let (stream, entries) = (Text::from(stream), listed.entries.into_iter().rev());
+        .number(count);
+    let entry_list =
+        RedisEntryList::from_reply(connection.query(command, "reading a sample").await?)?;
+    let (stream, entries) = (Text::from(stream), entry_list.entries.into_iter().rev());
     Ok(entries
-        .map(|entry| entry.into_message(&stream, payload))
+        .map(|entry| entry.into_message(&stream, payload_field))
         .collect())
 }

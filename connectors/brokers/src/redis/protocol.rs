@@ -17,7 +17,7 @@ pub(crate) struct RedisPipeline {
     count: usize,
     /// The last command, whose argument count is not known yet.
     last: Vec<u8>,
-    parts: usize,
+    arg_count: usize,
 }
 
 /// Starts a pipeline with one command.
@@ -36,11 +36,11 @@ impl RedisPipeline {
     }
 
     /// Appends an argument to the last command.
-    pub(crate) fn arg(&mut self, part: impl AsRef<[u8]>) -> &mut Self {
-        let part = part.as_ref();
-        self.parts += 1;
-        write_header(&mut self.last, b'$', part.len());
-        self.last.extend_from_slice(part);
+    pub(crate) fn arg(&mut self, arg: impl AsRef<[u8]>) -> &mut Self {
+        let arg = arg.as_ref();
+        self.arg_count += 1;
+        write_header(&mut self.last, b'$', arg.len());
+        self.last.extend_from_slice(arg);
         self.last.extend_from_slice(b"\r\n");
         self
     }
@@ -51,11 +51,11 @@ impl RedisPipeline {
     }
 
     /// Appends the commands of another pipeline.
-    pub(crate) fn append(&mut self, mut others: Self) -> &mut Self {
+    pub(crate) fn append(&mut self, mut other: Self) -> &mut Self {
         self.finish_command();
-        others.finish_command();
-        self.encoded.append(&mut others.encoded);
-        self.count += others.count;
+        other.finish_command();
+        self.encoded.append(&mut other.encoded);
+        self.count += other.count;
         self
     }
 
@@ -71,28 +71,28 @@ impl RedisPipeline {
     }
 
     fn finish_command(&mut self) {
-        if self.parts > 0 {
-            write_header(&mut self.encoded, b'*', self.parts);
+        if self.arg_count > 0 {
+            write_header(&mut self.encoded, b'*', self.arg_count);
             self.encoded.extend_from_slice(&self.last);
             self.last.clear();
-            self.parts = 0;
+            self.arg_count = 0;
         }
     }
 }
 
 fn write_header(bytes: &mut Vec<u8>, kind: u8, mut count: usize) {
     // Using `format!` here would cost as much as encoding the rest of the command.
-    let (mut digits, mut first) = ([0; 20], 20);
+    let (mut digits, mut start) = ([0; 20], 20);
     loop {
-        first -= 1;
-        digits[first] = b'0' + (count % 10) as u8;
+        start -= 1;
+        digits[start] = b'0' + (count % 10) as u8;
         count /= 10;
         if count == 0 {
             break;
         }
     }
     bytes.push(kind);
-    bytes.extend_from_slice(&digits[first..]);
+    bytes.extend_from_slice(&digits[start..]);
     bytes.extend_from_slice(b"\r\n");
 }
 
@@ -235,9 +235,9 @@ mod tests {
         commands.cmd("XADD").arg("s").number(7_u64);
         commands.append(cmd("EXEC"));
         assert_eq!(commands.count(), 3);
-        let sent =
+        let expected =
             "*1\r\n$5\r\nMULTI\r\n*3\r\n$4\r\nXADD\r\n$1\r\ns\r\n$1\r\n7\r\n*1\r\n$4\r\nEXEC\r\n";
-        assert_eq!(String::from_utf8(commands.into_bytes()).unwrap(), sent);
+        assert_eq!(String::from_utf8(commands.into_bytes()).unwrap(), expected);
     }
 
     #[test]
@@ -255,14 +255,14 @@ mod tests {
             RespValue::Array(Vec::new()),
         ];
         for size in 1..input.len() {
-            let (mut decoder, mut found) = (RespDecoder::default(), Vec::new());
-            for part in input.as_bytes().chunks(size) {
-                decoder.bytes_mut().extend_from_slice(part);
+            let (mut decoder, mut decoded) = (RespDecoder::default(), Vec::new());
+            for chunk in input.as_bytes().chunks(size) {
+                decoder.bytes_mut().extend_from_slice(chunk);
                 while let Some(value) = decoder.next_reply().unwrap() {
-                    found.push(value);
+                    decoded.push(value);
                 }
             }
-            assert_eq!(found, expected, "{size} bytes at a time");
+            assert_eq!(decoded, expected, "{size} bytes at a time");
         }
     }
 

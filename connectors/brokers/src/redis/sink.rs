@@ -48,15 +48,17 @@ const ALWAYS_CHECK_BELOW: usize = 100;
 
 impl RedisStreamSink {
     async fn connection(&mut self) -> Result<RedisConnection, ConnectorError> {
-        if let Some(link) = &self.connection {
-            return Ok(link.clone());
+        if let Some(connection) = &self.connection {
+            return Ok(connection.clone());
         }
-        let link = RedisConnection::open(&self.server).await?;
-        self.encoder.value_bytes_max = value_bytes_max(&link).await?;
+        let connection = RedisConnection::open(&self.server).await?;
+        self.encoder.value_bytes_max = value_bytes_max(&connection).await?;
         if let Some(permission_check) = self.encoder.permission_probe() {
             // I3: check permissions up front. Failing after the entries were added would duplicate
             // them on every retry.
-            let replies = link.pipeline(permission_check, DEDUP_OPERATION).await?;
+            let replies = connection
+                .pipeline(permission_check, DEDUP_OPERATION)
+                .await?;
             let errors = replies.into_iter().filter_map(Result::err);
             if let Some(error_reply) = errors
                 .into_iter()
@@ -65,15 +67,15 @@ impl RedisStreamSink {
                 return Err(error_reply.to_error(DEDUP_OPERATION));
             }
         }
-        self.connection = Some(link.clone());
+        self.connection = Some(connection.clone());
         self.expect_duplicates = true;
-        Ok(link)
+        Ok(connection)
     }
 
     /// Removes the entries that have already been written.
     async fn remove_duplicates(
         &mut self,
-        link: &RedisConnection,
+        connection: &RedisConnection,
         entries: &mut RedisEntryBatch<'_>,
     ) -> Result<(), ConnectorError> {
         let check_duplicates = self.expect_duplicates || entries.len() < ALWAYS_CHECK_BELOW;
@@ -83,7 +85,7 @@ impl RedisStreamSink {
         else {
             return Ok(());
         };
-        let reply = link.query(command, "checking for duplicates").await;
+        let reply = connection.query(command, "checking for duplicates").await;
         let repeated = parse_indexes(&reply.inspect_err(|_| self.connection = None)?)?;
         self.expect_duplicates = !repeated.is_empty();
         if !repeated.is_empty() {
@@ -99,10 +101,12 @@ impl RedisStreamSink {
     /// Appends all entries and returns the error, if any, for each.
     async fn add(
         &mut self,
-        link: &RedisConnection,
+        connection: &RedisConnection,
         entries: &RedisEntryBatch<'_>,
     ) -> Result<Vec<Option<RedisErrorReply>>, ConnectorError> {
-        let replies = link.pipeline(entries.transaction(), APPEND_OPERATION).await;
+        let replies = connection
+            .pipeline(entries.transaction(), APPEND_OPERATION)
+            .await;
         // The outcome is unknown, and the connection can no longer be used.
         let mut replies = replies.inspect_err(|_| self.connection = None)?;
         let mut results = match replies.pop().ok_or_else(unexpected_reply)? {
@@ -119,7 +123,7 @@ impl RedisStreamSink {
                 tracing::warn!(%refusal, "entries were added but not recorded for deduplication, so duplicates of them \
                  will not be detected");
             }
-            Some(RespValue::Array(repeated)) => self.expect_duplicates |= !repeated.is_empty(),
+            Some(RespValue::Array(duplicates)) => self.expect_duplicates |= !duplicates.is_empty(),
             _ => {}
         }
         results.truncate(entries.len());
@@ -145,12 +149,12 @@ fn parse_indexes(reply: &RespValue) -> Result<Vec<usize>, ConnectorError> {
 }
 
 /// Returns the server's maximum value size, or the default if it cannot be read.
-async fn value_bytes_max(link: &RedisConnection) -> Result<usize, ConnectorError> {
+async fn value_bytes_max(connection: &RedisConnection) -> Result<usize, ConnectorError> {
     // The Redis default.
     const DEFAULT_BYTES_MAX: usize = 512 << 20;
     let mut command = cmd("CONFIG");
     command.arg("GET").arg("proto-max-bulk-len");
-    let reply = link.try_query(command, "reading a setting").await?;
+    let reply = connection.try_query(command, "reading a setting").await?;
     let configured = match reply.as_ref().map(RespValue::as_array) {
         Ok(Some([_, RespValue::Text(text)])) => std::str::from_utf8(text).ok(),
         _ => None,
@@ -164,28 +168,30 @@ async fn value_bytes_max(link: &RedisConnection) -> Result<usize, ConnectorError
 impl Sink for RedisStreamSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         // Connect first, because encoding depends on the server's limits.
-        let link = self.connection().await?;
+        let connection = self.connection().await?;
         let encoder = self.encoder.clone();
         let mut entries = RedisEntryBatch::encode(&encoder, batch);
         let all_encoded = entries.len() == batch.records.len();
         let mut outcomes = entries.outcomes();
         if !entries.is_empty() {
-            self.remove_duplicates(&link, &mut entries).await?;
+            self.remove_duplicates(&connection, &mut entries).await?;
         }
         if !entries.is_empty() {
-            let errors = self.add(&link, &entries).await?;
+            let errors = self.add(&connection, &entries).await?;
             // With a templated stream name, a key of the wrong type affects only the messages
             // routed to it.
             let is_message_fault = |error_reply: &RedisErrorReply| {
                 error_reply.code == "WRONGTYPE" && !self.encoder.route.is_fixed()
             };
             let any_rejected = errors.iter().any(Option::is_some);
-            for (number, (index, error_reply)) in entries.batch_indexes().zip(errors).enumerate() {
+            for (entry_index, (index, error_reply)) in
+                entries.batch_indexes().zip(errors).enumerate()
+            {
                 let Some(error_reply) = error_reply else {
                     continue;
                 };
-                let error =
-                    error_reply.to_error(&format!("appending to `{}`", entries.stream(number)));
+                let error = error_reply
+                    .to_error(&format!("appending to `{}`", entries.stream(entry_index)));
                 if !is_message_fault(&error_reply) {
                     // The error applies to the whole stream, and therefore to all later messages.
                     return Err(error);
@@ -246,19 +252,19 @@ impl SinkConnector for RedisStreamSink {
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = RedisConnection::open(&config.server).await?;
-        link.query(cmd("PING"), "pinging the server").await?;
+        let connection = RedisConnection::open(&config.server).await?;
+        connection.query(cmd("PING"), "pinging the server").await?;
         Ok(())
     }
 
     fn terms(config: &Self::Config) -> SinkCapabilities {
-        let terms = SinkCapabilities::new().appending();
+        let capabilities = SinkCapabilities::new().appending();
         if config.deduplicate {
             // Duplicate checks stop after the first batch without any, which is sound only if
             // batches are written sequentially.
-            terms
+            capabilities
         } else {
-            terms.with_parallel_lanes()
+            capabilities.with_parallel_lanes()
         }
     }
 
@@ -275,11 +281,11 @@ impl SinkConnector for RedisStreamSink {
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let link = RedisConnection::open(&config.server).await?;
-        let mut findings = preflight::server(&link).await?;
-        findings.extend(preflight::durability(&link).await?);
+        let connection = RedisConnection::open(&config.server).await?;
+        let mut findings = preflight::server(&connection).await?;
+        findings.extend(preflight::durability(&connection).await?);
         if let Some(stream) = config.route().ok().and_then(|route| route.fixed()) {
-            findings.extend(preflight::sink_stream(&link, &stream).await?);
+            findings.extend(preflight::sink_stream(&connection, &stream).await?);
         }
         Ok(findings)
     }

@@ -33,12 +33,12 @@ pub use position::RedisStreamPosition;
 /// How entries are read: with `XREAD` or through a consumer group.
 enum RedisReadMode {
     Standalone {
-        log: RedisStandaloneReader,
-        fetching: Option<RedisPendingFetch<(RedisStandaloneReader, FetchedRedisEntries)>>,
+        reader: RedisStandaloneReader,
+        in_flight: Option<RedisPendingFetch<(RedisStandaloneReader, FetchedRedisEntries)>>,
     },
     Group {
         group: RedisGroupConsumer,
-        fetching: Option<RedisPendingFetch<(RedisGroupConsumer, FetchedRedisEntries)>>,
+        in_flight: Option<RedisPendingFetch<(RedisGroupConsumer, FetchedRedisEntries)>>,
         session_id: u64,
         pending: Vec<RedisPendingEntries>,
         /// A separate connection, because acknowledgments would queue behind the blocking read on
@@ -59,7 +59,7 @@ pub struct RedisStreamSource {
     size_estimator: EntrySizeEstimator,
     payload_field: String,
     generation: u64,
-    marks_each: bool,
+    position_every_message: bool,
 }
 
 impl RedisStreamSource {
@@ -69,44 +69,49 @@ impl RedisStreamSource {
     /// # Cancel safety
     /// A request in flight is kept for the next call.
     async fn fetch(&mut self, limit: ReadLimit) -> Result<(), ConnectorError> {
-        let (link, streams) = (&self.connection, self.streams.len());
-        let count = self.size_estimator.count(limit, streams);
+        let (connection, stream_count) = (&self.connection, self.streams.len());
+        let count = self.size_estimator.count(limit, stream_count);
         let fetched = match &mut self.reader {
-            RedisReadMode::Standalone { log, fetching } => {
-                let request =
-                    || RedisPendingFetch::new(count, log.clone().fetch(link.clone(), count));
-                let result = fetching.get_or_insert_with(request).wait().await;
-                let completed = fetching.take();
+            RedisReadMode::Standalone { reader, in_flight } => {
+                let request = || {
+                    RedisPendingFetch::new(count, reader.clone().fetch(connection.clone(), count))
+                };
+                let result = in_flight.get_or_insert_with(request).wait().await;
+                let completed = in_flight.take();
                 let (updated, fetched) = result?;
-                *log = updated;
+                *reader = updated;
                 self.size_estimator.observe(&fetched);
                 if completed.is_some_and(|completed| completed.is_full(&fetched)) {
                     let (next, count) = (
-                        log.advanced_past(&fetched),
-                        self.size_estimator.count(limit, streams),
+                        reader.advanced_past(&fetched),
+                        self.size_estimator.count(limit, stream_count),
                     );
-                    let next = RedisPendingFetch::new(count, next.fetch(link.clone(), count));
-                    *fetching = Some(next.start());
+                    let next = RedisPendingFetch::new(count, next.fetch(connection.clone(), count));
+                    *in_flight = Some(next.start());
                 }
                 fetched
             }
             RedisReadMode::Group {
                 group,
-                fetching,
+                in_flight,
                 pending,
                 ..
             } => {
-                let request =
-                    || RedisPendingFetch::new(count, group.clone().fetch(link.clone(), count));
-                let result = fetching.get_or_insert_with(request).wait().await;
-                let completed = fetching.take();
+                let request = || {
+                    RedisPendingFetch::new(count, group.clone().fetch(connection.clone(), count))
+                };
+                let result = in_flight.get_or_insert_with(request).wait().await;
+                let completed = in_flight.take();
                 let (updated, mut fetched) = result?;
                 *group = updated;
                 self.size_estimator.observe(&fetched);
                 if completed.is_some_and(|completed| completed.is_full(&fetched)) {
-                    let (next, count) = (group.clone(), self.size_estimator.count(limit, streams));
-                    let next = RedisPendingFetch::new(count, next.fetch(link.clone(), count));
-                    *fetching = Some(next.start());
+                    let (next, count) = (
+                        group.clone(),
+                        self.size_estimator.count(limit, stream_count),
+                    );
+                    let next = RedisPendingFetch::new(count, next.fetch(connection.clone(), count));
+                    *in_flight = Some(next.start());
                 }
                 for (index, entries) in &mut fetched {
                     pending[*index].register(entries);
@@ -126,8 +131,8 @@ impl RedisStreamSource {
     fn advance(&mut self, index: usize, entry: &RedisStreamEntry) -> RedisPositionKind {
         let id = entry.id;
         match &mut self.reader {
-            RedisReadMode::Standalone { log, .. } => {
-                let cursor = &mut log.cursors[index];
+            RedisReadMode::Standalone { reader, .. } => {
+                let cursor = &mut reader.cursors[index];
                 cursor.advance(id);
                 let number = cursor.number;
                 RedisPositionKind::Entry { id, number }
@@ -139,7 +144,7 @@ impl RedisStreamSource {
                 ..
             } => RedisPositionKind::Given {
                 group: group.name.clone(),
-                opening: *opening,
+                session_id: *opening,
                 count: pending[index].record_emitted(id),
                 id,
             },
@@ -183,7 +188,7 @@ impl RedisStreamSource {
             };
             let entry_position = self.advance(index, &entry);
             let mut message = entry.into_message(&self.streams[index], &self.payload_field);
-            if self.marks_each {
+            if self.position_every_message {
                 message.position = Some(self.position(index, entry_position)?);
             } else {
                 position = Some(entry_position);
@@ -216,14 +221,14 @@ impl Source for RedisStreamSource {
         }
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.position_every_message = enabled;
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
         let RedisReadMode::Group {
             group,
-            session_id: opening,
+            session_id,
             pending,
             ack_connection,
             ..
@@ -237,11 +242,11 @@ impl Source for RedisStreamSource {
                 continue;
             };
             if let RedisStreamPosition(RedisPositionKind::Given {
-                opening: acked_session,
+                session_id: acked_session,
                 count,
                 ..
             }) = part.decode()?
-                && acked_session == *opening
+                && acked_session == *session_id
             {
                 let group_and_stream = (&*group.name, &**stream);
                 pending
@@ -254,9 +259,15 @@ impl Source for RedisStreamSource {
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
         match &mut self.reader {
-            RedisReadMode::Standalone { fetching, .. } => *fetching = None,
+            RedisReadMode::Standalone {
+                in_flight: fetching,
+                ..
+            } => *fetching = None,
             // Leave the consumer in the group: deleting it would discard its pending entries.
-            RedisReadMode::Group { fetching, .. } => *fetching = None,
+            RedisReadMode::Group {
+                in_flight: fetching,
+                ..
+            } => *fetching = None,
         }
         Ok(())
     }
@@ -264,13 +275,13 @@ impl Source for RedisStreamSource {
     fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
         match &self.reader {
-            RedisReadMode::Standalone { log, .. } => {
+            RedisReadMode::Standalone { reader, .. } => {
                 report.phase = "reading".into();
-                let behind = log
+                let backlog_gauge = reader
                     .backlog
-                    .map(|waiting| SourceGauge::new("entries_behind", waiting as f64));
-                report.gauges.extend(behind);
-                report.warning.clone_from(&log.lost);
+                    .map(|backlog| SourceGauge::new("entries_behind", backlog as f64));
+                report.gauges.extend(backlog_gauge);
+                report.warning.clone_from(&reader.last_loss);
             }
             RedisReadMode::Group { group, .. } => {
                 report.phase = "reading as a consumer group member".into();
@@ -313,24 +324,24 @@ impl SourceConnector for RedisStreamSource {
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = RedisConnection::open(&config.server).await?;
-        link.query(cmd("PING"), "pinging the server").await?;
+        let connection = RedisConnection::open(&config.server).await?;
+        connection.query(cmd("PING"), "pinging the server").await?;
         Ok(())
     }
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
-        let terms = SourceCapabilities::of(&Self::SPEC);
+        let capabilities = SourceCapabilities::of(&Self::SPEC);
         match config.group {
-            Some(_) => terms.resumes(ResumeMode::Redelivers),
-            None => terms,
+            Some(_) => capabilities.resumes(ResumeMode::Redelivers),
+            None => capabilities,
         }
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let link = RedisConnection::open(&config.server).await?;
-        let mut findings = preflight::server(&link).await?;
+        let connection = RedisConnection::open(&config.server).await?;
+        let mut findings = preflight::server(&connection).await?;
         for stream in config.streams() {
-            findings.extend(preflight::source_stream(&link, &stream).await?);
+            findings.extend(preflight::source_stream(&connection, &stream).await?);
         }
         Ok(findings)
     }
@@ -342,9 +353,9 @@ impl SourceConnector for RedisStreamSource {
     async fn sample(
         config: &Self::Config,
         dataset: &Dataset,
-        messages: usize,
+        count: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        let link = RedisConnection::open(&config.server).await?;
-        preflight::sample(&link, &dataset.name, messages, &config.payload_field).await
+        let connection = RedisConnection::open(&config.server).await?;
+        preflight::sample(&connection, &dataset.name, count, &config.payload_field).await
     }
 }

@@ -46,7 +46,7 @@ pub(super) struct DocumentMapper {
     id: Option<MessageTextTemplate>,
     pub(super) operation: ElasticsearchOperation,
     pub(super) format: OutputFormat,
-    time: Option<String>,
+    time_field: Option<String>,
 }
 
 impl DocumentMapper {
@@ -60,7 +60,7 @@ impl DocumentMapper {
                 .transpose()?,
             operation: options.operation,
             format: options.format,
-            time: options.time.clone(),
+            time_field: options.time.clone(),
         })
     }
 
@@ -70,7 +70,7 @@ impl DocumentMapper {
 
     /// Converts a message to a document change, or returns why it is invalid.
     pub(super) fn to_change<'a>(&self, message: &'a Message) -> Result<IndexChange<'a>, String> {
-        let context = TemplateMessageContext::new(message, self.time.as_deref());
+        let context = TemplateMessageContext::new(message, self.time_field.as_deref());
         let index = index_name::render(&self.index, &context)?;
         let id = match &self.id {
             Some(template) => template.render(&context)?,

@@ -63,8 +63,8 @@ impl ElasticsearchTransportError {
     /// Converts the error of an initial request, adding a hint if the cluster may require TLS.
     pub(super) fn with_tls_hint(self) -> ConnectorError {
         if self.is_connection_reset && !self.is_encrypted {
-            let fix = "if the cluster requires TLS, use `https` in `url`";
-            return self.error.with_remedy(fix);
+            let hint = "if the cluster requires TLS, use `https` in `url`";
+            return self.error.with_remedy(hint);
         }
         self.error
     }
@@ -91,7 +91,7 @@ impl ElasticsearchClient {
             headers.add(AUTHORIZATION, &auth.header()?)?;
             headers.credentials.extend(auth.credentials()?);
         }
-        let node = |url: Url| {
+        let build_node = |url: Url| {
             let client_options = HttpClientOptions {
                 tls: {
                     let tls = options.tls.as_ref();
@@ -131,7 +131,7 @@ impl ElasticsearchClient {
             .urls()
             .map_err(internal_error)?
             .into_iter()
-            .map(node)
+            .map(build_node)
             .collect();
         Ok(Self {
             nodes: nodes?,
@@ -219,8 +219,8 @@ impl ElasticsearchNode {
         url.set_path(&format!("{}/{path}", self.url.path().trim_end_matches('/')));
         url.set_query(Some(query).filter(|query| !query.is_empty()));
         let mut request = self.client.request(method, url);
-        if let Some((body, kind)) = body {
-            request = request.header(CONTENT_TYPE, kind).body(body);
+        if let Some((body, content_type)) = body {
+            request = request.header(CONTENT_TYPE, content_type).body(body);
         }
         let mut response = request.send().await?;
         let body = LimitedBody::read(&mut response, bytes_max).await?;

@@ -23,26 +23,26 @@ enum MessageDisposition {
 pub(super) struct CoalescedBatch<'a> {
     pub(super) changes: Vec<IndexChange<'a>>,
     /// For each change, the index of the last message for its document.
-    last: Vec<usize>,
+    last_message: Vec<usize>,
     /// One entry per message.
     dispositions: Vec<MessageDisposition>,
 }
 
 impl<'a> CoalescedBatch<'a> {
     pub(super) fn new(
-        target: &DocumentMapper,
+        mapper: &DocumentMapper,
         base: Option<VersionBase>,
         batch: &'a Batch,
     ) -> Self {
         let count = batch.records.len();
         let mut coalesced = Self {
             changes: Vec::with_capacity(count),
-            last: Vec::with_capacity(count),
+            last_message: Vec::with_capacity(count),
             dispositions: Vec::with_capacity(count),
         };
         let mut slots: HashMap<(Text, Text), usize> = HashMap::with_capacity(count);
         for (index, record) in batch.records.iter().enumerate() {
-            let disposition = match target.to_change(&record.message) {
+            let disposition = match mapper.to_change(&record.message) {
                 Err(reason) => MessageDisposition::Rejected(reason),
                 Ok(mut change) => {
                     change.version = base.map(|base| base.version(record.seq));
@@ -50,11 +50,11 @@ impl<'a> CoalescedBatch<'a> {
                         Entry::Vacant(entry) => {
                             entry.insert(coalesced.changes.len());
                             coalesced.changes.push(change);
-                            coalesced.last.push(index);
+                            coalesced.last_message.push(index);
                             MessageDisposition::Change(coalesced.changes.len() - 1)
                         }
                         Entry::Occupied(entry) => {
-                            coalesced.merge(*entry.get(), change, index, target)
+                            coalesced.merge(*entry.get(), change, index, mapper)
                         }
                     }
                 }
@@ -70,43 +70,45 @@ impl<'a> CoalescedBatch<'a> {
         slot: usize,
         mut change: IndexChange<'a>,
         index: usize,
-        target: &DocumentMapper,
+        mapper: &DocumentMapper,
     ) -> MessageDisposition {
-        let earlier = &self.changes[slot];
-        if target.is_append_only() && earlier.action != change.action {
+        let existing = &self.changes[slot];
+        if mapper.is_append_only() && existing.action != change.action {
             let id = &change.id;
             return MessageDisposition::Rejected(format!(
                 "another message in the same batch has the ID `{id}` but different content"
             ));
         }
-        match &earlier.action {
+        match &existing.action {
             // After a delete, there are no previous values to keep.
             IndexChangeAction::Delete => change.unchanged.clear(),
             IndexChangeAction::Put(document) => {
-                unchanged::merge_fields(&mut change, document, target.format);
+                unchanged::merge_fields(&mut change, document, mapper.format);
                 change
                     .unchanged
-                    .retain(|name| earlier.unchanged.contains(name));
+                    .retain(|name| existing.unchanged.contains(name));
             }
         }
         self.changes[slot] = change;
-        self.last[slot] = index;
+        self.last_message[slot] = index;
         MessageDisposition::Change(slot)
     }
 
     /// Maps the outcome of each change back to its messages.
-    pub(super) fn outcomes(self, written: &[RecordOutcome]) -> Vec<RecordOutcome> {
-        let last = &self.last;
+    pub(super) fn outcomes(self, change_outcomes: &[RecordOutcome]) -> Vec<RecordOutcome> {
+        let last_message = &self.last_message;
         let dispositions = self.dispositions.into_iter().enumerate();
         dispositions
             .map(|(index, disposition)| match disposition {
                 MessageDisposition::Rejected(reason) => RecordOutcome::Rejected { reason },
-                MessageDisposition::Change(slot) => match &written[slot] {
+                MessageDisposition::Change(slot) => match &change_outcomes[slot] {
                     // Retry this message on its own once the later change has been rejected.
-                    RecordOutcome::Rejected { .. } if last[slot] != index => RecordOutcome::Retry {
-                        reason: "a later change to the same document was rejected".to_owned(),
-                        after: None,
-                    },
+                    RecordOutcome::Rejected { .. } if last_message[slot] != index => {
+                        RecordOutcome::Retry {
+                            reason: "a later change to the same document was rejected".to_owned(),
+                            after: None,
+                        }
+                    }
                     outcome => outcome.clone(),
                 },
             })

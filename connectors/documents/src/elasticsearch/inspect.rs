@@ -32,9 +32,9 @@ pub(super) async fn check_target(
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let client = ElasticsearchClient::new(options)?;
     ping(&client).await?;
-    let target = options.mapper();
-    let target = target.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
-    let Some(index) = target.index.fixed() else {
+    let mapper = options.mapper();
+    let mapper = mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
+    let Some(index) = mapper.index.fixed() else {
         // The index names depend on the messages, so there is nothing to check.
         return Ok(Vec::new());
     };
@@ -59,8 +59,8 @@ pub(super) async fn check_target(
 fn missing_index_finding(options: &ElasticsearchOptions, index: &str) -> PreflightFinding {
     if options.require_alias {
         let text = format!("alias `{index}` does not exist, but `require_alias` is set");
-        let fix = format!("PUT INDEX/_alias/{index}");
-        return PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix);
+        let hint = format!("PUT INDEX/_alias/{index}");
+        return PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint);
     }
     let text = format!(
         "`{index}` does not exist yet; the first message creates it if the cluster allows \
@@ -89,32 +89,34 @@ fn check_indexes(
         );
     }
     for (index, info) in indexes {
-        let is = |setting: &str, value: &str| {
+        let has_setting = |setting: &str, value: &str| {
             let indexes = info.settings.get(setting);
             indexes.and_then(Value::as_str) == Some(value)
         };
-        if is("index.translog.durability", "async") {
+        if has_setting("index.translog.durability", "async") {
             let text = format!(
                 "`{index}` acknowledges writes before syncing them, so a crash can lose the \
                  last few seconds of data"
             );
-            let fix =
+            let hint =
                 format!("PUT {index}/_settings {{\"index.translog.durability\": \"request\"}}");
-            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
+            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
         }
-        if is("index.blocks.read_only_allow_delete", "true") {
+        if has_setting("index.blocks.read_only_allow_delete", "true") {
             let text = format!("`{index}` is read-only because the cluster's disk is full");
             findings.push(
                 PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(
                     "free up disk space; the cluster then removes the block automatically",
                 ),
             );
-        } else if is("index.blocks.write", "true") || is("index.blocks.read_only", "true") {
+        } else if has_setting("index.blocks.write", "true")
+            || has_setting("index.blocks.read_only", "true")
+        {
             let text = format!("`{index}` has a write block");
-            let fix = format!(
+            let hint = format!(
                 "PUT {index}/_settings {{\"index.blocks.write\": null, \"index.blocks.read_only\": null}}"
             );
-            findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix));
+            findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint));
         }
     }
     findings
@@ -154,19 +156,19 @@ pub(super) async fn list_targets(
         let message = "cannot parse the list of indexes in the cluster's response";
         ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
     })?;
-    let counts = index_stats(client).await;
+    let stats = index_stats(client).await;
     let kinds = [
         ("index", resolved.indices),
         ("alias", resolved.aliases),
         ("data stream", resolved.data_streams),
     ];
-    let datasets = kinds.into_iter().flat_map(|(kind, all)| {
-        let counts = &counts;
-        all.into_iter().map(move |ResolvedIndexName { name }| {
-            let count = counts.get(&name);
+    let datasets = kinds.into_iter().flat_map(|(kind, names)| {
+        let stats = &stats;
+        names.into_iter().map(move |ResolvedIndexName { name }| {
+            let entry = stats.get(&name);
             let mut dataset = Dataset::new(kind, "", name);
-            dataset.rows = count.and_then(|(rows, _)| *rows);
-            dataset.bytes = count.and_then(|(_, bytes)| *bytes);
+            dataset.rows = entry.and_then(|(rows, _)| *rows);
+            dataset.bytes = entry.and_then(|(_, bytes)| *bytes);
             dataset
         })
     });
@@ -180,12 +182,16 @@ async fn index_stats(client: &ElasticsearchClient) -> HashMap<String, (Option<u6
     let body = response
         .ok()
         .and_then(|response| response.into_body("counting documents").ok());
-    let counts: Vec<CatIndicesRow> = body
+    let rows: Vec<CatIndicesRow> = body
         .and_then(|body| serde_json::from_slice(&body).ok())
         .unwrap_or_default();
-    let number = |text: Option<String>| text?.parse().ok();
-    counts
-        .into_iter()
-        .map(|count| (count.index, (number(count.documents), number(count.bytes))))
+    let parse_number = |text: Option<String>| text?.parse().ok();
+    rows.into_iter()
+        .map(|row| {
+            (
+                row.index,
+                (parse_number(row.documents), parse_number(row.bytes)),
+            )
+        })
         .collect()
 }

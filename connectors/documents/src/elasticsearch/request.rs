@@ -81,17 +81,17 @@ impl BulkSender {
     pub(super) async fn send(
         &mut self,
         client: &ElasticsearchClient,
-        target: &DocumentMapper,
+        mapper: &DocumentMapper,
         changes: &[IndexChange<'_>],
     ) -> Result<Vec<RecordOutcome>, ConnectorError> {
         let mut outcomes = Vec::with_capacity(changes.len());
         while outcomes.len() < changes.len() {
             let rest = &changes[outcomes.len()..];
-            let (count, body) = encode_request(target, rest, self.bytes_max);
+            let (count, body) = encode_request(mapper, rest, self.bytes_max);
             let length = body.len();
             match self.send_request(client, body, count).await {
                 Ok(BulkRequestOutcome::Completed(bulk_response)) => {
-                    outcomes.extend(bulk_response.outcomes(target, &rest[..count]));
+                    outcomes.extend(bulk_response.outcomes(mapper, &rest[..count]));
                 }
                 Ok(BulkRequestOutcome::TooLarge) if count > 1 => {
                     self.bytes_max = length / 2;
@@ -168,7 +168,7 @@ pub(super) async fn ping(client: &ElasticsearchClient) -> Result<(), ConnectorEr
 
 /// Encodes as many changes as fit in one request, and at least one.
 fn encode_request(
-    target: &DocumentMapper,
+    mapper: &DocumentMapper,
     changes: &[IndexChange<'_>],
     bytes_max: usize,
 ) -> (usize, Bytes) {
@@ -180,7 +180,7 @@ fn encode_request(
     let mut body = Vec::with_capacity(expected.min(bytes_max + (64 << 10)));
     for (count, change) in changes.iter().enumerate() {
         let start = body.len();
-        encode_change(target, change, &mut body);
+        encode_change(mapper, change, &mut body);
         if count > 0 && body.len() > bytes_max {
             body.truncate(start);
             return (count, body.into());
@@ -189,7 +189,7 @@ fn encode_request(
     (changes.len(), body.into())
 }
 
-fn encode_change(target: &DocumentMapper, change: &IndexChange<'_>, body: &mut Vec<u8>) {
+fn encode_change(mapper: &DocumentMapper, change: &IndexChange<'_>, body: &mut Vec<u8>) {
     let metadata = BulkActionMetadata {
         index: &change.index,
         id: &change.id,
@@ -198,7 +198,7 @@ fn encode_change(target: &DocumentMapper, change: &IndexChange<'_>, body: &mut V
     };
     let (action, document) = match &change.action {
         IndexChangeAction::Delete => (BulkAction::Delete(metadata), None),
-        IndexChangeAction::Put(document) if target.is_append_only() => {
+        IndexChangeAction::Put(document) if mapper.is_append_only() => {
             (BulkAction::Create(metadata), Some(document))
         }
         IndexChangeAction::Put(document) => (BulkAction::Index(metadata), Some(document)),

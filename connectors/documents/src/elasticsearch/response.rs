@@ -119,7 +119,7 @@ impl BulkResponse {
     /// Returns the outcome of each change (I3).
     pub(super) fn outcomes<'a>(
         self,
-        target: &'a DocumentMapper,
+        mapper: &'a DocumentMapper,
         changes: &'a [IndexChange<'_>],
     ) -> impl Iterator<Item = RecordOutcome> + use<'a> {
         let results = self.items.into_iter().map(|item| item.index);
@@ -132,7 +132,7 @@ impl BulkResponse {
                     "the cluster returned status {} without an error reason",
                     result.status
                 )),
-                Some(cause) => classify_error(result.status, cause, target, change),
+                Some(cause) => classify_error(result.status, cause, mapper, change),
             })
     }
 }
@@ -149,12 +149,12 @@ fn retry(reason: String) -> RecordOutcome {
 fn classify_error(
     status: u16,
     cause: &ElasticsearchErrorCause,
-    target: &DocumentMapper,
+    mapper: &DocumentMapper,
     change: &IndexChange<'_>,
 ) -> RecordOutcome {
     let IndexChange { index, id, .. } = change;
     let description = cause.describe();
-    if status == 409 && target.is_append_only() {
+    if status == 409 && mapper.is_append_only() {
         // The ID is unique to the message, so it was already written and the response was lost.
         return RecordOutcome::Written;
     }
@@ -169,17 +169,17 @@ fn classify_error(
             ),
         };
     }
-    let is_full = cause.mentions("flood-stage")
+    let is_disk_full = cause.mentions("flood-stage")
         || cause.mentions("read-only-allow-delete")
         || cause.mentions("read-only / allow delete");
     let retry_reason = match &*cause.kind {
-        "cluster_block_exception" if is_full => Some(
+        "cluster_block_exception" if is_disk_full => Some(
             "the cluster's disk is full, and the index is read-only until space is freed"
                 .to_owned(),
         ),
         "index_not_found_exception" => {
             let hint = "the index does not exist and automatic index creation is disabled; create it, or check `index`";
-            if target.index.fixed().is_none() {
+            if mapper.index.fixed().is_none() {
                 // Messages for other indexes must not be blocked by this one.
                 return RecordOutcome::Rejected {
                     reason: format!("`{index}`: {hint}: {description}"),

@@ -17,7 +17,7 @@ const SCROLL_KEEP_ALIVE: &str = "2m";
 #[derive(Deserialize)]
 struct ScrollResponse<'a> {
     #[serde(rename = "_scroll_id")]
-    place: String,
+    scroll_id: String,
     #[serde(borrow)]
     hits: ScrollHits<'a>,
 }
@@ -44,8 +44,8 @@ pub(super) struct IndexScan {
 impl IndexScan {
     pub(super) async fn open(options: &ElasticsearchOptions) -> Result<Self, ConnectorError> {
         let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let target = options.mapper().map_err(internal_error)?;
-        let index = target.index.fixed().filter(|_| !target.is_append_only());
+        let mapper = options.mapper().map_err(internal_error)?;
+        let index = mapper.index.fixed().filter(|_| !mapper.is_append_only());
         let index = index.ok_or_else(|| {
             let message =
                 "cannot read the data back, because the sink does not keep the latest state of \
@@ -97,7 +97,7 @@ impl TargetScan for IndexScan {
         let sources = response.hits.hits.iter().filter_map(|hit| hit.source);
         let sources = sources.map(|source| Bytes::copy_from_slice(source.get().as_bytes()));
         let sources = sources.collect();
-        self.scroll_id = Some(response.place);
+        self.scroll_id = Some(response.scroll_id);
         Ok(sources)
     }
 }

@@ -28,21 +28,24 @@ pub struct ElasticsearchSink {
     client: ElasticsearchClient,
     mapper: DocumentMapper,
     sender: BulkSender,
-    versions: Option<DocumentVersioner>,
+    versioner: Option<DocumentVersioner>,
 }
 
 #[async_trait]
 impl Sink for ElasticsearchSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        let base = self.versions.as_mut().map(|versions| versions.base(batch));
+        let base = self
+            .versioner
+            .as_mut()
+            .map(|versioner| versioner.base(batch));
         let mut coalesced = CoalescedBatch::new(&self.mapper, base, batch);
         unchanged::fetch_and_merge(&self.client, &mut coalesced.changes, self.mapper.format)
             .await?;
-        let sent = self
+        let change_outcomes = self
             .sender
             .send(&self.client, &self.mapper, &coalesced.changes)
             .await?;
-        let outcomes = coalesced.outcomes(&sent);
+        let outcomes = coalesced.outcomes(&change_outcomes);
         let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
         Ok(if outcomes.iter().all(is_written) {
             SinkWriteResult::All
@@ -82,24 +85,24 @@ impl SinkConnector for ElasticsearchSink {
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let target = options.mapper().map_err(internal_error)?;
-        let has_versions = options.versions && !target.is_append_only();
+        let mapper = options.mapper().map_err(internal_error)?;
+        let has_versions = options.versions && !mapper.is_append_only();
         Ok(Self {
             client: ElasticsearchClient::new(&options)?,
             sender: BulkSender::new(&options),
-            versions: has_versions.then(|| DocumentVersioner::new(&cx)),
-            mapper: target,
+            versioner: has_versions.then(|| DocumentVersioner::new(&cx)),
+            mapper,
         })
     }
 
     fn terms(options: &Self::Config) -> SinkCapabilities {
-        let terms = SinkCapabilities::new();
+        let capabilities = SinkCapabilities::new();
         if options.versions {
             // No parallel lanes: versions count from the first message written, and a slower lane
             // could start before that message.
-            terms
+            capabilities
         } else {
-            terms.with_parallel_lanes()
+            capabilities.with_parallel_lanes()
         }
     }
 

@@ -58,13 +58,15 @@ pub(super) async fn fetch_and_merge(
             .post_json("_mget", request.into(), RESPONSE_BYTES_MAX)
             .await?;
         let response = response.into_body("fetching documents to fill in unchanged fields")?;
-        let found = serde_json::from_slice::<MgetResponse<'_>>(&response);
-        let found = found.ok().filter(|found| found.docs.len() == chunk.len());
-        let Some(found) = found else {
+        let fetched = serde_json::from_slice::<MgetResponse<'_>>(&response);
+        let fetched = fetched
+            .ok()
+            .filter(|fetched| fetched.docs.len() == chunk.len());
+        let Some(fetched) = fetched else {
             let message = "the cluster's response does not contain the requested documents";
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         };
-        for (change, document) in chunk.iter_mut().zip(found.docs) {
+        for (change, document) in chunk.iter_mut().zip(fetched.docs) {
             // A read error must not be mistaken for a missing document.
             if let Some(error) = document
                 .error

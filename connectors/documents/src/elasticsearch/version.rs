@@ -13,8 +13,8 @@ use std::{
 
 use hermod_sdk::{Batch, SinkContext};
 
-/// Log2 of the number of messages that fit between two epochs. Epochs are milliseconds, and this is
-/// more than can be written in one.
+/// Log2 of the number of messages that fit between two epochs. An epoch is a timestamp in
+/// milliseconds, and no sink writes this many messages in one millisecond.
 const MESSAGES_BITS: u32 = 15;
 /// Log2 of the gap between the versions of consecutive messages. It leaves room for other writers,
 /// whose updates each raise the version by one.
@@ -27,7 +27,7 @@ static EPOCH_STARTS: LazyLock<Mutex<HashMap<String, (u64, u64)>>> = LazyLock::ne
 /// Assigns versions to a sink's messages.
 #[derive(Debug)]
 pub(super) struct DocumentVersioner {
-    owner: String,
+    key: String,
     /// The cached epoch and its first sequence number.
     cached: Option<(u64, u64)>,
 }
@@ -35,7 +35,7 @@ pub(super) struct DocumentVersioner {
 impl DocumentVersioner {
     pub(super) fn new(cx: &SinkContext) -> Self {
         Self {
-            owner: format!("{}/{}/{:?}", cx.workflow, cx.sink, cx.tenure),
+            key: format!("{}/{}/{:?}", cx.workflow, cx.sink, cx.tenure),
             cached: None,
         }
     }
@@ -45,17 +45,17 @@ impl DocumentVersioner {
     pub(super) fn base(&mut self, batch: &Batch) -> VersionBase {
         let epoch = batch.token.epoch;
         let cached = self.cached.filter(|(cached, _)| *cached == epoch);
-        let (epoch, first) = cached.unwrap_or_else(|| {
-            let first = batch.records.first().map_or(0, |record| record.seq);
+        let (epoch, first_seq) = cached.unwrap_or_else(|| {
+            let first_seq = batch.records.first().map_or(0, |record| record.seq);
             let mut starts = EPOCH_STARTS.lock().unwrap_or_else(PoisonError::into_inner);
-            let stored = starts.entry(self.owner.clone()).or_insert((epoch, first));
+            let stored = starts.entry(self.key.clone()).or_insert((epoch, first_seq));
             if stored.0 != epoch {
-                *stored = (epoch, first);
+                *stored = (epoch, first_seq);
             }
             *stored
         });
-        self.cached = Some((epoch, first));
-        VersionBase { epoch, first }
+        self.cached = Some((epoch, first_seq));
+        VersionBase { epoch, first_seq }
     }
 }
 
@@ -63,14 +63,14 @@ impl DocumentVersioner {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VersionBase {
     epoch: u64,
-    first: u64,
+    first_seq: u64,
 }
 
 impl VersionBase {
     /// Returns the version of the message with the given sequence number.
     pub(super) fn version(self, seq: u64) -> u64 {
         let epoch = u128::from(self.epoch) << MESSAGES_BITS;
-        let version = (epoch + u128::from(seq.saturating_sub(self.first))) << CHANGES_BITS;
+        let version = (epoch + u128::from(seq.saturating_sub(self.first_seq))) << CHANGES_BITS;
         // Elasticsearch versions are signed 64-bit integers.
         version.min(i64::MAX as u128) as u64
     }

@@ -16,11 +16,11 @@ impl MongodbConnection {
     pub(crate) async fn collections(&mut self) -> Result<Vec<Dataset>, ConnectorError> {
         let command =
             rawdoc! {"listCollections": 1, "nameOnly": true, "authorizedCollections": true};
-        let found = self
+        let entries = self
             .fetch_all(LIST_COLLECTIONS_NAMESPACE, command, "listing collections")
             .await?;
         let database = self.database.clone();
-        let mut datasets: Vec<Dataset> = found
+        let mut datasets: Vec<Dataset> = entries
             .iter()
             .filter_map(|entry| {
                 let (name, kind) = (entry.get_str("name").ok()?, entry.get_str("type"));
@@ -53,13 +53,13 @@ impl MongodbConnection {
         name: &str,
     ) -> Result<Option<RawDocumentBuf>, ConnectorError> {
         let command = rawdoc! {"listCollections": 1, "filter": {"name": name}};
-        let found = self
+        let entries = self
             .fetch_all(
                 LIST_COLLECTIONS_NAMESPACE,
                 command,
                 "describing a collection",
             )
             .await?;
-        Ok(found.into_iter().next())
+        Ok(entries.into_iter().next())
     }
 }

@@ -74,8 +74,8 @@ impl MongodbConnection {
                 continue;
             }
             tried.push(host.clone());
-            let opening = Self::connect(options, &host);
-            let opened = timeout(options.connect_timeout, opening).await;
+            let connecting = Self::connect(options, &host);
+            let opened = timeout(options.connect_timeout, connecting).await;
             let opened = opened.unwrap_or_else(|_| {
                 let message = format!("timed out connecting to `{host}`{}", tls_hint(options));
                 Err(ConnectorError::new(ErrorKind::Unavailable, message))
@@ -133,8 +133,8 @@ impl MongodbConnection {
         };
         let hello = connection.handshake(options).await?;
         connection.server_info = MongodbServerInfo::from_hello(&hello);
-        if let (Some(account), true) = (&options.credentials, is_primary(&hello)) {
-            connection.authenticate(account).await?;
+        if let (Some(credentials), true) = (&options.credentials, is_primary(&hello)) {
+            connection.authenticate(credentials).await?;
         }
         connection.command_timeout = options.command_timeout;
         Ok((connection, hello))
@@ -164,20 +164,28 @@ impl MongodbConnection {
                 server_error.to_connector_error("the handshake")
             }
         })?;
-        let found = response.get_str("setName").unwrap_or_default();
-        if let Some(set) = options.replica_set.as_deref().filter(|set| *set != found) {
-            let message = format!("`{host}` belongs to the replica set `{found}`, not to `{set}`");
+        let actual = response.get_str("setName").unwrap_or_default();
+        if let Some(expected) = options
+            .replica_set
+            .as_deref()
+            .filter(|expected| *expected != actual)
+        {
+            let message =
+                format!("`{host}` belongs to the replica set `{actual}`, not to `{expected}`");
             return Err(ConnectorError::new(ErrorKind::Auth, message));
         }
         Ok(response)
     }
 
-    async fn authenticate(&mut self, account: &MongodbCredentials) -> Result<(), ConnectorError> {
+    async fn authenticate(
+        &mut self,
+        credentials: &MongodbCredentials,
+    ) -> Result<(), ConnectorError> {
         let MongodbCredentials {
             user,
             password,
             source,
-        } = account;
+        } = credentials;
         let auth_error = |detail: &str| {
             let message =
                 format!("authentication failed for user `{user}` in database `{source}`{detail}");
@@ -188,7 +196,7 @@ impl MongodbConnection {
                  the user is defined",
                 )
         };
-        let failed = |failure| match failure {
+        let to_error = |failure| match failure {
             MongodbCommandError::Server(server_error) if !server_error.is_transient() => {
                 auth_error(&format!(": {server_error}"))
             }
@@ -212,7 +220,7 @@ impl MongodbConnection {
         let response = self
             .run_command_in(source, sasl_start, None)
             .await
-            .map_err(failed)?;
+            .map_err(to_error)?;
         let proof = scram.respond(sasl_response(&response));
         let proof =
             proof.ok_or_else(|| auth_error(": the server sent an invalid SCRAM challenge"))?;
@@ -224,18 +232,18 @@ impl MongodbConnection {
                 "payload": sasl_payload(text),
             }
         };
-        let last = sasl_continue(&proof.message);
+        let client_final = sasl_continue(&proof.message);
         let response = self
-            .run_command_in(source, last, None)
+            .run_command_in(source, client_final, None)
             .await
-            .map_err(failed)?;
+            .map_err(to_error)?;
         if !proof.verify_server(sasl_response(&response)) {
             return Err(auth_error(": the server's SCRAM signature is invalid"));
         }
         if get_number(&response, "done") == Some(0) {
             self.run_command_in(source, sasl_continue(""), None)
                 .await
-                .map_err(failed)?;
+                .map_err(to_error)?;
         }
         Ok(())
     }
@@ -334,11 +342,11 @@ fn is_primary(hello: &RawDocument) -> bool {
 
 /// Returns the members of the replica set, primary first.
 fn members(hello: &RawDocument) -> Vec<MongodbHost> {
-    let read = |text: &str| MongodbHost::parse(text, None).ok();
-    let primary = hello.get_str("primary").ok().and_then(read);
+    let parse_host = |text: &str| MongodbHost::parse(text, None).ok();
+    let primary = hello.get_str("primary").ok().and_then(parse_host);
     let hosts = hello.get_array("hosts").ok();
     let hosts = hosts.into_iter().flatten().filter_map(Result::ok);
-    let hosts = hosts.filter_map(|host| read(host.as_str()?));
+    let hosts = hosts.filter_map(|host| parse_host(host.as_str()?));
     primary.into_iter().chain(hosts).collect()
 }
 

@@ -149,34 +149,34 @@ impl MongodbServer {
     /// Resolves secrets and loads the configured certificates.
     pub(crate) fn connect_options(&self) -> Result<MongodbConnectOptions, ConnectorError> {
         let invalid = |message: String| ConnectorError::new(ErrorKind::Auth, message);
-        let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
-        let uri = resolved(&self.uri)?;
-        let address = uri
+        let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+        let uri = resolve(&self.uri)?;
+        let parsed = uri
             .as_deref()
             .map(MongodbConnectionString::parse)
             .transpose();
-        let address = address.map_err(invalid)?.unwrap_or_default();
+        let parsed = parsed.map_err(invalid)?.unwrap_or_default();
         let hosts = match &self.host {
             Some(host) => MongodbHost::parse_all(host, self.port).map_err(invalid)?,
-            None => address.hosts(self.port),
+            None => parsed.hosts(self.port),
         };
-        let password = resolved(&self.password)?.or(address.password);
-        let source = self.auth_source.clone().or(address.auth_source);
-        let account = self
+        let password = resolve(&self.password)?.or(parsed.password);
+        let source = self.auth_source.clone().or(parsed.auth_source);
+        let credentials = self
             .user
             .clone()
-            .or(address.user)
+            .or(parsed.user)
             .map(|user| MongodbCredentials {
                 user,
                 password: password.unwrap_or_default(),
                 // Source: the MongoDB driver specification "Connection String".
                 source: source
-                    .or(address.database)
+                    .or(parsed.database)
                     .unwrap_or_else(|| "admin".to_owned()),
             });
-        let is_encrypted = self.tls.is_some() || address.is_encrypted;
+        let is_encrypted = self.tls.is_some() || parsed.is_encrypted;
         let tls = is_encrypted.then(|| {
-            let trust = match (&self.tls, address.ca_file) {
+            let trust = match (&self.tls, parsed.ca_file) {
                 (Some(tls), _) if tls.ca_file.is_some() => tls.trust(),
                 (_, Some(file)) => ServerTrust::CaFile(file),
                 _ => ServerTrust::Platform,
@@ -186,9 +186,9 @@ impl MongodbServer {
         });
         Ok(MongodbConnectOptions {
             hosts,
-            credentials: account,
-            replica_set: address.replica_set,
-            is_direct: address.is_direct,
+            credentials,
+            replica_set: parsed.replica_set,
+            is_direct: parsed.is_direct,
             tls: tls.transpose()?.map(Arc::new),
             proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
             database: self.database.clone(),

@@ -1,4 +1,4 @@
-//! Classification of server errors, with remedies.
+//! Classifies server errors and adds hints for fixing them.
 
 use bson::{RawBsonRef, RawDocument};
 use hermod_sdk::{ConnectorError, ErrorKind};
@@ -53,7 +53,7 @@ impl MongodbServerError {
         };
         let labels = document.get_array("errorLabels").ok();
         let mut labels = labels.into_iter().flatten().filter_map(Result::ok);
-        let is_transient = labels.any(|label| {
+        let has_retryable_label = labels.any(|label| {
             // Source: the MongoDB driver specifications "Retryable Writes" and "Change Streams".
             let label = label.as_str().unwrap_or_default();
             matches!(
@@ -68,7 +68,7 @@ impl MongodbServerError {
             code: get_number(document, "code").unwrap_or_default() as i32,
             name: text("codeName").to_owned(),
             message,
-            has_retryable_label: is_transient,
+            has_retryable_label,
         }
     }
 
@@ -102,7 +102,7 @@ impl MongodbServerError {
 
     /// Converts the error. `action` describes the operation that failed.
     pub(crate) fn to_connector_error(&self, action: &str) -> ConnectorError {
-        let (kind, remedy) = match self.code {
+        let (kind, hint) = match self.code {
             _ if self.is_transient() => (ErrorKind::Unavailable, ""),
             18 | 391 => (
                 ErrorKind::Auth,
@@ -123,10 +123,10 @@ impl MongodbServerError {
         };
         let error = ConnectorError::new(kind, format!("{action} failed: {self}"))
             .denied_if(matches!(self.code, 13 | 18 | 391 | 8000));
-        if remedy.is_empty() {
+        if hint.is_empty() {
             return error;
         }
-        error.with_remedy(remedy)
+        error.with_remedy(hint)
     }
 }
 

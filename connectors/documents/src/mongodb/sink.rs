@@ -28,14 +28,14 @@ pub use config::{MongodbDocumentLayout, MongodbIdType, MongodbOperation, Mongodb
 /// Confirms `durable`: a write counts only once a majority of the replica set has journaled it.
 pub struct MongodbSink {
     connect_options: MongodbConnectOptions,
-    target: MongodbDocumentMapper,
+    mapper: MongodbDocumentMapper,
     /// Opened for the first batch, and reopened after every failure.
     connection: Option<MongodbConnection>,
 }
 
 impl MongodbSink {
     async fn try_write(&mut self, batch: &Batch) -> Result<Vec<RecordOutcome>, ConnectorError> {
-        let mut folded = FoldedMongodbBatch::new(&self.target, batch);
+        let mut folded = FoldedMongodbBatch::new(&self.mapper, batch);
         let connection = match self.connection.take() {
             Some(connection) => connection,
             None => MongodbConnection::open(&self.connect_options).await?,
@@ -43,10 +43,10 @@ impl MongodbSink {
         // The connection is kept only on success, because the primary may have changed after a
         // failure.
         let connection = self.connection.insert(connection);
-        unchanged::fill_unchanged(connection, &mut folded.changes, self.target.format).await?;
-        let written =
-            bulk::write(connection, &folded.changes, self.target.is_insert_only()).await?;
-        Ok(folded.outcomes(&written))
+        unchanged::fill_unchanged(connection, &mut folded.changes, self.mapper.format).await?;
+        let change_outcomes =
+            bulk::write(connection, &folded.changes, self.mapper.is_insert_only()).await?;
+        Ok(folded.outcomes(&change_outcomes))
     }
 }
 
@@ -56,15 +56,15 @@ impl Sink for MongodbSink {
         // A canceled write leaves an unread response on the connection.
         self.connection.take_if(|connection| !connection.is_ready());
         let was_open = self.connection.is_some();
-        let mut written = self.try_write(batch).await;
-        if written.is_err() {
+        let mut result = self.try_write(batch).await;
+        if result.is_err() {
             self.connection = None;
             // Middleboxes often close idle connections. Every write is idempotent, so retry once.
             if was_open {
-                written = self.try_write(batch).await;
+                result = self.try_write(batch).await;
             }
         }
-        let outcomes = written.inspect_err(|_| self.connection = None)?;
+        let outcomes = result.inspect_err(|_| self.connection = None)?;
         let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
         Ok(if outcomes.iter().all(is_written) {
             SinkWriteResult::All
@@ -104,10 +104,10 @@ impl SinkConnector for MongodbSink {
     const BATCH: Option<BatchSize> = Some(BatchSize::new(5000, 8 << 20));
 
     async fn open(config: Self::Config, _: SinkContext) -> Result<Self, ConnectorError> {
-        let target = MongodbDocumentMapper::from_config(&config);
+        let mapper = MongodbDocumentMapper::from_config(&config);
         Ok(Self {
             connect_options: config.server.connect_options()?,
-            target: target.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
+            mapper: mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
             connection: None,
         })
     }

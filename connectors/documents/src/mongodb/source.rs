@@ -27,12 +27,12 @@ pub use position::MongodbPosition;
 pub struct MongodbSource {
     /// `None` while a fetch is in progress, and permanently after a failure.
     reader: Option<MongodbCollectionReader>,
-    fetching: Option<MongodbFetchFuture>,
+    in_flight: Option<MongodbFetchFuture>,
     ready: PositionedMessages<MongodbPosition>,
     /// A position without messages, which must be stored before anything else is emitted.
     pending_position: Option<MongodbPosition>,
     generation: u64,
-    marks_each: bool,
+    position_every_message: bool,
     report: SourceReport,
 }
 
@@ -42,18 +42,18 @@ impl MongodbSource {
     /// # Cancel safety
     /// The in-flight fetch is stored in `self` and resumed by the next call.
     async fn fetch(&mut self) -> Result<(), ConnectorError> {
-        if self.fetching.is_none() {
+        if self.in_flight.is_none() {
             let reader = self.reader.take().ok_or_else(|| {
                 let message = "the connection failed earlier; the source must be reopened";
                 ConnectorError::new(ErrorKind::Unavailable, message)
             })?;
-            self.fetching = Some(Box::pin(reader.fetch()));
+            self.in_flight = Some(Box::pin(reader.fetch()));
         }
-        let Some(fetching) = &mut self.fetching else {
+        let Some(in_flight) = &mut self.in_flight else {
             return Ok(());
         };
-        let response = fetching.await;
-        self.fetching = None;
+        let response = in_flight.await;
+        self.in_flight = None;
         let (reader, fetched) = response?;
         self.apply_fetched(reader, fetched);
         Ok(())
@@ -64,12 +64,15 @@ impl MongodbSource {
         self.report.snapshot.clone_from(&reader.progress);
         self.report.warning.clone_from(&reader.warning);
         self.reader = Some(reader);
-        self.ready.append(fetched.steps);
+        self.ready.append(fetched.messages);
         self.pending_position = fetched.bare_position;
     }
 
-    fn position(&self, at: &MongodbPosition) -> Result<Position, ConnectorError> {
-        Position::try_encode(self.generation, at).map_err(|error| {
+    fn encode_position(
+        &self,
+        typed_position: &MongodbPosition,
+    ) -> Result<Position, ConnectorError> {
+        Position::try_encode(self.generation, typed_position).map_err(|error| {
             ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
                 .with_source(error)
         })
@@ -80,17 +83,17 @@ impl MongodbSource {
 impl Source for MongodbSource {
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         loop {
-            if let Some(at) = self.pending_position.take() {
-                let position = self.position(&at)?;
+            if let Some(typed_position) = self.pending_position.take() {
+                let position = self.encode_position(&typed_position)?;
                 let messages = Vec::new();
                 return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
             }
             let (mut messages, positions) = self.ready.take(limit);
             if let Some(last) = positions.back() {
-                let position = self.position(last)?;
-                if self.marks_each {
-                    for (message, at) in messages.iter_mut().zip(&positions) {
-                        message.position = Some(self.position(at)?);
+                let position = self.encode_position(last)?;
+                if self.position_every_message {
+                    for (message, typed_position) in messages.iter_mut().zip(&positions) {
+                        message.position = Some(self.encode_position(typed_position)?);
                     }
                 } else if let Some(message) = messages.last_mut() {
                     message.position = Some(position.clone());
@@ -101,8 +104,8 @@ impl Source for MongodbSource {
         }
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.position_every_message = enabled;
     }
 
     async fn acknowledge(&mut self, _: &Position) -> Result<(), ConnectorError> {
@@ -111,7 +114,7 @@ impl Source for MongodbSource {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        (self.fetching, self.reader) = (None, None);
+        (self.in_flight, self.reader) = (None, None);
         Ok(())
     }
 
@@ -143,18 +146,18 @@ impl SourceConnector for MongodbSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let at = position.map(|position| position.decode::<MongodbPosition>());
-        let at = at.transpose()?;
+        let stored = position.map(|position| position.decode::<MongodbPosition>());
+        let stored = stored.transpose()?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         let now_ms = now.unwrap_or_default().as_millis() as i64;
-        let (reader, fetched) = MongodbCollectionReader::open(config, at, now_ms).await?;
+        let (reader, fetched) = MongodbCollectionReader::open(config, stored, now_ms).await?;
         let mut source = Self {
             reader: None,
-            fetching: None,
+            in_flight: None,
             ready: PositionedMessages::default(),
             pending_position: None,
             generation: cx.generation,
-            marks_each: true,
+            position_every_message: true,
             report: SourceReport::default(),
         };
         source.apply_fetched(reader, fetched);
@@ -179,8 +182,8 @@ impl SourceConnector for MongodbSource {
     async fn sample(
         config: &Self::Config,
         dataset: &Dataset,
-        messages: usize,
+        count: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        check::sample(config, &dataset.name, messages).await
+        check::sample(config, &dataset.name, count).await
     }
 }

@@ -186,10 +186,10 @@ mod tests {
             let (name, value) = element.unwrap();
             column(name.as_str(), value)
         });
-        let shape = hermod_sdk::RowSchema::new(columns.collect());
+        let schema = hermod_sdk::RowSchema::new(columns.collect());
         let fields = document_to_json(&document_with_all_types(), BsonJsonMode::Plain).unwrap();
         let mut restored = bson::RawDocumentBuf::new();
-        value::append_fields(&mut restored, &fields, Some(&shape), false).unwrap();
+        value::append_fields(&mut restored, &fields, Some(&schema), false).unwrap();
         for name in ["_id", "at", "price", "bytes", "uuid", "double", "none"] {
             assert_eq!(
                 restored.get(name).unwrap(),

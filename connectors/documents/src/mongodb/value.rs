@@ -24,18 +24,18 @@ const NESTING_MAX: usize = 100;
 pub(crate) fn append_fields(
     document: &mut RawDocumentBuf,
     fields: &Map<String, Value>,
-    shape: Option<&RowSchema>,
+    schema: Option<&RowSchema>,
     is_extended: bool,
 ) -> Result<(), String> {
     let converter = JsonToBsonConverter { is_extended };
-    let columns = shape.map_or(&[][..], RowSchema::columns);
+    let columns = schema.map_or(&[][..], RowSchema::columns);
     for (index, (name, value)) in fields.iter().enumerate() {
         // Fields usually arrive in column order.
         let column = columns.get(index).filter(|column| column.name == *name);
         let column = column.or_else(|| columns.iter().find(|column| column.name == *name));
         let value = match column {
-            Some(column) => converter.typed(value, column),
-            None => converter.value(value, 1),
+            Some(column) => converter.convert_typed(value, column),
+            None => converter.convert(value, 1),
         };
         document.append(
             field_name(name)?,
@@ -47,7 +47,7 @@ pub(crate) fn append_fields(
 
 /// Converts a single value in the same way as [`append_fields`].
 pub(crate) fn to_bson(value: &Value, is_extended: bool) -> Result<RawBson, String> {
-    JsonToBsonConverter { is_extended }.value(value, 1)
+    JsonToBsonConverter { is_extended }.convert(value, 1)
 }
 
 /// Validates a BSON field name.
@@ -58,9 +58,9 @@ pub(crate) fn field_name(name: &str) -> Result<&CStr, String> {
 }
 
 /// Converts the text of a key to a document ID, using the types of the key columns.
-pub(crate) fn id_from_key(text: &str, shape: &RowSchema) -> Result<RawBson, String> {
+pub(crate) fn id_from_key(text: &str, schema: &RowSchema) -> Result<RawBson, String> {
     let converter = JsonToBsonConverter { is_extended: false };
-    let columns: Vec<&Column> = shape.key().collect();
+    let columns: Vec<&Column> = schema.key().collect();
     if let [column] = columns[..] {
         if column.kind == ColumnKind::Json
             && let Ok(value) = hermod_sdk::parse_json(text.as_bytes())
@@ -76,7 +76,7 @@ pub(crate) fn id_from_key(text: &str, shape: &RowSchema) -> Result<RawBson, Stri
             Some(number) => Value::Number(number),
             None => Value::String(text.to_owned()),
         };
-        return converter.typed(&value, column);
+        return converter.convert_typed(&value, column);
     }
     let values: Option<Vec<Value>> =
         hermod_sdk::parse_json(text.as_bytes())
@@ -90,7 +90,10 @@ pub(crate) fn id_from_key(text: &str, shape: &RowSchema) -> Result<RawBson, Stri
     };
     let mut id = RawDocumentBuf::new();
     for (column, value) in columns.iter().zip(values) {
-        id.append(field_name(&column.name)?, converter.typed(&value, column)?);
+        id.append(
+            field_name(&column.name)?,
+            converter.convert_typed(&value, column)?,
+        );
     }
     Ok(id.into())
 }
@@ -106,11 +109,11 @@ struct JsonToBsonConverter {
 
 impl JsonToBsonConverter {
     /// Converts a value using its column's type.
-    fn typed(&self, value: &Value, column: &Column) -> Result<RawBson, String> {
+    fn convert_typed(&self, value: &Value, column: &Column) -> Result<RawBson, String> {
         if let (Value::Array(items), true) = (value, column.list) {
             let mut array = RawArrayBuf::new();
             for item in items {
-                array.push(self.typed(item, column)?);
+                array.push(self.convert_typed(item, column)?);
             }
             return Ok(array.into());
         }
@@ -120,10 +123,10 @@ impl JsonToBsonConverter {
             _ => None,
         };
         // A workflow step may have replaced the value with one of another type.
-        typed.map_or_else(|| self.value(value, 1), Ok)
+        typed.map_or_else(|| self.convert(value, 1), Ok)
     }
 
-    fn value(&self, value: &Value, depth: usize) -> Result<RawBson, String> {
+    fn convert(&self, value: &Value, depth: usize) -> Result<RawBson, String> {
         if depth > NESTING_MAX {
             return Err(format!(
                 "is nested more than {NESTING_MAX} levels deep, which MongoDB does not allow"
@@ -137,7 +140,7 @@ impl JsonToBsonConverter {
             Value::Array(items) => {
                 let mut array = RawArrayBuf::new();
                 for item in items {
-                    array.push(self.value(item, depth + 1)?);
+                    array.push(self.convert(item, depth + 1)?);
                 }
                 array.into()
             }
@@ -149,7 +152,7 @@ impl JsonToBsonConverter {
                 }
                 let mut document = RawDocumentBuf::new();
                 for (name, item) in fields {
-                    document.append(field_name(name)?, self.value(item, depth + 1)?);
+                    document.append(field_name(name)?, self.convert(item, depth + 1)?);
                 }
                 document.into()
             }
@@ -236,9 +239,9 @@ fn digits(text: &str) -> (String, i64) {
     let text = text.trim_start_matches('-');
     let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let all = format!("{integer}{fraction}");
-    let significant = all.trim_end_matches('0');
-    let zeros = (all.len() - significant.len()) as i64;
+    let all_digits = format!("{integer}{fraction}");
+    let significant = all_digits.trim_end_matches('0');
+    let zeros = (all_digits.len() - significant.len()) as i64;
     let significant = significant.trim_start_matches('0').to_owned();
     if significant.is_empty() {
         return (significant, 0);

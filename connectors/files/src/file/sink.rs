@@ -46,9 +46,9 @@ impl Sink for FileAppender {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let (header, lines) = match &mut self.encoding {
             FileSinkEncoding::Lines(format) => (Vec::new(), EncodedLines::encode(*format, batch)),
-            FileSinkEncoding::Table(table) => {
-                let lines = table.lines(batch);
-                (table.header_line(), lines)
+            FileSinkEncoding::Table(encoder) => {
+                let lines = encoder.lines(batch);
+                (encoder.header_line(), lines)
             }
         };
         if !lines.text.is_empty() {
@@ -93,19 +93,20 @@ impl SinkConnector for FileAppender {
     async fn open(config: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
         let mut target = OutputFile::new(&config);
         // Configured columns must match the header of an existing file.
-        let configured_header = CsvRecordEncoder::new(config.table(), None).header_line();
-        let (target, first) = blocking(move || {
-            let first = target.open(&configured_header);
-            (target, first)
+        let configured_header = CsvRecordEncoder::new(config.csv_settings(), None).header_line();
+        let (target, first_record) = blocking(move || {
+            let first_record = target.open(&configured_header);
+            (target, first_record)
         })
         .await?;
-        let first = first?;
+        let first_record = first_record?;
         let encoding = match config.format {
             FileFormat::Payload => FileSinkEncoding::Lines(OutputFormat::Payload),
             FileFormat::Json => FileSinkEncoding::Lines(OutputFormat::Json),
-            FileFormat::Csv => {
-                FileSinkEncoding::Table(CsvRecordEncoder::new(config.table(), first.as_deref()))
-            }
+            FileFormat::Csv => FileSinkEncoding::Table(CsvRecordEncoder::new(
+                config.csv_settings(),
+                first_record.as_deref(),
+            )),
         };
         Ok(Self {
             encoding,

@@ -195,9 +195,9 @@ impl ConnectorConfig for FileSourceConfig {
 /// detection and in their positions: a position of this source refers to a single file. If several
 /// files grow at the same time, some of their records are redelivered after a restart.
 pub struct FileSource {
-    files: LocalFilesSource,
+    inner: LocalFilesSource,
     /// The last position that can be expressed as a [`FilePosition`].
-    last: Option<Position>,
+    last_position: Option<Position>,
 }
 
 impl FileSource {
@@ -209,10 +209,10 @@ impl FileSource {
         let file_position = file_position
             .map(|file_position| Position::encode(position.generation(), &file_position));
         if file_position.is_some() {
-            self.last = file_position;
+            self.last_position = file_position;
         }
         // The position this source was opened with may hold more detail than the ones it emits.
-        self.last.clone().unwrap_or(position)
+        self.last_position.clone().unwrap_or(position)
     }
 }
 
@@ -221,7 +221,7 @@ impl Source for FileSource {
     /// # Cancel safety
     /// If the future is dropped during a poll of the file, the next read completes that poll.
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
-        let ReadOutcome::Batch(mut batch) = self.files.read(limit).await? else {
+        let ReadOutcome::Batch(mut batch) = self.inner.read(limit).await? else {
             return Ok(ReadOutcome::End);
         };
         for message in &mut batch.messages {
@@ -232,16 +232,16 @@ impl Source for FileSource {
         Ok(ReadOutcome::Batch(batch))
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.files.mark_each(each);
+    fn mark_each(&mut self, enabled: bool) {
+        self.inner.mark_each(enabled);
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        self.files.acknowledge(position).await
+        self.inner.acknowledge(position).await
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.files.close().await
+        self.inner.close().await
     }
 }
 
@@ -257,7 +257,10 @@ impl SourceConnector for FileSource {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
         let files = LocalFilesSource::open(config.into(), position, cx).await?;
-        Ok(Self { files, last: None })
+        Ok(Self {
+            inner: files,
+            last_position: None,
+        })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

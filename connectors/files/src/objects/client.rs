@@ -35,13 +35,13 @@ const MARKER_KEY: &str = "hermod";
 /// messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ObjectContentMarker {
-    pub(super) last: u64,
+    pub(super) last_seq: u64,
     pub(super) digest: String,
 }
 
 impl fmt::Display for ObjectContentMarker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.last, self.digest)
+        write!(f, "{} {}", self.last_seq, self.digest)
     }
 }
 
@@ -49,9 +49,9 @@ impl FromStr for ObjectContentMarker {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let (last, digest) = text.split_once(' ').ok_or(())?;
+        let (last_seq, digest) = text.split_once(' ').ok_or(())?;
         Ok(Self {
-            last: last.parse().map_err(|_| ())?,
+            last_seq: last_seq.parse().map_err(|_| ())?,
             digest: digest.to_owned(),
         })
     }
@@ -84,18 +84,18 @@ impl ObjectBody {
     }
 
     /// Reads a byte range.
-    async fn read_range(&self, from: u64, length: u64) -> Result<Bytes, ConnectorError> {
-        let length = length.min(self.length() - from) as usize;
+    async fn read_range(&self, offset: u64, length: u64) -> Result<Bytes, ConnectorError> {
+        let length = length.min(self.length() - offset) as usize;
         match self {
             Self::Memory(bytes) => {
-                let from = from as usize;
-                Ok(bytes.slice(from..from + length))
+                let offset = offset as usize;
+                Ok(bytes.slice(offset..offset + length))
             }
             Self::File(file, _) => {
                 let file = file.clone();
                 let read = move || {
                     let mut part = vec![0; length];
-                    file.read_exact_at(&mut part, from)?;
+                    file.read_exact_at(&mut part, offset)?;
                     io::Result::Ok(Bytes::from(part))
                 };
                 blocking(read).await?.map_err(|error| {
@@ -166,8 +166,8 @@ impl ObjectBucket {
     pub(super) async fn head(&self, name: &str) -> Result<ObjectLookup, ConnectorError> {
         let options = GetOptions::new().with_head(true);
         match self.store.get_opts(&Self::path(name)?, options).await {
-            Ok(found) => {
-                let marker = found
+            Ok(result) => {
+                let marker = result
                     .attributes
                     .get(&Attribute::Metadata(MARKER_KEY.into()));
                 Ok(ObjectLookup::Found(
@@ -234,16 +234,16 @@ impl ObjectBucket {
     }
 
     async fn put(&self, object: &ObjectUpload<'_>, mode: PutMode) -> Result<(), Error> {
-        let generic = |error: ConnectorError| Error::Generic {
+        let spool_error = |error: ConnectorError| Error::Generic {
             store: "spool",
             source: Box::new(error),
         };
-        let path = Self::path(object.name).map_err(generic)?;
+        let path = Self::path(object.name).map_err(spool_error)?;
         let content = object.content;
         let bytes = content
             .read_range(0, content.length())
             .await
-            .map_err(generic)?;
+            .map_err(spool_error)?;
         let options = PutOptions {
             mode,
             attributes: object.attributes(),
@@ -272,12 +272,12 @@ impl ObjectBucket {
         let part = MIN_PART_BYTES.max(length.div_ceil(MAX_PARTS));
         let written = async {
             let offsets = (0..length).step_by(part as usize);
-            let parts = stream::iter(offsets).then(|from| content.read_range(from, part));
+            let parts = stream::iter(offsets).then(|offset| content.read_range(offset, part));
             // Parts are numbered in this order, regardless of which finishes first.
             let parts = parts.map_ok(|part| upload.put_part(part.into()));
             parts
-                .try_for_each_concurrent(MAX_CONCURRENT_PARTS, |sent| async move {
-                    sent.await.map_err(to_error)
+                .try_for_each_concurrent(MAX_CONCURRENT_PARTS, |request| async move {
+                    request.await.map_err(to_error)
                 })
                 .await
         };
@@ -315,14 +315,14 @@ impl ObjectBucket {
         let directory = prefix.rsplit_once('/').map(|(directory, _)| directory);
         let directory = directory.map(Self::path).transpose()?;
         let directory = directory.as_ref().filter(|directory| !directory.is_root());
-        let all = match start_after {
+        let listing = match start_after {
             Some(name) => self.store.list_with_offset(directory, &Self::path(name)?),
             None => self.store.list(directory),
         };
         let prefix = prefix.to_owned();
-        Ok(all
-            .try_filter(move |found| {
-                let has_prefix = found.location.as_ref().starts_with(&prefix);
+        Ok(listing
+            .try_filter(move |object| {
+                let has_prefix = object.location.as_ref().starts_with(&prefix);
                 futures_util::future::ready(has_prefix)
             })
             .boxed())
@@ -332,13 +332,13 @@ impl ObjectBucket {
     pub(super) async fn discover(&self, prefix: &str) -> Result<Vec<Dataset>, ConnectorError> {
         let directory = prefix.rsplit_once('/').map(|(directory, _)| directory);
         let directory = directory.map(Self::path).transpose()?;
-        let listed = self.store.list_with_delimiter(directory.as_ref()).await;
-        let listed = listed.map_err(|error| self.error("listing objects", &error))?;
-        let directories = listed.common_prefixes.into_iter();
+        let listing = self.store.list_with_delimiter(directory.as_ref()).await;
+        let listing = listing.map_err(|error| self.error("listing objects", &error))?;
+        let directories = listing.common_prefixes.into_iter();
         let directories = directories.map(|path| Dataset::new("folder", "", format!("{path}/")));
-        let objects = listed.objects.into_iter().map(|found| {
-            let mut dataset = Dataset::new("object", "", found.location.to_string());
-            dataset.bytes = Some(found.size);
+        let objects = listing.objects.into_iter().map(|object| {
+            let mut dataset = Dataset::new("object", "", object.location.to_string());
+            dataset.bytes = Some(object.size);
             dataset
         });
         Ok(directories.chain(objects).collect())

@@ -70,15 +70,15 @@ pub(super) fn bucket_error(
             Some(cause) if cause.is_connect() => format!("cannot connect to {bucket}"),
             Some(_) => format!("{action}: connection to {bucket} was lost"),
             None => {
-                let last = causes(error).last().map(ToString::to_string);
-                format!("{action}: {}", last.unwrap_or_default())
+                let root_cause = causes(error).last().map(ToString::to_string);
+                format!("{action}: {}", root_cause.unwrap_or_default())
             }
         },
     };
     let converted = ConnectorError::new(connect_error_kind(error), message).denied();
     // The library's message contains the full URL, so keep only the root cause.
     match causes(error).last() {
-        Some(last) => converted.with_source(last.to_string()),
+        Some(root_cause) => converted.with_source(root_cause.to_string()),
         None => converted,
     }
 }
@@ -94,18 +94,18 @@ fn classify_response(
         message,
         region,
     } = response;
-    let new = ConnectorError::new;
+    let new_error = ConnectorError::new;
     if let Some(region) = region
         && (status.is_redirection() || status.is_client_error())
         && !matches!(*status, StatusCode::FORBIDDEN | StatusCode::UNAUTHORIZED)
     {
         let message =
             format!("{bucket} is in region `{region}`, but a different region is configured");
-        return new(ErrorKind::Auth, message).with_remedy(format!("set `region: {region}`"));
+        return new_error(ErrorKind::Auth, message).with_remedy(format!("set `region: {region}`"));
     }
     if response.is_missing_bucket() {
         let message = format!("{bucket} does not exist");
-        return new(ErrorKind::Unavailable, message)
+        return new_error(ErrorKind::Unavailable, message)
             .with_remedy("create it, or correct its name; the workflow resumes automatically");
     }
     let details = match (code.is_empty(), message.is_empty()) {
@@ -113,13 +113,13 @@ fn classify_response(
         (false, true) => format!("{status}, `{code}`"),
         (false, false) => format!("{status}, `{code}`: {}", message.trim_end_matches('.')),
     };
-    let response_error = |kind| new(kind, format!("{action}: {bucket} returned {details}"));
-    let (kind, fix) = match (&**code, *status) {
+    let response_error = |kind| new_error(kind, format!("{action}: {bucket} returned {details}"));
+    let (kind, hint) = match (&**code, *status) {
         ("RequestTimeTooSkewed", _) => {
             let message = format!(
                 "{bucket} rejects all requests because this host's clock is off by more than 15 minutes"
             );
-            return new(ErrorKind::Unavailable, message)
+            return new_error(ErrorKind::Unavailable, message)
                 .with_remedy("synchronize this host's clock");
         }
         ("InvalidAccessKeyId", _) => (ErrorKind::Auth, "check `access_key`"),
@@ -154,7 +154,7 @@ fn classify_response(
         }
         _ => return response_error(ErrorKind::Unavailable),
     };
-    response_error(kind).denied().with_remedy(fix)
+    response_error(kind).denied().with_remedy(hint)
 }
 
 #[cfg(test)]

@@ -121,7 +121,7 @@ impl ObjectTransportConfig {
         &self,
         title: &str,
         address: &str,
-        open: ObjectStoreFactory,
+        build_store: ObjectStoreFactory,
     ) -> Result<ObjectBucket, ConnectorError> {
         let invalid = |message| ConnectorError::new(ErrorKind::Invalid, message);
         let url = parse_endpoint(address).map_err(invalid)?;
@@ -133,7 +133,7 @@ impl ObjectTransportConfig {
             direct,
             invalid_names: invalid_names.clone(),
         };
-        let store = open(connector).map_err(|error| {
+        let store = build_store(connector).map_err(|error| {
             // The library's message names the missing setting and contains no secrets.
             invalid(format!("cannot create a client for {title}: {error}"))
         })?;
@@ -190,8 +190,8 @@ fn check_keys(
     keys: &[(&str, bool)],
     problems: &mut ConfigProblems,
 ) {
-    for (name, is_given) in keys {
-        if uses_instance_credentials && *is_given {
+    for (name, is_set) in keys {
+        if uses_instance_credentials && *is_set {
             let message = "conflicts with `instance_credentials`; set only one of them";
             problems.add(format!("/{name}"), message);
         }

@@ -270,13 +270,13 @@ mod tests {
             "in/c d%2F&amp;&lt;é.json",
             "in/../x",
         ];
-        let all = names.map(entry).concat();
+        let entries_xml = names.map(entry).concat();
         let listing = |entries: &str| {
             format!(
                 "<?xml version=\"1.0\"?>\n<ListBucketResult><Name>b</Name>{entries}<KeyCount>6</KeyCount></ListBucketResult>"
             )
         };
-        let (filtered, invalid_names) = remove_invalid_names(&listing(&all));
+        let (filtered, invalid_names) = remove_invalid_names(&listing(&entries_xml));
         assert_eq!(filtered, listing(&(entry(names[3]) + &entry(names[4]))));
         assert_eq!(invalid_names, ["/lead", "in//b.json", "in/../x"]);
     }

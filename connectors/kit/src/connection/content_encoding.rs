@@ -144,8 +144,8 @@ mod tests {
     fn decodes_all_encodings_in_reverse_order() {
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::best());
         zlib.write_all(TEXT).unwrap();
-        let mut bare = DeflateEncoder::new(Vec::new(), Compression::fast());
-        bare.write_all(TEXT).unwrap();
+        let mut raw_deflate = DeflateEncoder::new(Vec::new(), Compression::fast());
+        raw_deflate.write_all(TEXT).unwrap();
         let zstd = zstd::encode_all(TEXT, 3).unwrap();
         for (codings, body) in [
             (&[][..], TEXT.to_vec()),
@@ -154,7 +154,7 @@ mod tests {
             (&["X-GZip"], gzip(TEXT)),
             (&["gzip"], [gzip(&TEXT[..5]), gzip(&TEXT[5..])].concat()),
             (&["deflate"], zlib.finish().unwrap()),
-            (&["deflate"], bare.finish().unwrap()),
+            (&["deflate"], raw_deflate.finish().unwrap()),
             (&["zstd"], zstd.clone()),
             (&["zstd, gzip"], gzip(&zstd)),
             (&["zstd", "gzip"], gzip(&zstd)),
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn rejects_unsupported_or_mismatched_encoding() {
-        let cut = gzip(TEXT)[..12].to_vec();
+        let truncated = gzip(TEXT)[..12].to_vec();
         for (codings, body, kind) in [
             (
                 &["br"][..],
@@ -196,7 +196,7 @@ mod tests {
                 PushRejectionKind::UnsupportedType,
             ),
             (&["gzip"], TEXT.to_vec(), PushRejectionKind::Malformed),
-            (&["gzip"], cut, PushRejectionKind::Malformed),
+            (&["gzip"], truncated, PushRejectionKind::Malformed),
             (&["deflate"], TEXT.to_vec(), PushRejectionKind::Malformed),
             (&["zstd"], TEXT.to_vec(), PushRejectionKind::Malformed),
         ] {

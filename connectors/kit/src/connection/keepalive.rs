@@ -11,8 +11,8 @@ pub const IDLE: Duration = Duration::from_secs(30);
 pub const INTERVAL: Duration = Duration::from_secs(10);
 /// Number of unanswered probes after which the connection is dropped.
 pub const COUNT: u32 = 3;
-/// The same total time, applied to unacknowledged data, because no probes are sent while data is in
-/// flight.
+/// How long sent data may stay unacknowledged. Equals `IDLE + COUNT * INTERVAL`, the time keepalive
+/// takes to detect a dead peer, and is needed because no probes are sent while data is in flight.
 const USER_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Enables dead peer detection with the default timings.

@@ -22,10 +22,10 @@ impl<P> Default for PositionedMessages<P> {
 
 impl<P> PositionedMessages<P> {
     /// Creates an empty queue with room for this many messages.
-    pub fn with_capacity(messages: usize) -> Self {
+    pub fn with_capacity(capacity: usize) -> Self {
         Self {
-            messages: VecDeque::with_capacity(messages),
-            positions: VecDeque::with_capacity(messages),
+            messages: VecDeque::with_capacity(capacity),
+            positions: VecDeque::with_capacity(capacity),
             bytes: 0,
         }
     }
@@ -93,8 +93,8 @@ impl<P> PositionedMessages<P> {
     /// Removes messages up to `limit`, and always at least one if the queue is not empty.
     pub fn take(&mut self, limit: ReadLimit) -> (Vec<Message>, VecDeque<P>) {
         if self.len() <= limit.messages && self.bytes <= limit.bytes {
-            let all = take(self);
-            return (all.messages.into(), all.positions);
+            let queue = take(self);
+            return (queue.messages.into(), queue.positions);
         }
         let (mut count, mut bytes) = (0, 0);
         for message in &self.messages {

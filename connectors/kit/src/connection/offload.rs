@@ -21,7 +21,7 @@ impl<T: Send + 'static, R: Send + 'static> BlockingState<T, R> {
         }
     }
 
-    /// Runs `call`. If a cancelled call is still pending, waits for it first and discards its
+    /// Runs `call`. If a canceled call is still pending, waits for it first and discards its
     /// result.
     ///
     /// # Cancel safety
@@ -37,7 +37,7 @@ impl<T: Send + 'static, R: Send + 'static> BlockingState<T, R> {
         self.finish().await
     }
 
-    /// Returns the result of a cancelled call if one is pending, and otherwise runs `call`.
+    /// Returns the result of a canceled call if one is pending, and otherwise runs `call`.
     ///
     /// # Cancel safety
     /// No result is lost: the next call of this method returns it.
@@ -94,28 +94,28 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn resumes_result_of_cancelled_call() {
-        let (go, wait) = mpsc::channel();
-        let mut offload = BlockingState::new(7);
+    async fn resumes_result_of_canceled_call() {
+        let (release, released) = mpsc::channel();
+        let mut blocking_state = BlockingState::new(7);
         {
-            let mut call = Box::pin(offload.resume_or(move |state| {
-                wait.recv().unwrap();
+            let mut call = Box::pin(blocking_state.resume_or(move |state| {
+                released.recv().unwrap();
                 *state += 1;
                 *state
             }));
             let polled = std::future::poll_fn(|cx| Poll::Ready(call.as_mut().poll(cx))).await;
             assert!(polled.is_pending());
         }
-        go.send(()).unwrap();
-        assert_eq!(offload.resume_or(|_| 0).await.unwrap(), 8);
-        assert_eq!(offload.run(|state| *state).await.unwrap(), 8);
+        release.send(()).unwrap();
+        assert_eq!(blocking_state.resume_or(|_| 0).await.unwrap(), 8);
+        assert_eq!(blocking_state.run(|state| *state).await.unwrap(), 8);
     }
 
     #[tokio::test]
     async fn panic_causes_permanent_internal_error() {
-        let mut offload: BlockingState<i32, i32> = BlockingState::new(0);
+        let mut blocking_state: BlockingState<i32, i32> = BlockingState::new(0);
         for _ in 0..2 {
-            let error = offload
+            let error = blocking_state
                 .run(|_| panic!("intentional panic"))
                 .await
                 .unwrap_err();

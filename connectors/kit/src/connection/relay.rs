@@ -50,8 +50,8 @@ impl<P> RelaySender<P> {
     }
 
     /// Sends the end of the stream or the final error. Does nothing if the reader is gone.
-    pub async fn finish(&self, end: Result<(), ConnectorError>) {
-        self.items.send(end.map(|()| None)).await.ok();
+    pub async fn finish(&self, result: Result<(), ConnectorError>) {
+        self.items.send(result.map(|()| None)).await.ok();
     }
 
     /// Updates the reported phase.
@@ -81,7 +81,7 @@ pub struct SourceRelay<P> {
     ready: PositionedMessages<P>,
     has_ended: bool,
     generation: u64,
-    marks_each: bool,
+    position_every_message: bool,
     is_compact: fn(&P) -> bool,
     status: watch::Receiver<RelayStatus>,
     /// Aborted when the source is dropped.
@@ -110,7 +110,7 @@ impl<P: TypedPosition> SourceRelay<P> {
             ready: PositionedMessages::default(),
             has_ended: false,
             generation,
-            marks_each: true,
+            position_every_message: true,
             is_compact,
             status: status_receiver,
             task,
@@ -130,7 +130,7 @@ impl<P: TypedPosition> SourceRelay<P> {
                 ConnectorError::new(ErrorKind::Unavailable, "the connection was closed")
             })?;
             match item? {
-                Some(steps) => self.ready = steps,
+                Some(received) => self.ready = received,
                 None => self.has_ended = true,
             }
         }
@@ -140,7 +140,7 @@ impl<P: TypedPosition> SourceRelay<P> {
         })?;
         let encode = |message_position| Position::encode(self.generation, message_position);
         let position = encode(last);
-        if self.marks_each {
+        if self.position_every_message {
             for (message, message_position) in messages.iter_mut().zip(&positions) {
                 message.position =
                     (self.is_compact)(message_position).then(|| encode(message_position));
@@ -153,8 +153,8 @@ impl<P: TypedPosition> SourceRelay<P> {
     }
 
     /// Sets whether every message carries its own position.
-    pub fn mark_each(&mut self, each: bool) {
-        self.marks_each = each;
+    pub fn mark_each(&mut self, enabled: bool) {
+        self.position_every_message = enabled;
     }
 
     /// Stops the background task.

@@ -46,7 +46,7 @@ impl<T> RotatingSecret<T> {
 
     /// Verifies a request. On failure, resolves the secret again and retries once.
     pub fn verify<E>(&self, check: impl Fn(&T) -> Result<(), E>) -> Result<(), E> {
-        let (value, resolved) = self
+        let (value, resolved_at) = self
             .current
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -54,7 +54,7 @@ impl<T> RotatingSecret<T> {
         if self.secret.literal().is_some() {
             return check(&value);
         }
-        if resolved.elapsed() < MAX_AGE && check(&value).is_ok() {
+        if resolved_at.elapsed() < MAX_AGE && check(&value).is_ok() {
             return Ok(());
         }
         check(&self.reload())
@@ -64,10 +64,10 @@ impl<T> RotatingSecret<T> {
     /// previous value stays in use.
     fn reload(&self) -> Arc<T> {
         let text = self.secret.resolve().ok().filter(|text| !text.is_empty());
-        let fresh = text.and_then(|text| (self.derive)(&text).ok());
+        let reloaded = text.and_then(|text| (self.derive)(&text).ok());
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(fresh) = fresh {
-            current.0 = Arc::new(fresh);
+        if let Some(reloaded) = reloaded {
+            current.0 = Arc::new(reloaded);
         }
         current.1 = Instant::now();
         Arc::clone(&current.0)

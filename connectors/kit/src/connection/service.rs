@@ -157,8 +157,8 @@ impl WebAccess {
             .then(|| self.tls_config(url))
             .transpose()?;
         let proxy = self.proxy()?;
-        let limit = Duration::from_millis(self.connect_timeout_ms);
-        timeout(limit, open(url, proxy.as_ref(), tls))
+        let connect_timeout = Duration::from_millis(self.connect_timeout_ms);
+        timeout(connect_timeout, open(url, proxy.as_ref(), tls))
             .await
             .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             .map_err(|error| {
@@ -172,9 +172,7 @@ impl WebAccess {
 
 /// Sets a query parameter, replacing any existing ones with that name.
 pub fn set_parameter(url: &mut Url, name: &str, value: &str) {
-    let others = url
-        .query_pairs()
-        .filter(|(parsed_name, _)| parsed_name != name);
+    let others = url.query_pairs().filter(|(key, _)| key != name);
     let others: Vec<(String, String)> = others
         .map(|(name, value)| (name.into_owned(), value.into_owned()))
         .collect();
@@ -216,9 +214,9 @@ pub fn check_url(text: &str, schemes: [&str; 2], problems: &mut ConfigProblems) 
         return;
     };
     if !schemes.contains(&url.scheme()) {
-        let [plain, encrypted] = schemes;
+        let [plaintext, encrypted] = schemes;
         let message = format!(
-            "scheme `{}` is not `{plain}` or `{encrypted}`",
+            "scheme `{}` is not `{plaintext}` or `{encrypted}`",
             url.scheme()
         );
         problems.add("/url", message);

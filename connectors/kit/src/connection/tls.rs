@@ -57,8 +57,8 @@ pub struct DisabledTlsVersions {
 
 impl DisabledTlsVersions {
     fn enabled(self) -> Vec<&'static SupportedProtocolVersion> {
-        let all = [(&TLS13, self.tls13_disabled), (&TLS12, self.tls12_disabled)];
-        let enabled = all.into_iter().filter(|(_, is_off)| !is_off);
+        let versions = [(&TLS13, self.tls13_disabled), (&TLS12, self.tls12_disabled)];
+        let enabled = versions.into_iter().filter(|(_, is_disabled)| !is_disabled);
         enabled.map(|(version, _)| version).collect()
     }
 }
@@ -130,16 +130,16 @@ fn read_certificates(
     description: &str,
 ) -> Result<Vec<CertificateDer<'static>>, ConnectorError> {
     let text = read_pem(path, description)?;
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-    let all = all.map_err(|error| pem_error(path, description, error))?;
-    if all.is_empty() {
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+    let certificates = certificates.map_err(|error| pem_error(path, description, error))?;
+    if certificates.is_empty() {
         let message = format!(
             "the {description} `{}` contains no certificate",
             path.display()
         );
         return Err(ConnectorError::new(ErrorKind::Auth, message));
     }
-    Ok(all)
+    Ok(certificates)
 }
 
 /// Reads a PEM file, stripping any byte order mark that an editor added.

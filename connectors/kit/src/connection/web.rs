@@ -24,8 +24,8 @@ pub struct SecretRedactor(Vec<String>);
 
 impl SecretRedactor {
     /// Adds more secrets to redact.
-    pub fn extend(&mut self, more: impl IntoIterator<Item = String>) {
-        self.0.extend(more);
+    pub fn extend(&mut self, secrets: impl IntoIterator<Item = String>) {
+        self.0.extend(secrets);
     }
 
     /// Adds a secret, unless it is short enough to be an ordinary word.

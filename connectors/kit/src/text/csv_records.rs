@@ -39,13 +39,13 @@ fn names(record: &[u8], delimiter: u8) -> impl Iterator<Item = String> {
 }
 
 /// Returns whether two header records name the same columns, ignoring formula guards.
-pub fn same_columns(one: &[u8], other: &[u8], delimiter: u8) -> bool {
+pub fn same_columns(a: &[u8], b: &[u8], delimiter: u8) -> bool {
     let unguarded = |record| names(record, delimiter).map(|name| formula::strip(&name).to_owned());
-    fields_equal(one, other, delimiter) || unguarded(one).eq(unguarded(other))
+    fields_equal(a, b, delimiter) || unguarded(a).eq(unguarded(b))
 }
 
 /// Rejection reason for a payload that is not an object.
-const NO_OBJECT: &str = "payload is not a JSON object, so it cannot be a CSV record";
+const NOT_AN_OBJECT: &str = "payload is not a JSON object, so it cannot be a CSV record";
 
 /// Returns the payload as a JSON object to encode as a row.
 pub fn row(payload: &mut Payload) -> Result<&Value, String> {
@@ -53,25 +53,25 @@ pub fn row(payload: &mut Payload) -> Result<&Value, String> {
     if value.is_object() {
         Ok(value)
     } else {
-        Err(NO_OBJECT.to_owned())
+        Err(NOT_AN_OBJECT.to_owned())
     }
 }
 
 impl CsvRecordEncoder {
     /// Creates an encoder for a file whose first record, if it has one, is `first`.
-    pub fn new(mut rules: CsvEncoderSettings, first: Option<&[u8]>) -> Self {
-        let chosen = !rules.columns.is_empty();
-        if !chosen && let Some(first) = first {
-            rules.columns = names(first, rules.delimiter).collect();
-            if rules.guard_formulas {
-                for name in &mut rules.columns {
+    pub fn new(mut settings: CsvEncoderSettings, first: Option<&[u8]>) -> Self {
+        let has_explicit_columns = !settings.columns.is_empty();
+        if !has_explicit_columns && let Some(first) = first {
+            settings.columns = names(first, settings.delimiter).collect();
+            if settings.guard_formulas {
+                for name in &mut settings.columns {
                     *name = formula::strip(name).to_owned();
                 }
             }
         }
         Self {
-            settings: rules,
-            has_explicit_columns: chosen,
+            settings,
+            has_explicit_columns,
         }
     }
 
@@ -84,7 +84,7 @@ impl CsvRecordEncoder {
             .settings
             .columns
             .iter()
-            .map(|name| Some(self.text(name)));
+            .map(|name| Some(self.guarded(name)));
         let mut line = Vec::new();
         self.push_record(&mut line, names);
         line
@@ -117,7 +117,7 @@ impl CsvRecordEncoder {
 
     /// Appends a row. If the columns are not known yet, its fields become the columns.
     pub fn push(&mut self, text: &mut Vec<u8>, row: &Value) -> Result<(), String> {
-        let object = row.as_object().ok_or(NO_OBJECT)?;
+        let object = row.as_object().ok_or(NOT_AN_OBJECT)?;
         if self.settings.columns.is_empty() {
             if object.is_empty() {
                 return Err("payload has no fields to derive CSV columns from".to_owned());
@@ -141,13 +141,13 @@ impl CsvRecordEncoder {
         else {
             return Ok(());
         };
-        let other = match &self.settings.columns[..] {
+        let mistaken_delimiter = match &self.settings.columns[..] {
             [only] => only
                 .find([',', ';', '\t', '|'])
-                .map(|at| (only, &only[at..=at])),
+                .map(|index| (only, &only[index..=index])),
             _ => None,
         };
-        Err(match other {
+        Err(match mistaken_delimiter {
             Some((only, delimiter)) => format!(
                 "field `{name}` has no CSV column, because the file's only column is `{only}`; \
                  set `delimiter` to `{delimiter}`"
@@ -165,7 +165,7 @@ impl CsvRecordEncoder {
         text.push(b'\n');
     }
 
-    fn text<'a>(&self, text: &'a str) -> Cow<'a, str> {
+    fn guarded<'a>(&self, text: &'a str) -> Cow<'a, str> {
         if self.settings.guard_formulas {
             formula::guard(text)
         } else {

@@ -58,9 +58,9 @@ impl MessageTextTemplate {
         let mut rest = text;
         while let Some((before, remainder)) = rest.split_once('{') {
             let placeholder = remainder.split_once('}');
-            let found = placeholder
+            let parsed = placeholder
                 .and_then(|(name, after)| Some((TextTemplatePart::from_placeholder(name)?, after)));
-            let Some((part, after)) = found else {
+            let Some((part, after)) = parsed else {
                 return Err(format!(
                     "`{text}` contains an unknown placeholder; the supported ones are \
                      `{{database}}`, `{{schema}}`, `{{table}}`, `{{operation}}`, `{{key}}`, \
@@ -137,10 +137,10 @@ pub struct TemplateMessageContext<'a> {
 
 impl<'a> TemplateMessageContext<'a> {
     /// Creates the context for rendering templates for one message.
-    pub fn new(message: &'a Message, time: Option<&'a str>) -> Self {
+    pub fn new(message: &'a Message, time_field: Option<&'a str>) -> Self {
         Self {
             message,
-            time_field: time,
+            time_field,
             payload: OnceCell::new(),
         }
     }
@@ -154,9 +154,9 @@ impl<'a> TemplateMessageContext<'a> {
             let message = self.message;
             return Ok(message.event_time_ms.unwrap_or(message.ingest_time_ms));
         };
-        let found = self.field(field);
-        let found = found.ok_or_else(|| format!("the payload has no timestamp at `{field}`"))?;
-        event_time::parse_millis(found)
+        let value = self.field(field);
+        let value = value.ok_or_else(|| format!("the payload has no timestamp at `{field}`"))?;
+        event_time::parse_millis(value)
             .ok_or_else(|| format!("the value at `{field}` is not a valid timestamp"))
     }
 

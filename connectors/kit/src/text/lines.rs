@@ -37,7 +37,7 @@ impl EncodedLines {
 pub struct OutcomeCollector {
     count: usize,
     written: usize,
-    each: Vec<RecordOutcome>,
+    outcomes: Vec<RecordOutcome>,
 }
 
 impl OutcomeCollector {
@@ -46,33 +46,33 @@ impl OutcomeCollector {
         Self {
             count,
             written: 0,
-            each: Vec::new(),
+            outcomes: Vec::new(),
         }
     }
 
     /// Records that the next message was written.
     pub fn written(&mut self) {
         self.written += 1;
-        if !self.each.is_empty() {
-            self.each.push(RecordOutcome::Written);
+        if !self.outcomes.is_empty() {
+            self.outcomes.push(RecordOutcome::Written);
         }
     }
 
     /// Records that the next message was rejected.
     pub fn rejected(&mut self, reason: String) {
-        if self.each.is_empty() {
-            self.each.reserve(self.count);
-            self.each.resize(self.written, RecordOutcome::Written);
+        if self.outcomes.is_empty() {
+            self.outcomes.reserve(self.count);
+            self.outcomes.resize(self.written, RecordOutcome::Written);
         }
-        self.each.push(RecordOutcome::Rejected { reason });
+        self.outcomes.push(RecordOutcome::Rejected { reason });
     }
 
     /// Returns the result for the whole batch.
     pub fn finish(self) -> SinkWriteResult {
-        if self.each.is_empty() {
+        if self.outcomes.is_empty() {
             SinkWriteResult::All
         } else {
-            SinkWriteResult::Each(self.each)
+            SinkWriteResult::Each(self.outcomes)
         }
     }
 }

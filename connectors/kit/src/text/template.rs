@@ -45,9 +45,9 @@ impl TopicNameTemplate {
         PLACEHOLDERS.iter().fold(self.text.clone(), substitute)
     }
 
-    /// Renders the name for a message, or returns the reason it cannot be rendered. `what`
-    /// describes the name in that reason.
-    pub fn render(&self, message: &Message, what: &str) -> Result<String, String> {
+    /// Renders the name for a message, or returns the reason it cannot be rendered. `name_kind` is
+    /// the kind of name, such as "subject" or "topic", for use in that reason.
+    pub fn render(&self, message: &Message, name_kind: &str) -> Result<String, String> {
         let key = message.key.as_deref().map(String::from_utf8_lossy);
         let values = [
             &*message.database,
@@ -58,15 +58,17 @@ impl TopicNameTemplate {
         ];
         let mut name = String::with_capacity(self.text.len() + 32);
         let mut rest = &self.text[..];
-        while let Some(at) = rest.find('{') {
-            let (before, placeholder) = rest.split_at(at);
+        while let Some(index) = rest.find('{') {
+            let (before, placeholder) = rest.split_at(index);
             name.push_str(before);
             // Parsing guarantees that a known placeholder starts here.
             let candidate = PLACEHOLDERS.iter().zip(values);
             for (candidate, value) in candidate {
                 if let Some(remainder) = placeholder.strip_prefix(candidate) {
                     if value.is_empty() {
-                        return Err(format!("the message has no {candidate} for its {what}"));
+                        return Err(format!(
+                            "the message has no {candidate} for its {name_kind}"
+                        ));
                     }
                     name.push_str(value);
                     rest = remainder;

@@ -10,8 +10,8 @@ pub(crate) const LENGTH: usize = "20260102T030405.678Z".len();
 /// Formats a time as `20260102T030405.678Z`: UTC in ISO 8601 basic format, which sorts
 /// chronologically.
 pub fn utc_basic(time: SystemTime) -> String {
-    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let (seconds, milliseconds) = (since.as_secs(), since.subsec_millis());
+    let since_epoch = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let (seconds, milliseconds) = (since_epoch.as_secs(), since_epoch.subsec_millis());
     let (year, month, day) = civil_from_days((seconds / 86_400) as i64);
     let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
     format!("{year:04}{month:02}{day:02}T{hour:02}{minute:02}{second:02}.{milliseconds:03}Z")
@@ -20,7 +20,7 @@ pub fn utc_basic(time: SystemTime) -> String {
 /// Returns whether `text` has the form of [`utc_basic`].
 pub fn is_utc_basic(text: &str) -> bool {
     text.len() == LENGTH
-        && text.bytes().enumerate().all(|(at, byte)| match at {
+        && text.bytes().enumerate().all(|(index, byte)| match index {
             8 => byte == b'T',
             15 => byte == b'.',
             19 => byte == b'Z',

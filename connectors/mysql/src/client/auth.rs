@@ -6,7 +6,7 @@ use hermod_connectors_kit::connection::{
     keepalive::set_default_keepalive, offload::blocking, proxy::dial,
 };
 use mysql_common::{
-    constants::{CapabilityFlags as Can, UTF8MB4_GENERAL_CI},
+    constants::{CapabilityFlags, UTF8MB4_GENERAL_CI},
     io::ParseBuf,
     packets::{AuthPlugin, HandshakePacket, HandshakeResponse, SslRequest},
     proto::MySerialize,
@@ -26,42 +26,42 @@ const MAX_PACKET_BYTES: u32 = 1 << 30;
 
 /// Returns the authenticated connection and the server version.
 pub(crate) async fn connect(
-    address: &MysqlConnectOptions,
+    options: &MysqlConnectOptions,
 ) -> Result<(MysqlPacketStream, String), MysqlSessionError> {
-    let mut packets = MysqlPacketStream::new(open(address).await?, address.to_string());
+    let mut packets = MysqlPacketStream::new(open(options).await?, options.to_string());
     let handshake = packets.receive().await?;
     let handshake: HandshakePacket<'_> = ParseBuf(&handshake)
         .parse(())
         .map_err(|_| packets.protocol_error("an invalid MySQL handshake"))?;
     let server_flags = handshake.capabilities();
-    let mut client_flags = requested_flags(address) & server_flags;
-    let mut is_secure = address.is_local();
-    if let Some(tls) = address.tls.clone().filter(|_| !address.is_local()) {
-        if server_flags.contains(Can::CLIENT_SSL) {
-            client_flags |= Can::CLIENT_SSL;
+    let mut client_flags = requested_flags(options) & server_flags;
+    let mut is_secure = options.is_local();
+    if let Some(tls) = options.tls.clone().filter(|_| !options.is_local()) {
+        if server_flags.contains(CapabilityFlags::CLIENT_SSL) {
+            client_flags |= CapabilityFlags::CLIENT_SSL;
             let request = SslRequest::new(client_flags, MAX_PACKET_BYTES, UTF8MB4_GENERAL_CI as u8);
             packets.send(&serialize_packet(&request)).await?;
             let (stream, sequence) = packets.into_transport()?;
-            let name = ServerName::try_from(address.host.clone());
+            let name = ServerName::try_from(options.host.clone());
             let name = name.map_err(|_| {
-                MysqlSessionError::Login(format!("`{}` is not a valid host name", address.host))
+                MysqlSessionError::Login(format!("`{}` is not a valid host name", options.host))
             })?;
             let stream = TlsConnector::from(tls).connect(name, stream).await;
             let stream = stream.map_err(|source| MysqlSessionError::Io {
-                server: format!("{address} (TLS)"),
+                server: format!("{options} (TLS)"),
                 source,
             })?;
-            packets = MysqlPacketStream::new(Box::new(stream), address.to_string());
+            packets = MysqlPacketStream::new(Box::new(stream), options.to_string());
             packets.set_sequence(sequence);
             is_secure = true;
-        } else if address.mode != MysqlTlsMode::Prefer {
+        } else if options.mode != MysqlTlsMode::Prefer {
             return Err(MysqlSessionError::Login(format!(
-                "`{address}` does not support TLS; enable it on the server, or set `sslmode: disable`"
+                "`{options}` does not support TLS; enable it on the server, or set `sslmode: disable`"
             )));
         }
     }
-    let mut login = MysqlAuthenticator {
-        address,
+    let mut authenticator = MysqlAuthenticator {
+        options,
         plugin: AuthPlugin::MysqlNativePassword,
         nonce: trim_nonce(&handshake.nonce()),
         is_secure,
@@ -69,58 +69,61 @@ pub(crate) async fn connect(
     // The server announces its default plugin, and requests a switch if the account uses a
     // different one.
     if let Some(plugin) = handshake.auth_plugin() {
-        login.plugin = match plugin {
+        authenticator.plugin = match plugin {
             AuthPlugin::CachingSha2Password => AuthPlugin::CachingSha2Password,
             _ => AuthPlugin::MysqlNativePassword,
         };
     }
     let attributes = HashMap::from([("program_name".to_owned(), "hermod".to_owned())]);
     let response = HandshakeResponse::new(
-        login.auth_response()?,
+        authenticator.auth_response()?,
         handshake.server_version_parsed().unwrap_or((8, 0, 0)),
-        Some(address.user.as_bytes()),
-        address.database.as_ref().map(String::as_bytes),
-        Some(login.plugin.borrow()),
+        Some(options.user.as_bytes()),
+        options.database.as_ref().map(String::as_bytes),
+        Some(authenticator.plugin.borrow()),
         client_flags,
         client_flags
-            .contains(Can::CLIENT_CONNECT_ATTRS)
+            .contains(CapabilityFlags::CLIENT_CONNECT_ATTRS)
             .then_some(attributes),
         MAX_PACKET_BYTES,
     );
     packets.send(&serialize_packet(&response)).await?;
-    login.finish(&mut packets).await?;
+    authenticator.finish(&mut packets).await?;
     Ok((packets, handshake.server_version_str().into_owned()))
 }
 
 /// Returns the capabilities that the client uses if the server has them.
-fn requested_flags(address: &MysqlConnectOptions) -> Can {
-    let mut flags = Can::CLIENT_LONG_PASSWORD
-        | Can::CLIENT_LONG_FLAG
-        | Can::CLIENT_PROTOCOL_41
-        | Can::CLIENT_TRANSACTIONS
-        | Can::CLIENT_SECURE_CONNECTION
-        | Can::CLIENT_PLUGIN_AUTH
-        | Can::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
-        | Can::CLIENT_CONNECT_ATTRS;
+fn requested_flags(options: &MysqlConnectOptions) -> CapabilityFlags {
+    let mut flags = CapabilityFlags::CLIENT_LONG_PASSWORD
+        | CapabilityFlags::CLIENT_LONG_FLAG
+        | CapabilityFlags::CLIENT_PROTOCOL_41
+        | CapabilityFlags::CLIENT_TRANSACTIONS
+        | CapabilityFlags::CLIENT_SECURE_CONNECTION
+        | CapabilityFlags::CLIENT_PLUGIN_AUTH
+        | CapabilityFlags::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
+        | CapabilityFlags::CLIENT_CONNECT_ATTRS;
     // The flag must be set in both the TLS request and the handshake response.
-    flags.set(Can::CLIENT_CONNECT_WITH_DB, address.database.is_some());
+    flags.set(
+        CapabilityFlags::CLIENT_CONNECT_WITH_DB,
+        options.database.is_some(),
+    );
     flags
 }
 
-async fn open(address: &MysqlConnectOptions) -> Result<Box<dyn MysqlTransport>, MysqlSessionError> {
+async fn open(options: &MysqlConnectOptions) -> Result<Box<dyn MysqlTransport>, MysqlSessionError> {
     let io_error = |source| MysqlSessionError::Io {
-        server: address.to_string(),
+        server: options.to_string(),
         source,
     };
-    if address.is_local() {
-        let socket = UnixStream::connect(&address.host).await.map_err(io_error)?;
+    if options.is_local() {
+        let socket = UnixStream::connect(&options.host).await.map_err(io_error)?;
         return Ok(Box::new(socket));
     }
-    Ok(Box::new(connect_tcp(address).await.map_err(io_error)?))
+    Ok(Box::new(connect_tcp(options).await.map_err(io_error)?))
 }
 
-async fn connect_tcp(address: &MysqlConnectOptions) -> io::Result<TcpStream> {
-    let socket = dial(address.proxy.as_ref(), &address.host, address.port).await?;
+async fn connect_tcp(options: &MysqlConnectOptions) -> io::Result<TcpStream> {
+    let socket = dial(options.proxy.as_ref(), &options.host, options.port).await?;
     socket.set_nodelay(true)?;
     // Snapshot reads and slow statements have no timeout, so use keepalive to detect a dead peer.
     set_default_keepalive(&socket)?;
@@ -140,7 +143,7 @@ fn trim_nonce(bytes: &[u8]) -> Vec<u8> {
 
 /// State of the authentication exchange.
 struct MysqlAuthenticator<'a> {
-    address: &'a MysqlConnectOptions,
+    options: &'a MysqlConnectOptions,
     plugin: AuthPlugin<'static>,
     nonce: Vec<u8>,
     /// Whether the connection is protected from eavesdropping.
@@ -159,18 +162,18 @@ impl MysqlAuthenticator<'_> {
         };
         if !is_supported {
             let name = String::from_utf8_lossy(self.plugin.as_bytes()).into_owned();
-            let why = match &self.plugin {
+            let reason = match &self.plugin {
                 AuthPlugin::MysqlClearPassword => "requires TLS; set `sslmode: require`",
                 _ => "is not supported; switch the account to `caching_sha2_password` or `ed25519`",
             };
             return Err(MysqlSessionError::Login(format!(
-                "`{}` requested authentication plugin `{name}`, which {why}",
-                self.address
+                "`{}` requested authentication plugin `{name}`, which {reason}",
+                self.options
             )));
         }
         let data = self
             .plugin
-            .gen_data(self.address.password.as_deref(), &self.nonce);
+            .gen_data(self.options.password.as_deref(), &self.nonce);
         Ok(data.map(|data| serialize_packet(&data)))
     }
 
@@ -203,18 +206,18 @@ impl MysqlAuthenticator<'_> {
         &self,
         packets: &mut MysqlPacketStream,
     ) -> Result<(), MysqlSessionError> {
-        let mut password = self.address.password.clone().unwrap_or_default();
+        let mut password = self.options.password.clone().unwrap_or_default();
         password.push('\0');
         if self.is_secure {
             return packets.send(password.as_bytes()).await;
         }
-        if self.address.mode != MysqlTlsMode::Disable {
+        if self.options.mode != MysqlTlsMode::Disable {
             // A man in the middle could have stripped TLS and could supply their own public key.
             return Err(MysqlSessionError::Login(format!(
                 "`{}` requires the full password but does not support TLS; enable TLS on the \
                  server, or set `sslmode: disable` to encrypt the password with the public key \
                  that the server provides",
-                self.address
+                self.options
             )));
         }
         packets.send(&[2]).await?;
@@ -246,13 +249,13 @@ mod tests {
     #[tokio::test]
     async fn enables_tcp_keepalive() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let parts = MysqlConnectParams {
+        let params = MysqlConnectParams {
             host: Some("127.0.0.1".to_owned()),
             port: Some(listener.local_addr().unwrap().port()),
             ..MysqlConnectParams::default()
         };
-        let address = MysqlConnectOptions::from_params(parts, Duration::from_secs(10)).unwrap();
-        let stream = connect_tcp(&address).await.unwrap();
+        let options = MysqlConnectOptions::from_params(params, Duration::from_secs(10)).unwrap();
+        let stream = connect_tcp(&options).await.unwrap();
         let socket = SockRef::from(&stream);
         assert!(socket.keepalive().unwrap());
         let times = [

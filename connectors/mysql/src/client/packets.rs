@@ -131,19 +131,19 @@ impl MysqlPacketStream {
 
     /// Returns the length of the next packet including headers, and its number of frames.
     fn measure(&self) -> Result<Option<(usize, usize)>, MysqlSessionError> {
-        let (mut at, mut frames) = (0, 0);
+        let (mut offset, mut frames) = (0, 0);
         loop {
-            let Some([a, b, c, _]) = self.read_buffer.get(at..at + 4) else {
+            let Some([a, b, c, _]) = self.read_buffer.get(offset..offset + 4) else {
                 return Ok(None);
             };
             let length = u32::from_le_bytes([*a, *b, *c, 0]) as usize;
-            at += 4 + length;
+            offset += 4 + length;
             frames += 1;
-            if at > MAX_PACKET_BYTES {
+            if offset > MAX_PACKET_BYTES {
                 return Err(self.protocol_error("a packet that exceeds the size limit"));
             }
             if length < MAX_FRAME_BYTES {
-                return Ok((self.read_buffer.len() >= at).then_some((at, frames)));
+                return Ok((self.read_buffer.len() >= offset).then_some((offset, frames)));
             }
         }
     }
@@ -161,9 +161,9 @@ impl MysqlPacketStream {
         let mut assembled = BytesMut::with_capacity(end);
         while packet.len() >= 4 {
             packet.advance(4);
-            let frame = packet.len().min(MAX_FRAME_BYTES);
-            assembled.extend_from_slice(&packet[..frame]);
-            packet.advance(frame);
+            let frame_len = packet.len().min(MAX_FRAME_BYTES);
+            assembled.extend_from_slice(&packet[..frame_len]);
+            packet.advance(frame_len);
         }
         Ok(Some(assembled.freeze()))
     }

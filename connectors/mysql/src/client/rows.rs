@@ -16,14 +16,14 @@ impl MysqlTextRow {
     }
 
     /// Returns a value as a string, or an empty string if it is NULL or missing.
-    pub(crate) fn text(&self, at: usize) -> String {
-        let field = self.fields().nth(at).flatten();
+    pub(crate) fn text(&self, index: usize) -> String {
+        let field = self.fields().nth(index).flatten();
         String::from_utf8_lossy(field.unwrap_or_default()).into_owned()
     }
 
     /// Parses a value as an unsigned integer.
-    pub(crate) fn number(&self, at: usize) -> Option<u64> {
-        self.text(at).parse().ok()
+    pub(crate) fn number(&self, index: usize) -> Option<u64> {
+        self.text(index).parse().ok()
     }
 }
 
@@ -60,9 +60,9 @@ pub(crate) fn read_length_encoded(bytes: &[u8]) -> Option<(Option<usize>, &[u8])
         _ => return Some((Some(usize::from(*first)), rest)),
     };
     let (number, rest) = rest.split_at_checked(width)?;
-    let mut whole = [0; 8];
-    whole[..width].copy_from_slice(number);
-    Some((Some(u64::from_le_bytes(whole) as usize), rest))
+    let mut padded = [0; 8];
+    padded[..width].copy_from_slice(number);
+    Some((Some(u64::from_le_bytes(padded) as usize), rest))
 }
 
 /// Returns whether this is the EOF packet that follows columns or rows.

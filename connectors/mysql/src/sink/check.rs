@@ -12,12 +12,12 @@ use crate::client::{MysqlSession, quote_identifier, quote_literal};
 
 /// Connects and, if all messages go to one table, inspects it. Creates and writes nothing.
 pub(crate) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> {
-    let (mut session, _) = connect(&options.address()?).await?;
-    let Some(name) = options.rules()?.route.fixed() else {
+    let (mut session, _) = connect(&options.connect_options()?).await?;
+    let Some(name) = options.write_settings()?.route.fixed() else {
         return Ok(());
     };
-    let found = describe::describe(&mut session, &name).await?;
-    if found.is_none() && !options.create_table {
+    let table = describe::describe(&mut session, &name).await?;
+    if table.is_none() && !options.create_table {
         let message = format!("table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
             .with_remedy("create it, or set `create_table`"));
@@ -27,7 +27,7 @@ pub(crate) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> 
 
 /// Checks the server and the target table against the configuration.
 pub(crate) async fn check(options: &MysqlOptions) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let (mut session, database) = connect(&options.address()?).await?;
+    let (mut session, database) = connect(&options.connect_options()?).await?;
     let mut findings = vec![PreflightFinding::new(
         FindingSeverity::Note,
         format!("server version is {}", session.version),
@@ -119,12 +119,12 @@ async fn check_privileges(
     let text = format!(
         "the user has not been directly granted these privileges on database `{database}`: {missing}"
     );
-    let fix = format!(
+    let hint = format!(
         "GRANT {missing} ON {}.* TO '{user}'",
         quote_identifier(database)
     );
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix),
+        PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint),
     ))
 }
 
@@ -136,10 +136,10 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
         let text = format!(
             "table `{name}` has no key: rows can only be inserted, and updates and deletes are rejected"
         );
-        let fix = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
+        let hint = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
     }
-    for column in table.key.iter().map(|at| &table.columns[*at]) {
+    for column in table.key.iter().map(|index| &table.columns[*index]) {
         // `a` and `A` would map to the same row.
         if column.type_name.ends_with("_ci") {
             let column_name = &column.spec.name;
@@ -147,12 +147,12 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
                 "keys that differ only in case map to the same row in table `{name}`, because \
                  column `{column_name}` has a case-insensitive collation"
             );
-            let fix = format!(
+            let hint = format!(
                 "ALTER TABLE {sql} MODIFY {} {} CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL",
                 quote_identifier(column_name),
                 column.spec.native
             );
-            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
+            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
         }
     }
     if !table.unique_indexes.is_empty() {
@@ -168,7 +168,7 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
 
 /// Lists the existing tables.
 pub(crate) async fn discover(options: &MysqlOptions) -> Result<Vec<Dataset>, ConnectorError> {
-    let (mut session, _) = connect(&options.address()?).await?;
+    let (mut session, _) = connect(&options.connect_options()?).await?;
     let mut datasets = Vec::new();
     for ((schema, table), (rows, bytes)) in describe::list_tables(&mut session).await? {
         let name = SqlTableName {

@@ -127,9 +127,9 @@ fn default_connect_timeout_ms() -> u64 {
 impl MysqlOptions {
     /// Creates a default configuration for a connection URL, which writes each source table to a
     /// table of the same name.
-    pub fn new(address: Secret) -> Self {
+    pub fn new(connection_string: Secret) -> Self {
         Self {
-            connection_string: Some(address),
+            connection_string: Some(connection_string),
             host: None,
             port: None,
             user: None,
@@ -152,35 +152,35 @@ impl MysqlOptions {
     }
 
     /// Resolves secrets and loads the configured certificates.
-    pub(crate) fn address(&self) -> Result<MysqlConnectOptions, ConnectorError> {
-        let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
-        let parts = MysqlConnectParams {
-            url: resolved(&self.connection_string)?,
+    pub(crate) fn connect_options(&self) -> Result<MysqlConnectOptions, ConnectorError> {
+        let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+        let params = MysqlConnectParams {
+            url: resolve(&self.connection_string)?,
             host: self.host.clone(),
             port: self.port,
             user: self.user.clone(),
-            password: resolved(&self.password)?,
+            password: resolve(&self.password)?,
             database: self.dbname.clone(),
             mode: self.sslmode,
             ca_file: self.sslrootcert.clone(),
             tls: self.tls.clone().unwrap_or_default(),
             proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
         };
-        MysqlConnectOptions::from_params(parts, Duration::from_millis(self.connect_timeout_ms))
+        MysqlConnectOptions::from_params(params, Duration::from_millis(self.connect_timeout_ms))
     }
 
-    pub(crate) fn rules(&self) -> Result<SqlWriteSettings, ConnectorError> {
+    pub(crate) fn write_settings(&self) -> Result<SqlWriteSettings, ConnectorError> {
         let route = TableNameTemplate::parse(&self.table);
         let route = route.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
-        let by_default = SqlMapping::default_for(&route);
-        let mut document = SqlWriteSettings::document_table_columns(ColumnKind::Text, "");
+        let default_mapping = SqlMapping::default_for(&route);
+        let mut document_columns = SqlWriteSettings::document_table_columns(ColumnKind::Text, "");
         // MySQL requires a length limit for key columns.
-        document[0].size = Some(255);
+        document_columns[0].size = Some(255);
         Ok(SqlWriteSettings {
             route,
-            mapping: self.mapping.unwrap_or(by_default),
+            mapping: self.mapping.unwrap_or(default_mapping),
             format: self.format,
-            document_columns: document,
+            document_columns,
             create_table: self.create_table,
             new_column: self.on_new_column,
             on_delete: self.on_delete,

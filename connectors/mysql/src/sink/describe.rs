@@ -37,15 +37,15 @@ pub(crate) async fn describe(
         ))
         .await?;
     // The catalog compares names case-insensitively, but the server may not.
-    let is_match = |found: &String, ignore_case: bool| *found == name.table || ignore_case;
-    let found = tables
+    let is_named = |entry: &String, ignore_case: bool| *entry == name.table || ignore_case;
+    let entry = tables
         .iter()
-        .find(|row| is_match(&row.text(1), row.text(4) != "0"));
-    let Some(found) = found else { return Ok(None) };
-    let (schema, table) = (found.text(0), found.text(1));
+        .find(|row| is_named(&row.text(1), row.text(4) != "0"));
+    let Some(entry) = entry else { return Ok(None) };
+    let (schema, table) = (entry.text(0), entry.text(1));
     let sql = format!("{}.{}", quote_identifier(&schema), quote_identifier(&table));
-    let engine = found.text(3);
-    if found.text(2) != "BASE TABLE" {
+    let engine = entry.text(3);
+    if entry.text(2) != "BASE TABLE" {
         let message = format!("`{name}` is not a table");
         return Err(ConnectorError::new(ErrorKind::Auth, message));
     }
@@ -53,8 +53,8 @@ pub(crate) async fn describe(
     if matches!(&*engine, "MyISAM" | "MEMORY" | "Aria" | "CSV" | "ARCHIVE") {
         let message =
             format!("table `{name}` uses the {engine} engine, which does not support transactions");
-        let fix = format!("ALTER TABLE {sql} ENGINE = InnoDB");
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(fix));
+        let hint = format!("ALTER TABLE {sql} ENGINE = InnoDB");
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
     }
     let condition = format!(
         "TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {}",
@@ -97,12 +97,12 @@ async fn load_columns(
         if kind == ColumnKind::Decimal {
             definition.scale = row.number(7).map(|scale| scale as i32);
         }
-        let set = match (row.text(8), row.text(9)) {
-            (set, _) if set.is_empty() => String::new(),
-            (set, collation) => format!(" CHARACTER SET {set} COLLATE {collation}"),
+        let charset = match (row.text(8), row.text(9)) {
+            (charset, _) if charset.is_empty() => String::new(),
+            (charset, collation) => format!(" CHARACTER SET {charset} COLLATE {collation}"),
         };
         definition.native = native.clone().into();
-        let mut column = sink::table::SqlTableColumn::new(definition, native + &set);
+        let mut column = sink::table::SqlTableColumn::new(definition, native + &charset);
         column.has_default = row.text(3) == "1" || extra.contains("auto_increment");
         if extra.contains("generated") && !extra.contains("default_generated") {
             column.writability = ColumnWritability::Never;
@@ -158,8 +158,8 @@ async fn with_keys(
     let key = indexes
         .iter()
         .position(|(_, _, is_usable_key)| *is_usable_key);
-    if let Some(at) = key {
-        let (_, columns, _) = indexes.remove(at);
+    if let Some(index) = key {
+        let (_, columns, _) = indexes.remove(index);
         table = table.with_key(&columns);
     }
     table.unique_indexes = indexes.into_iter().map(|(name, ..)| name).collect();
@@ -212,13 +212,18 @@ mod tests {
         database.sql("CREATE TABLE t (id int PRIMARY KEY, doc json)");
         let options = json!({"connection_string": database.url()});
         let options: MysqlOptions = serde_json::from_value(options).unwrap();
-        let (mut session, _) = connect(&options.address().unwrap()).await.unwrap();
+        let (mut session, _) = connect(&options.connect_options().unwrap()).await.unwrap();
         let condition = "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 't'";
-        let found = json_constraints(&mut session, condition).await.unwrap();
-        assert_eq!(found, "json_valid(`doc`)");
+        let clauses = json_constraints(&mut session, condition).await.unwrap();
+        assert_eq!(clauses, "json_valid(`doc`)");
         // Simulate the error of an old server, then an unrelated error.
-        let older = format!("{condition} AND CONSTRAINT_KIND = 1");
-        assert_eq!(json_constraints(&mut session, &older).await.unwrap(), "");
+        let unknown_column = format!("{condition} AND CONSTRAINT_KIND = 1");
+        assert_eq!(
+            json_constraints(&mut session, &unknown_column)
+                .await
+                .unwrap(),
+            ""
+        );
         let error = json_constraints(&mut session, "(").await.unwrap_err();
         assert_eq!(error.code(), Some(1064));
     }

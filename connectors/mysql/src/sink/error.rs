@@ -6,19 +6,22 @@ use hermod_connectors_sql::sink::{
 };
 use hermod_sdk::{ConnectorError, ErrorKind};
 
-use crate::error::MysqlSessionError as Said;
+use crate::error::MysqlSessionError;
 
 /// Classifies the error from a statement that writes to a table.
 ///
 /// Source: server error references of MySQL 8.4 and MariaDB 10.11.
-pub(crate) fn classify_error(error: Said, table: Option<&SqlTargetTable>) -> SqlTransactionError {
-    let Said::Server {
+pub(crate) fn classify_error(
+    error: MysqlSessionError,
+    table: Option<&SqlTargetTable>,
+) -> SqlTransactionError {
+    let MysqlSessionError::Server {
         code, state, text, ..
     } = &error
     else {
         return SqlTransactionError::Other(error.into());
     };
-    let is_verdict = match code {
+    let is_row_level = match code {
         // A deadlock rolled back the whole transaction, or another client changed a row that it had
         // read.
         1213 | 1020 => return SqlTransactionError::NeedsFallback,
@@ -47,8 +50,8 @@ pub(crate) fn classify_error(error: Said, table: Option<&SqlTargetTable>) -> Sql
         },
     };
     let column = column_in_message(text);
-    let doubt = is_verdict.map(|is_verdict| AmbiguousSqlError {
-        is_row_level: is_verdict,
+    let ambiguous = is_row_level.map(|is_row_level| AmbiguousSqlError {
+        is_row_level,
         null_column: match (code, table, column) {
             (1364, Some(table), Some(column)) => Some((table.sql.clone(), column.to_owned())),
             _ => None,
@@ -60,7 +63,7 @@ pub(crate) fn classify_error(error: Said, table: Option<&SqlTargetTable>) -> Sql
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: matches!(code, 1062 | 1586),
         reason: rejection_reason((*code, *state), text, column, table),
-        ambiguous: doubt,
+        ambiguous,
     })
 }
 
@@ -74,8 +77,8 @@ fn names_table(text: &str, table: &SqlTargetTable) -> bool {
     before.is_some_and(|before| before.ends_with(is_quote))
 }
 
-fn server_error(code: u16, state: [u8; 5], text: &str) -> Said {
-    Said::Server {
+fn server_error(code: u16, state: [u8; 5], text: &str) -> MysqlSessionError {
+    MysqlSessionError::Server {
         server: "MySQL".to_owned(),
         code,
         state,
@@ -84,8 +87,8 @@ fn server_error(code: u16, state: [u8; 5], text: &str) -> Said {
 }
 
 /// Converts an error that is not caused by a row, and adds a suggested fix.
-pub(crate) fn with_hint(error: Said) -> ConnectorError {
-    let fix = match error.code() {
+pub(crate) fn with_hint(error: MysqlSessionError) -> ConnectorError {
+    let hint = match error.code() {
         Some(1044 | 1142 | 1143 | 1227 | 1370) => {
             "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, REFERENCES, CREATE TEMPORARY \
              TABLES ON <database>.* TO <user>"
@@ -100,7 +103,7 @@ pub(crate) fn with_hint(error: Said) -> ConnectorError {
         Some(1205) => "another session holds a lock; the sink resumes when it is released",
         _ => return error.into(),
     };
-    ConnectorError::from(error).with_remedy(fix)
+    ConnectorError::from(error).with_remedy(hint)
 }
 
 /// Describes why a row was rejected, without quoting the server's message, which may contain row
@@ -116,9 +119,14 @@ fn rejection_reason(
         columns.iter().find(|column| column.spec.name == name)
     });
     if let (1366, Some(target), Some(table)) = (code, target, table)
-        && let Some(charset) = ["utf8mb3", "latin1", "ascii", "utf8"]
-            .into_iter()
-            .find(|set| target.type_name.contains(&format!("CHARACTER SET {set} ")))
+        && let Some(charset) =
+            ["utf8mb3", "latin1", "ascii", "utf8"]
+                .into_iter()
+                .find(|candidate| {
+                    target
+                        .type_name
+                        .contains(&format!("CHARACTER SET {candidate} "))
+                })
         && text.contains("string value")
     {
         let name = &target.spec.name;
@@ -168,7 +176,7 @@ fn column_in_message(text: &str) -> Option<&str> {
     let suffixes = [" cannot be null", " doesn't have a default value"];
     let rest = suffixes
         .iter()
-        .find_map(|end| rest.strip_suffix(end))
+        .find_map(|suffix| rest.strip_suffix(suffix))
         .unwrap_or(rest);
     let name = rest.rsplit_once("`.`").map_or(rest, |(_, name)| name);
     let name = name.trim_matches(['\'', '`']);

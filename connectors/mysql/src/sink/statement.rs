@@ -27,16 +27,13 @@ pub(crate) struct MysqlStatementBuilder<'s, 'a> {
 pub(crate) struct GuardedStatement {
     /// A query that skips the statement if it returns no rows. The server rejects an insert that
     /// lacks a required column even if it adds no rows.
-    pub(crate) unless_empty: Option<String>,
+    pub(crate) guard: Option<String>,
     pub(crate) sql: String,
 }
 
 impl From<String> for GuardedStatement {
     fn from(sql: String) -> Self {
-        Self {
-            unless_empty: None,
-            sql,
-        }
+        Self { guard: None, sql }
     }
 }
 
@@ -56,10 +53,10 @@ pub(crate) fn needs_staging(step: &SqlWriteStep<'_>) -> bool {
 }
 
 impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
-    pub(crate) fn new(step: &'s SqlWriteStep<'a>, packet: usize, staging: &'s str) -> Self {
+    pub(crate) fn new(step: &'s SqlWriteStep<'a>, max_packet: usize, staging: &'s str) -> Self {
         Self {
             step,
-            max_packet: packet,
+            max_packet,
             staging,
         }
     }
@@ -122,20 +119,22 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
         let names = self.column_names(|_| true);
         let mut statements =
             self.chunks(&format!("INSERT INTO {staging} ({names}) VALUES "), "")?;
-        let equal = self.join_columns(" AND ", is_key, |name| format!("t.{name} = s.{name}"));
+        let join_condition =
+            self.join_columns(" AND ", is_key, |name| format!("t.{name} = s.{name}"));
         let set = self.join_columns(", ", is_non_key, |name| format!("t.{name} = s.{name}"));
         if !set.is_empty() {
-            let update = format!("UPDATE {table} t JOIN {staging} s ON {equal} SET {set}");
+            let update = format!("UPDATE {table} t JOIN {staging} s ON {join_condition} SET {set}");
             statements.push(update.into());
         }
         if self.step.action != SqlStatementKind::Update {
             let values = self.join_columns(", ", |_| true, |name| format!("s.{name}"));
             let missing = self.join_columns(" AND ", is_key, |name| format!("t.{name} IS NULL"));
-            let from = format!("FROM {staging} s LEFT JOIN {table} t ON {equal} WHERE {missing}");
+            let from =
+                format!("FROM {staging} s LEFT JOIN {table} t ON {join_condition} WHERE {missing}");
             statements.push(GuardedStatement {
                 // A non-locking read uses the transaction's snapshot, which may include a row that
                 // another client has since deleted.
-                unless_empty: Some(format!("SELECT 1 {from} LIMIT 1 FOR UPDATE")),
+                guard: Some(format!("SELECT 1 {from} LIMIT 1 FOR UPDATE")),
                 sql: format!("INSERT INTO {table} ({names}) SELECT {values} {from}"),
             });
         }
@@ -150,7 +149,7 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
         let mut sql = head.to_owned();
         for row in &self.step.rows {
             let values = self.step.columns.iter();
-            let values = values.map(|at| literal(row[*at], table, &table.columns[*at]));
+            let values = values.map(|index| literal(row[*index], table, &table.columns[*index]));
             let values = values.collect::<Result<Vec<_>, _>>()?.join(",");
             let length = sql.len() + values.len() + tail.len() + 3;
             if sql.len() > head.len() && length > self.max_packet.min(MAX_STATEMENT_BYTES) {
@@ -190,7 +189,7 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
             .step
             .columns
             .iter()
-            .map(|at| &self.step.table.columns[*at]);
+            .map(|index| &self.step.table.columns[*index]);
         let pieces = columns.filter(|column| filter(column));
         let pieces = pieces.map(|column| render(&quote_identifier(&column.spec.name)));
         pieces.collect::<Vec<_>>().join(separator)
@@ -208,8 +207,11 @@ impl HistorySqlDialect for MysqlStagedRows<'_> {
         quote_identifier(name)
     }
 
-    fn value(&self, at: usize) -> String {
-        format!("s.{}", quote_identifier(&self.table.columns[at].spec.name))
+    fn value(&self, index: usize) -> String {
+        format!(
+            "s.{}",
+            quote_identifier(&self.table.columns[index].spec.name)
+        )
     }
 
     fn rows(&self) -> &str {
@@ -231,14 +233,14 @@ impl HistorySqlDialect for MysqlStagedRows<'_> {
         format!("DELETE t FROM {table} t JOIN {} ON {condition}", self.rows)
     }
 
-    fn differs(&self, column: &SqlTableColumn, one: &str, other: &str) -> String {
+    fn differs(&self, column: &SqlTableColumn, a: &str, b: &str) -> String {
         // Compare strings byte by byte, even if the collation treats them as equal.
         let exact = if column.spec.kind == ColumnKind::Text {
             "BINARY "
         } else {
             ""
         };
-        format!("NOT ({exact}{one} <=> {exact}{other})")
+        format!("NOT ({exact}{a} <=> {exact}{b})")
     }
 }
 

@@ -29,7 +29,7 @@ use super::{
 use crate::{
     client::{MysqlSession, quote_identifier, quote_literal},
     config::MysqlConnectOptions,
-    error::MysqlSessionError as Said,
+    error::MysqlSessionError,
 };
 
 /// Strict mode: no silent truncation of strings or clamping of numbers, and zeros are stored as
@@ -42,14 +42,14 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Connection settings for the target server.
 pub(crate) struct MysqlSinkTarget {
-    address: MysqlConnectOptions,
+    connect_options: MysqlConnectOptions,
     creates_tables: bool,
 }
 
 impl MysqlSinkTarget {
     pub(crate) fn new(options: &MysqlOptions) -> Result<Self, ConnectorError> {
         Ok(Self {
-            address: options.address()?,
+            connect_options: options.connect_options()?,
             creates_tables: options.create_table,
         })
     }
@@ -70,9 +70,9 @@ pub(crate) struct MysqlSinkConnection {
 
 /// Connects and configures the session for writing.
 pub(crate) async fn connect(
-    address: &MysqlConnectOptions,
+    options: &MysqlConnectOptions,
 ) -> Result<(MysqlSession, String), ConnectorError> {
-    let mut session = MysqlSession::connect(address).await.map_err(with_hint)?;
+    let mut session = MysqlSession::connect(options).await.map_err(with_hint)?;
     let mode = format!("SET SESSION sql_mode = '{SQL_MODE}'");
     session.run(&mode).await?;
     // I5: closing a suspended owner's connection rolls back its transaction, so that the next owner
@@ -96,9 +96,11 @@ impl SqlSinkDatabase for MysqlSinkTarget {
     type Store = MysqlSinkConnection;
 
     async fn connect(&self) -> Result<MysqlSinkConnection, ConnectorError> {
-        let (mut session, database) = connect(&self.address).await?;
-        let packet = session.row("SELECT @@max_allowed_packet").await?;
-        let packet = packet.and_then(|row| row.number(0)).unwrap_or(1 << 20) as usize;
+        let (mut session, database) = connect(&self.connect_options).await?;
+        let max_allowed_packet = session.row("SELECT @@max_allowed_packet").await?;
+        let max_allowed_packet = max_allowed_packet
+            .and_then(|row| row.number(0))
+            .unwrap_or(1 << 20) as usize;
         let binary_collation = if session.is_mariadb() {
             "utf8mb4_nopad_bin"
         } else {
@@ -112,7 +114,7 @@ impl SqlSinkDatabase for MysqlSinkTarget {
             session,
             offset_table,
             // Leave room for the command byte.
-            max_packet: packet - 1024.min(packet / 2),
+            max_packet: max_allowed_packet - 1024.min(max_allowed_packet / 2),
             binary_collation: if available.is_some() {
                 binary_collation
             } else {
@@ -137,7 +139,7 @@ pub(crate) fn create_offset_table_sql(offset_table: &str) -> String {
 }
 
 impl MysqlSinkConnection {
-    async fn ensure_offset_table(&mut self, creates: bool) -> Result<(), ConnectorError> {
+    async fn ensure_offset_table(&mut self, may_create: bool) -> Result<(), ConnectorError> {
         let probe = format!("SELECT 1 FROM {} LIMIT 1", self.offset_table);
         match self.session.rows(&probe).await {
             Ok(_) => return Ok(()),
@@ -145,10 +147,10 @@ impl MysqlSinkConnection {
             Err(error) => return Err(with_hint(error)),
         }
         let sql = create_offset_table_sql(&self.offset_table);
-        if !creates {
+        if !may_create {
             let message = format!("table {} does not exist", self.offset_table);
-            let fix = format!("set `create_table`, or run: {sql}");
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(fix));
+            let hint = format!("set `create_table`, or run: {sql}");
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
         }
         self.run_ddl(&[sql]).await
     }
@@ -164,10 +166,10 @@ impl MysqlSinkConnection {
                 Some(1060) => {}
                 // A privilege is missing, at the database, table or global level.
                 Some(1044 | 1142 | 1227) => {
-                    let fix = format!(
+                    let hint = format!(
                         "grant the user the missing privilege, or run this as another user: {sql}"
                     );
-                    return Err(ConnectorError::from(error).with_remedy(fix));
+                    return Err(ConnectorError::from(error).with_remedy(hint));
                 }
                 _ => return Err(error.into()),
             }
@@ -176,7 +178,7 @@ impl MysqlSinkConnection {
     }
 
     /// Runs a potentially slow statement.
-    async fn run(&mut self, sql: &str) -> Result<(), Said> {
+    async fn run(&mut self, sql: &str) -> Result<(), MysqlSessionError> {
         if self.session.query(sql).await? {
             while self.session.next_row().await?.is_some() {}
         }
@@ -325,9 +327,9 @@ impl SqlSinkConnection for MysqlSinkConnection {
     async fn record_origins(
         &mut self,
         cx: &SinkContext,
-        new: &TableOriginSet,
+        origins: &TableOriginSet,
     ) -> Result<TableOriginSet, ConnectorError> {
-        offset_table::record_origins(self, cx, new).await
+        offset_table::record_origins(self, cx, origins).await
     }
 
     async fn begin(
@@ -345,16 +347,16 @@ impl SqlSinkConnection for MysqlSinkConnection {
             } else {
                 String::new()
             };
-            let script = MysqlStatementBuilder::new(step, self.max_packet, &staging);
-            let statements = script.statements().map_err(|reason| {
+            let builder = MysqlStatementBuilder::new(step, self.max_packet, &staging);
+            let statements = builder.statements().map_err(|reason| {
                 SqlTransactionError::Rejected(SqlRowRejection {
                     is_unique_violation: false,
                     reason,
                     ambiguous: None,
                 })
             })?;
-            for GuardedStatement { unless_empty, sql } in statements {
-                if let Some(query) = unless_empty
+            for GuardedStatement { guard, sql } in statements {
+                if let Some(query) = guard
                     && self.is_empty(&query, step.table).await?
                 {
                     continue;

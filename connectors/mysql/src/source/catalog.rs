@@ -119,8 +119,8 @@ pub(crate) async fn list_tables(
 ) -> Result<Vec<MysqlCatalogTable>, MysqlSessionError> {
     loop {
         // A table may be renamed or get a new key between two queries.
-        if let Some(found) = try_list_tables(session, scope, charsets).await? {
-            return Ok(found);
+        if let Some(tables) = try_list_tables(session, scope, charsets).await? {
+            return Ok(tables);
         }
     }
 }
@@ -143,7 +143,7 @@ async fn try_list_tables(
         "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_ROWS, DATA_LENGTH, ENGINE, TABLE_TYPE \
          FROM information_schema.TABLES WHERE {schema_filter} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
     );
-    let mut found = HashMap::new();
+    let mut tables = HashMap::new();
     for row in session.rows(&sql).await? {
         let table = MysqlCatalogTable {
             database: row.text(0),
@@ -158,30 +158,30 @@ async fn try_list_tables(
             unsupported_columns: Vec::new(),
         };
         if scope.contains(&table.database, &table.name) {
-            found.insert((table.database.clone(), table.name.clone()), table);
+            tables.insert((table.database.clone(), table.name.clone()), table);
         }
     }
-    let keys = format!(
+    let keys_sql = format!(
         "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.STATISTICS \
          WHERE {schema_filter} AND INDEX_NAME = 'PRIMARY' ORDER BY TABLE_SCHEMA, TABLE_NAME, SEQ_IN_INDEX"
     );
-    let before = session.rows(&keys).await?;
-    for row in &before {
-        if let Some(table) = found.get_mut(&(row.text(0), row.text(1))) {
+    let key_rows = session.rows(&keys_sql).await?;
+    for row in &key_rows {
+        if let Some(table) = tables.get_mut(&(row.text(0), row.text(1))) {
             table.key.push(row.text(2));
         }
     }
-    load_columns(session, &schema_filter, charsets, &mut found).await?;
-    if session.rows(&keys).await? != before {
+    load_columns(session, &schema_filter, charsets, &mut tables).await?;
+    if session.rows(&keys_sql).await? != key_rows {
         return Ok(None);
     }
     // A table without columns was just dropped.
-    let exists = |found: &MysqlCatalogTable| {
-        !found.columns.is_empty() || !found.unsupported_columns.is_empty()
+    let exists = |tables: &MysqlCatalogTable| {
+        !tables.columns.is_empty() || !tables.unsupported_columns.is_empty()
     };
-    let mut found: Vec<MysqlCatalogTable> = found.into_values().filter(exists).collect();
-    found.sort_by(|a, b| (&a.database, &a.name).cmp(&(&b.database, &b.name)));
-    Ok(Some(found))
+    let mut tables: Vec<MysqlCatalogTable> = tables.into_values().filter(exists).collect();
+    tables.sort_by(|a, b| (&a.database, &a.name).cmp(&(&b.database, &b.name)));
+    Ok(Some(tables))
 }
 
 /// Loads the columns of tables whose keys are already loaded.
@@ -189,22 +189,22 @@ async fn load_columns(
     session: &mut MysqlSession,
     schema_filter: &str,
     charsets: &MysqlCharsets,
-    found: &mut HashMap<(String, String), MysqlCatalogTable>,
+    tables: &mut HashMap<(String, String), MysqlCatalogTable>,
 ) -> Result<(), MysqlSessionError> {
     let sql = format!(
         "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME \
          FROM information_schema.COLUMNS WHERE {schema_filter} ORDER BY ORDINAL_POSITION"
     );
     for row in session.rows(&sql).await? {
-        let Some(table) = found.get_mut(&(row.text(0), row.text(1))) else {
+        let Some(table) = tables.get_mut(&(row.text(0), row.text(1))) else {
             continue;
         };
-        let (name, native, set) = (row.text(2), row.text(3), row.text(5));
-        if let Some(nth) = table.key.iter().position(|column| *column == name) {
+        let (name, native, charset) = (row.text(2), row.text(3), row.text(5));
+        if let Some(index) = table.key.iter().position(|column| *column == name) {
             table.key_definitions.resize(table.key.len(), String::new());
-            table.key_definitions[nth] = format!("{name} {native} {}", row.text(6));
+            table.key_definitions[index] = format!("{name} {native} {}", row.text(6));
         }
-        let is_charset_supported = set.is_empty() || charsets.by_name(&set).is_some();
+        let is_charset_supported = charset.is_empty() || charsets.by_name(&charset).is_some();
         match MysqlCdcType::parse(&native).filter(|_| is_charset_supported) {
             Some(kind) => table.columns.push(MappedColumn {
                 encoding: text_encoding(&kind),

@@ -148,21 +148,21 @@ impl MysqlCdcConfig {
     }
 
     /// Resolves secrets and loads the configured certificates.
-    pub(crate) fn address(&self) -> Result<MysqlConnectOptions, ConnectorError> {
-        let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
-        let parts = MysqlConnectParams {
-            url: resolved(&self.connection_string)?,
+    pub(crate) fn connect_options(&self) -> Result<MysqlConnectOptions, ConnectorError> {
+        let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+        let params = MysqlConnectParams {
+            url: resolve(&self.connection_string)?,
             host: self.host.clone(),
             port: self.port,
             user: self.user.clone(),
-            password: resolved(&self.password)?,
+            password: resolve(&self.password)?,
             database: self.dbname.clone(),
             mode: self.sslmode,
             ca_file: self.sslrootcert.clone(),
             tls: self.tls.clone().unwrap_or_default(),
             proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
         };
-        MysqlConnectOptions::from_params(parts, Duration::from_millis(self.connect_timeout_ms))
+        MysqlConnectOptions::from_params(params, Duration::from_millis(self.connect_timeout_ms))
     }
 
     /// Returns the tables to capture. `database` is the connection's default database.
@@ -193,9 +193,9 @@ impl ConnectorConfig for MysqlCdcConfig {
             None => {}
         }
         let database = self.dbname.as_deref().or(may_have_database.then_some("?"));
-        for (at, table) in self.tables.iter().enumerate() {
+        for (index, table) in self.tables.iter().enumerate() {
             if let Err(error) = MysqlTableFilter::parse(std::slice::from_ref(table), database) {
-                problems.add(format!("/tables/{at}"), error.to_string());
+                problems.add(format!("/tables/{index}"), error.to_string());
             }
         }
     }

@@ -45,7 +45,7 @@ pub struct MysqlCdcSource {
     config: MysqlCdcConfig,
     commands: UnboundedSender<MysqlSnapshotRequest>,
     generation: u64,
-    marks_each: bool,
+    position_every_message: bool,
     report: watch::Receiver<SourceReport>,
     /// Aborted when the source is dropped.
     tasks: JoinSet<()>,
@@ -78,9 +78,9 @@ impl Source for MysqlCdcSource {
                 ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped")
             })??;
             match item {
-                BinlogOutputItem::Messages(steps) => self.ready = steps,
-                BinlogOutputItem::Position(place) => {
-                    self.set_position(place);
+                BinlogOutputItem::Messages(received) => self.ready = received,
+                BinlogOutputItem::Position(next_position) => {
+                    self.set_position(next_position);
                     return Ok(ReadOutcome::Batch(SourceBatch {
                         messages: Vec::new(),
                         position: self.position(),
@@ -91,15 +91,19 @@ impl Source for MysqlCdcSource {
         let (mut messages, resume_points) = self.ready.take(limit);
         for (message, resume_point) in messages.iter_mut().zip(resume_points) {
             match resume_point {
-                BinlogResumePoint::Position(place) => self.set_position(place),
-                BinlogResumePoint::InTransaction { from, events, rows } => {
+                BinlogResumePoint::Position(next_position) => self.set_position(next_position),
+                BinlogResumePoint::InTransaction {
+                    transaction_start: from,
+                    events,
+                    rows,
+                } => {
                     if let Some(from) = from {
                         self.last_position = from;
                     }
                     self.progress = (events, rows);
                 }
             }
-            if self.marks_each && message.position.is_none() {
+            if self.position_every_message && message.position.is_none() {
                 message.position = Some(self.position());
             }
         }
@@ -108,8 +112,8 @@ impl Source for MysqlCdcSource {
         Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.position_every_message = enabled;
     }
 
     /// Does nothing: the server's binlog retention does not depend on what has been read.
@@ -144,8 +148,9 @@ impl Source for MysqlCdcSource {
             return Err(ConnectorError::new(ErrorKind::Invalid, message));
         };
         for request in setup::snapshot_requests(&self.config, &tables).await? {
-            let ended = |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
-            self.commands.send(request).map_err(ended)?;
+            let stopped =
+                |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
+            self.commands.send(request).map_err(stopped)?;
         }
         Ok(())
     }
@@ -213,12 +218,12 @@ impl SourceConnector for MysqlCdcSource {
         .await?;
         let (sender, receiver) = channel(CHANNEL_CAPACITY);
         // A source whose first report is empty is not polled again.
-        let mut first = SourceReport::default();
-        first.phase = "connecting".into();
-        let (report_sender, report) = watch::channel(first);
+        let mut initial_report = SourceReport::default();
+        initial_report.phase = "connecting".into();
+        let (report_sender, report) = watch::channel(initial_report);
         let output = BinlogOutput::new(sender, cx.generation);
         let task = BinlogTask {
-            address: config.address()?,
+            connect_options: config.connect_options()?,
             config: config.clone(),
             scope,
             charsets,
@@ -226,7 +231,7 @@ impl SourceConnector for MysqlCdcSource {
             server_id: config.server_id.unwrap_or_else(|| default_server_id(&cx)),
             is_mariadb: session.is_mariadb(),
             connections: usize::from(config.snapshot_connections),
-            opened,
+            opened_ms: opened,
             snapshots_new_tables,
             report: report_sender,
             warning: None,
@@ -242,7 +247,7 @@ impl SourceConnector for MysqlCdcSource {
             config,
             commands,
             generation: cx.generation,
-            marks_each: false,
+            position_every_message: false,
             report,
             tasks,
         })
@@ -269,8 +274,8 @@ impl SourceConnector for MysqlCdcSource {
     async fn sample(
         config: &Self::Config,
         dataset: &Dataset,
-        messages: usize,
+        count: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        setup::sample(config, dataset, messages).await
+        setup::sample(config, dataset, count).await
     }
 }

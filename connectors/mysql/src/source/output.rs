@@ -22,7 +22,7 @@ pub(crate) enum BinlogResumePoint {
     /// Inside a transaction that starts at the last position.
     InTransaction {
         /// The transaction's start position, unless it was already reported.
-        from: Option<Arc<MysqlCdcPosition>>,
+        transaction_start: Option<Arc<MysqlCdcPosition>>,
         /// Number of completed row events.
         events: u64,
         /// Number of messages emitted from the next event.
@@ -48,67 +48,71 @@ pub(crate) struct BinlogOutputClosed;
 /// Collects messages and sends them in batches.
 pub(crate) struct BinlogOutput {
     sender: Sender<BinlogOutputResult>,
-    steps: PositionedMessages<BinlogResumePoint>,
+    messages: PositionedMessages<BinlogResumePoint>,
     generation: u64,
     /// The last reported position.
-    last: Option<Arc<MysqlCdcPosition>>,
+    last_position: Option<Arc<MysqlCdcPosition>>,
 }
 
 impl BinlogOutput {
     pub(crate) fn new(sender: Sender<BinlogOutputResult>, generation: u64) -> Self {
         Self {
             sender,
-            steps: PositionedMessages::default(),
+            messages: PositionedMessages::default(),
             generation,
-            last: None,
+            last_position: None,
         }
     }
 
     /// Returns whether this is the last reported position.
     #[inline]
     pub(crate) fn is_at(&self, position: &MysqlCdcPosition) -> bool {
-        let mut last = self.last.iter();
+        let mut last = self.last_position.iter();
         last.any(|last| last.at == position.at && last.file == position.file)
     }
 
     /// Adds a message from inside a transaction, with the number of completed events and of
-    /// messages from the next event. `from` is the transaction's start position, unless it was
-    /// already reported.
+    /// messages from the next event. `transaction_start` is `None` if that position was already
+    /// reported.
     #[inline]
     pub(crate) fn push(
         &mut self,
         message: Message,
         (events, rows): (u64, u64),
-        from: Option<MysqlCdcPosition>,
+        transaction_start: Option<MysqlCdcPosition>,
     ) {
-        let from = from.map(Arc::new);
-        if from.is_some() {
-            self.last.clone_from(&from);
+        let transaction_start = transaction_start.map(Arc::new);
+        if transaction_start.is_some() {
+            self.last_position.clone_from(&transaction_start);
         }
-        let resume_point = BinlogResumePoint::InTransaction { from, events, rows };
-        self.steps.push(message, resume_point);
+        let resume_point = BinlogResumePoint::InTransaction {
+            transaction_start,
+            events,
+            rows,
+        };
+        self.messages.push(message, resume_point);
     }
 
     /// Adds a row after which the source can resume. The position is encoded into the message if
-    /// `is_marked` is set.
+    /// `attach_position` is set.
     pub(crate) fn push_at(
         &mut self,
         mut message: Message,
         position: MysqlCdcPosition,
-        is_marked: bool,
+        attach_position: bool,
     ) {
-        if is_marked {
+        if attach_position {
             message.position = Some(Position::encode(self.generation, &position));
         }
         let resume_point = BinlogResumePoint::Position(self.set_last_position(position));
-        self.steps.push(message, resume_point);
+        self.messages.push(message, resume_point);
     }
 
     /// Marks the last message as the end of its transaction. Only that message carries a position,
     /// so batches cut at a position contain whole transactions.
     pub(crate) fn end_transaction(&mut self, position: MysqlCdcPosition) {
         let position = self.set_last_position(position);
-        if let Some((message, resume_point)) = self.steps.last_mut() {
+        if let Some((message, resume_point)) = self.messages.last_mut() {
             message.position = Some(Position::encode(self.generation, &*position));
             *resume_point = BinlogResumePoint::Position(position);
         }
@@ -116,38 +120,39 @@ impl BinlogOutput {
 
     fn set_last_position(&mut self, position: MysqlCdcPosition) -> Arc<MysqlCdcPosition> {
         let position = Arc::new(position);
-        self.last = Some(Arc::clone(&position));
+        self.last_position = Some(Arc::clone(&position));
         position
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.steps.len() > MAX_BATCH_MESSAGES || self.steps.bytes() > MAX_BATCH_BYTES
+        self.messages.len() > MAX_BATCH_MESSAGES || self.messages.bytes() > MAX_BATCH_BYTES
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.steps.is_empty()
+        self.messages.is_empty()
     }
 
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
-        self.steps.len()
+        self.messages.len()
     }
 
     /// Sends the buffered messages. While a transaction is open, its latest message is held back
     /// because it may turn out to be the last.
-    pub(crate) async fn send(&mut self, is_open: bool) -> Result<(), BinlogOutputClosed> {
-        let withheld = if is_open {
-            self.steps.split_last()
+    pub(crate) async fn send(&mut self, in_transaction: bool) -> Result<(), BinlogOutputClosed> {
+        let withheld = if in_transaction {
+            self.messages.split_last()
         } else {
             PositionedMessages::default()
         };
-        let empty = PositionedMessages::with_capacity(self.steps.len().min(MAX_BATCH_MESSAGES) + 1);
-        let steps = replace(&mut self.steps, empty);
-        self.steps.append(withheld);
-        if steps.is_empty() {
+        let empty =
+            PositionedMessages::with_capacity(self.messages.len().min(MAX_BATCH_MESSAGES) + 1);
+        let batch = replace(&mut self.messages, empty);
+        self.messages.append(withheld);
+        if batch.is_empty() {
             return Ok(());
         }
-        self.send_item(Ok(BinlogOutputItem::Messages(steps))).await
+        self.send_item(Ok(BinlogOutputItem::Messages(batch))).await
     }
 
     /// Sends a position without messages.
@@ -165,17 +170,14 @@ impl BinlogOutput {
         let is_boundary = |resume_point: &BinlogResumePoint| {
             matches!(resume_point, BinlogResumePoint::Position(_))
         };
-        self.steps.truncate_after(is_boundary);
+        self.messages.truncate_after(is_boundary);
         if self.send(false).await.is_ok() {
             // If the receiver is gone, there is nobody to report the error to.
             self.send_item(Err(error)).await.ok();
         }
     }
 
-    async fn send_item(&mut self, batch: BinlogOutputResult) -> Result<(), BinlogOutputClosed> {
-        self.sender
-            .send(batch)
-            .await
-            .map_err(|_| BinlogOutputClosed)
+    async fn send_item(&mut self, item: BinlogOutputResult) -> Result<(), BinlogOutputClosed> {
+        self.sender.send(item).await.map_err(|_| BinlogOutputClosed)
     }
 }

@@ -149,29 +149,29 @@ pub(crate) fn compare_files(a: &str, b: &str) -> Ordering {
     (a.len(), a).cmp(&(b.len(), b))
 }
 
-/// Returns the current time in milliseconds, but at least `than + 1` in case the clock was set
+/// Returns the current time in milliseconds, but at least `previous + 1` in case the clock was set
 /// back.
-pub(crate) fn timestamp_after(than: u64) -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since
-        .map_or(0, |since| since.as_millis() as u64)
-        .max(than + 1)
+pub(crate) fn timestamp_after(previous: u64) -> u64 {
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
+    since_epoch
+        .map_or(0, |since_epoch| since_epoch.as_millis() as u64)
+        .max(previous + 1)
 }
 
 impl MysqlCdcPosition {
     /// Compares positions in the binlog of one server.
-    pub(crate) fn compare(&self, file: &str, at: u64) -> Ordering {
-        compare_files(&self.file, file).then(self.at.cmp(&at))
+    pub(crate) fn compare(&self, file: &str, offset: u64) -> Ordering {
+        compare_files(&self.file, file).then(self.at.cmp(&offset))
     }
 
     /// Queues a table for a snapshot, unless it is already queued.
     pub(crate) fn queue_snapshot(&mut self, request: MysqlSnapshotRequest) {
-        let mut others = self.again.iter_mut();
-        let is_same = |other: &&mut MysqlSnapshotRequest| {
-            other.database == request.database && other.table == request.table
+        let mut queued = self.again.iter_mut();
+        let is_same = |existing: &&mut MysqlSnapshotRequest| {
+            existing.database == request.database && existing.table == request.table
         };
-        match others.find(is_same) {
-            Some(other) => other.replaces |= request.replaces,
+        match queued.find(is_same) {
+            Some(existing) => existing.replaces |= request.replaces,
             None => self.again.push(request),
         }
     }
@@ -195,8 +195,8 @@ impl MysqlCdcPosition {
     fn covers_binlog(&self, other: &Self) -> bool {
         if self.server == other.server {
             let order = self.compare(&other.file, other.at);
-            let done = |position: &Self| (position.events, position.rows);
-            return order.then(done(self).cmp(&done(other))) != Ordering::Less;
+            let progress = |position: &Self| (position.events, position.rows);
+            return order.then(progress(self).cmp(&progress(other))) != Ordering::Less;
         }
         // File offsets are not comparable across servers, but GTIDs are.
         let (Ok(ours), Ok(theirs)) = (

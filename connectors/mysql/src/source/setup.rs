@@ -25,12 +25,12 @@ pub(crate) use tables::{queue_new_tables, snapshot_requests};
 pub(crate) async fn connect(
     config: &MysqlCdcConfig,
 ) -> Result<(MysqlSession, MysqlTableFilter), ConnectorError> {
-    let address = config.address()?;
-    let mut session = MysqlSession::connect(&address).await?;
+    let options = config.connect_options()?;
+    let mut session = MysqlSession::connect(&options).await?;
     let ignore_case = global_variable(&mut session, "lower_case_table_names").await?;
     let ignore_case = ignore_case.is_some_and(|value| value != "0");
     let scope = config
-        .scope(address.database.as_deref())?
+        .scope(options.database.as_deref())?
         .with_ignore_case(ignore_case);
     Ok((session, scope))
 }
@@ -74,35 +74,35 @@ pub(crate) async fn check(
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let (mut session, scope) = connect(config).await?;
     let mut findings = Vec::new();
-    let mut fault = |text: String, fix: String| {
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix));
+    let mut report_fault = |text: String, hint: String| {
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint));
     };
     if global_variable(&mut session, "log_bin").await?.as_deref() != Some("ON") {
-        fault(
+        report_fault(
             "binary logging is disabled".into(),
             "set log_bin = binlog in the server's option file, then restart the server".into(),
         );
     }
-    for (text, fix) in incorrect_settings(&mut session).await? {
-        fault(text, fix);
+    for (text, hint) in incorrect_settings(&mut session).await? {
+        report_fault(text, hint);
     }
     if global_variable(&mut session, "server_id").await?.as_deref() == Some("0") {
-        fault(
+        report_fault(
             "the server ID is not set".into(),
             "SET GLOBAL server_id = 1".into(),
         );
     }
     let account = MysqlAccount::load(&mut session).await?;
-    account.check_binlog_privileges(&mut fault);
+    account.check_binlog_privileges(&mut report_fault);
     let charsets = MysqlCharsets::load(&mut session).await?;
     let tables = catalog::list_tables(&mut session, &scope, &charsets).await?;
     for (text, target) in scope.unmatched(&tables) {
-        fault(text, account.grant_statement("SELECT", &target));
+        report_fault(text, account.grant_statement("SELECT", &target));
     }
     let takes_snapshot = config.snapshot == MysqlSnapshot::Initial;
     if takes_snapshot {
         account
-            .check_snapshot_privileges(&mut session, &tables, &mut fault)
+            .check_snapshot_privileges(&mut session, &tables, &mut report_fault)
             .await?;
     }
     for table in &tables {
@@ -116,17 +116,17 @@ async fn incorrect_settings(
     session: &mut MysqlSession,
 ) -> Result<Vec<(String, String)>, MysqlSessionError> {
     let mut problems = Vec::new();
-    for (name, required, why) in REQUIRED_SETTINGS {
+    for (name, required, consequence) in REQUIRED_SETTINGS {
         match global_variable(session, name).await? {
             Some(value) if value.eq_ignore_ascii_case(required) => {}
             // Versions without the setting already behave as required, except for column names.
             None if name != "binlog_row_metadata" => {}
             None => problems.push((
-                format!("{why}, and this server version does not support it"),
+                format!("{consequence}, and this server version does not support it"),
                 "upgrade to MySQL 8.0.1, MariaDB 10.5 or later".into(),
             )),
             Some(value) => problems.push((
-                format!("{why}: `{name}` is `{value}`"),
+                format!("{consequence}: `{name}` is `{value}`"),
                 format!("SET GLOBAL {name} = '{required}'"),
             )),
         }
@@ -138,7 +138,7 @@ async fn incorrect_settings(
 /// changes.
 pub(crate) async fn require_settings(session: &mut MysqlSession) -> Result<(), ConnectorError> {
     match incorrect_settings(session).await?.into_iter().next() {
-        Some((text, fix)) => Err(ConnectorError::new(ErrorKind::Auth, text).with_remedy(fix)),
+        Some((text, hint)) => Err(ConnectorError::new(ErrorKind::Auth, text).with_remedy(hint)),
         None => Ok(()),
     }
 }
@@ -160,8 +160,8 @@ async fn check_table(
             "`{name}` has no primary key: its messages have no key, and its snapshot restarts \
              after every interruption"
         );
-        let fix = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table.quoted_name());
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
+        let hint = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table.quoted_name());
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
     }
     if takes_snapshot && !table.engine.eq_ignore_ascii_case("InnoDB") && table.key.is_empty() {
         let text = format!(
@@ -262,7 +262,7 @@ fn dataset(table: &MysqlCatalogTable) -> Dataset {
 pub(crate) async fn sample(
     config: &MysqlCdcConfig,
     dataset: &Dataset,
-    messages: usize,
+    count: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
     let (mut session, _) = connect(config).await?;
     let charsets = MysqlCharsets::load(&mut session).await?;
@@ -276,20 +276,20 @@ pub(crate) async fn sample(
     );
     let scope = scope.unwrap_or_default();
     let tables = catalog::list_tables(&mut session, &scope, &charsets).await?;
-    let Some(found) = tables.into_iter().next() else {
+    let Some(definition) = tables.into_iter().next() else {
         return Ok(Vec::new());
     };
     let sql = format!(
-        "SELECT {} FROM {} LIMIT {messages}",
-        found.select_list(),
-        found.quoted_name()
+        "SELECT {} FROM {} LIMIT {count}",
+        definition.select_list(),
+        definition.quoted_name()
     );
-    let name = format!("sample:{}.{}", found.database, found.name);
-    let table = MysqlCapturedTable::new(&found.database, &found.name, found.columns);
-    let (mut changes, mut index) = (RowMessageBuilder::default(), 0);
+    let id_prefix = format!("sample:{}.{}", definition.database, definition.name);
+    let table = MysqlCapturedTable::new(&definition.database, &definition.name, definition.columns);
+    let (mut builder, mut index) = (RowMessageBuilder::default(), 0);
     for row in session.rows(&sql).await? {
-        let result = changes.push_text_row(&table, row.fields(), (&name, &mut index));
+        let result = builder.push_text_row(&table, row.fields(), (&id_prefix, &mut index));
         result.map_err(|error| ConnectorError::new(ErrorKind::Invalid, error.to_string()))?;
     }
-    Ok(changes.finish(&table, None).collect())
+    Ok(builder.finish(&table, None).collect())
 }

@@ -44,11 +44,11 @@ pub(crate) const READ_TIMEOUT: Duration = Duration::from_mins(2);
 /// Reads snapshot chunks over several connections and emits them in order.
 pub(crate) struct ChunkedSnapshot {
     config: MysqlCdcConfig,
-    tables: VecDeque<Arc<TableChunkReader>>,
+    readers: VecDeque<Arc<TableChunkReader>>,
     /// Key up to which chunks of the first table have been planned.
     planned_up_to: Vec<String>,
     connections: usize,
-    idle: Vec<MysqlSession>,
+    idle_sessions: Vec<MysqlSession>,
     reads: JoinSet<(
         MysqlSession,
         u64,
@@ -94,16 +94,17 @@ impl ChunkedSnapshot {
         let only = progress.only.as_ref();
         let only = only.map(|(database, table)| scope.only(database, table));
         let scope = only.as_ref().unwrap_or(scope);
-        let found = catalog::list_tables(&mut session, scope, charsets).await?;
-        let mut tables = VecDeque::new();
-        let (mut planned, mut unchunkable, mut keyless) = (Vec::new(), Vec::new(), Vec::new());
+        let definitions = catalog::list_tables(&mut session, scope, charsets).await?;
+        let mut readers = VecDeque::new();
+        let (mut planned_up_to, mut unchunkable, mut keyless) =
+            (Vec::new(), Vec::new(), Vec::new());
         // The table preceding the one in progress.
-        let mut before = None;
-        for table in found {
+        let mut previous_table = None;
+        for table in definitions {
             let name = (table.database.clone(), table.name.clone());
             let is_in_progress = match &progress.table {
                 Some(last) if name < *last => {
-                    before = Some(name);
+                    previous_table = Some(name);
                     continue;
                 }
                 Some(last) if name == *last && progress.after.is_empty() => continue,
@@ -111,13 +112,15 @@ impl ChunkedSnapshot {
             };
             // Whether the table was read in a single pass at the start of the snapshot.
             let was_read_whole = match &progress.whole {
-                Some(whole) => Some(scope.fingerprint_contains(whole, &name.0, &name.1)),
+                Some(keyless_fingerprint) => {
+                    Some(scope.fingerprint_contains(keyless_fingerprint, &name.0, &name.1))
+                }
                 None => only.is_some().then_some(false),
             };
-            let copied = match TableChunkReader::try_new(table) {
+            let reader = match TableChunkReader::try_new(table) {
                 // It has gained a key since then, and the binlog covers its changes.
                 Ok(_) if was_read_whole == Some(true) => continue,
-                Ok(copied) => copied,
+                Ok(reader) => reader,
                 Err(_) if is_in_progress || was_read_whole == Some(false) => {
                     unchunkable.push(name);
                     continue;
@@ -128,18 +131,18 @@ impl ChunkedSnapshot {
                 }
             };
             if is_in_progress {
-                if progress.by == copied.key_hash() {
-                    planned.clone_from(&progress.after);
+                if progress.by == reader.key_hash() {
+                    planned_up_to.clone_from(&progress.after);
                 } else {
                     tracing::info!(
-                        table = copied.definition.quoted_name(),
+                        table = reader.definition.quoted_name(),
                         "primary key changed; restarting the snapshot of this table"
                     );
                     progress.after.clear();
-                    progress.table = before.take();
+                    progress.table = previous_table.take();
                 }
             }
-            tables.push_back(Arc::new(copied));
+            readers.push_back(Arc::new(reader));
         }
         if progress.whole.is_none() && only.is_none() {
             // Earlier versions did not record the keyless tables. Record them now to detect tables
@@ -151,10 +154,10 @@ impl ChunkedSnapshot {
         }
         Ok(Self {
             config: config.clone(),
-            tables,
-            planned_up_to: planned,
+            readers,
+            planned_up_to,
             connections,
-            idle: Vec::new(),
+            idle_sessions: Vec::new(),
             reads: JoinSet::new(),
             in_flight: VecDeque::new(),
             progress,
@@ -166,7 +169,7 @@ impl ChunkedSnapshot {
 
     /// Returns whether a lowercased statement mentions a table that still has chunks to read.
     pub(crate) fn mentions_pending_table(&self, statement: &str) -> bool {
-        let mut tables = self.tables.iter();
+        let mut tables = self.readers.iter();
         tables.any(|table| contains_identifier(statement, &table.definition.name.to_lowercase()))
     }
 
@@ -181,15 +184,15 @@ impl ChunkedSnapshot {
 
     /// Returns the estimated number of remaining rows.
     pub(crate) fn rows_left(&self) -> u64 {
-        self.tables.iter().map(|table| table.definition.rows).sum()
+        self.readers.iter().map(|table| table.definition.rows).sum()
     }
 
     pub(crate) fn tables_left(&self) -> u64 {
-        self.tables.len() as u64
+        self.readers.len() as u64
     }
 
     pub(crate) fn is_done(&self) -> bool {
-        self.tables.is_empty() && self.in_flight.is_empty()
+        self.readers.is_empty() && self.in_flight.is_empty()
     }
 
     /// Returns whether any chunk is being read.
@@ -212,10 +215,10 @@ impl ChunkedSnapshot {
         }
         // Chunks waiting to be emitted also use memory.
         while self.reads.len() < self.connections && self.in_flight.len() < 2 * self.connections {
-            let Some(table) = self.tables.front().cloned() else {
+            let Some(table) = self.readers.front().cloned() else {
                 break;
             };
-            let mut session = match self.idle.pop() {
+            let mut session = match self.idle_sessions.pop() {
                 Some(session) => session,
                 None => connect(&self.config).await?,
             };
@@ -224,7 +227,7 @@ impl ChunkedSnapshot {
                 Ok(range) => range,
                 Err(error) if is_lock_conflict(&error) => {
                     self.planned_up_to = after;
-                    self.idle.push(session);
+                    self.idle_sessions.push(session);
                     self.paused_until = Instant::now() + LOCK_RETRY_DELAY;
                     return Ok(true);
                 }
@@ -232,19 +235,19 @@ impl ChunkedSnapshot {
                 Err(error) if error.code() == Some(UNKNOWN_COLUMN) => return Ok(false),
                 // The table was dropped, which the binlog will report.
                 Err(error) if is_missing_object(&error) => {
-                    self.tables.pop_front();
-                    self.idle.push(session);
+                    self.readers.pop_front();
+                    self.idle_sessions.push(session);
                     continue;
                 }
                 Err(error) => return Err(error.into()),
             };
             if range.up_to.is_empty() {
-                self.tables.pop_front();
+                self.readers.pop_front();
             } else {
                 self.planned_up_to.clone_from(&range.up_to);
             }
             let number = windows.begin(&table.table.database, &table.table.name);
-            let name = format!(
+            let id_prefix = format!(
                 "{}:{}.{}",
                 self.progress.began, table.definition.database, table.definition.name
             );
@@ -259,9 +262,13 @@ impl ChunkedSnapshot {
             self.reads.spawn(async move {
                 // The server lists a prepared transaction only some time after logging it. The
                 // sender outlives this task.
-                let have_ended = |now: &Vec<u32>| !uncommitted.iter().any(|id| now.contains(id));
+                let have_ended = |still_prepared: &Vec<u32>| {
+                    !uncommitted.iter().any(|id| still_prepared.contains(id))
+                };
                 prepared.wait_for(have_ended).await.ok();
-                let chunk = table.read_with_retry(&mut session, (&range, &name)).await;
+                let chunk = table
+                    .read_with_retry(&mut session, (&range, &id_prefix))
+                    .await;
                 (session, number, chunk)
             });
         }
@@ -288,7 +295,7 @@ impl ChunkedSnapshot {
                 if let Some(in_flight) = in_flight.find(|in_flight| in_flight.number == number) {
                     in_flight.chunk = Some(chunk);
                 }
-                self.idle.push(session);
+                self.idle_sessions.push(session);
                 Ok(true)
             }
             Err(ChunkReadError::Query(failure)) if is_missing_object(&failure) => Ok(false),
@@ -331,10 +338,10 @@ impl ChunkedSnapshot {
         if self.progress.by != table.key_hash() {
             table.key_hash().clone_into(&mut self.progress.by);
         }
-        let found = &table.definition;
-        if !matches!(&self.progress.table, Some((database, name)) if *database == found.database && *name == found.name)
+        let definition = &table.definition;
+        if !matches!(&self.progress.table, Some((database, name)) if *database == definition.database && *name == definition.name)
         {
-            self.progress.table = Some((found.database.clone(), found.name.clone()));
+            self.progress.table = Some((definition.database.clone(), definition.name.clone()));
         }
     }
 
@@ -351,15 +358,15 @@ impl ChunkedSnapshot {
 
 /// Opens a session for snapshot reads, resolving secrets again.
 pub(crate) async fn connect(config: &MysqlCdcConfig) -> Result<MysqlSession, ConnectorError> {
-    let address = config.address()?;
-    let mut session = MysqlSession::connect(&address).await?;
+    let options = config.connect_options()?;
+    let mut session = MysqlSession::connect(&options).await?;
     // I11: under SERIALIZABLE, which may be the server default, a plain read locks rows.
     session
         .run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
         .await?;
     // Never leave a transaction open by accident, tolerate backpressure from the consumer, and let
     // lock waits time out before the connection does.
-    let lock_timeout = (address.timeout.min(READ_TIMEOUT).as_secs() / 2).max(1);
+    let lock_timeout = (options.timeout.min(READ_TIMEOUT).as_secs() / 2).max(1);
     let settings = format!(
         "SET autocommit = 1, net_write_timeout = 86400, lock_wait_timeout = {lock_timeout}"
     );
@@ -378,12 +385,12 @@ mod tests {
 
     #[tokio::test]
     async fn failed_chunk_task_fails_snapshot() {
-        let mut copier = ChunkedSnapshot {
+        let mut snapshot = ChunkedSnapshot {
             config: MysqlCdcConfig::new(["t"]),
-            tables: VecDeque::new(),
+            readers: VecDeque::new(),
             planned_up_to: Vec::new(),
             connections: 1,
-            idle: Vec::new(),
+            idle_sessions: Vec::new(),
             reads: JoinSet::new(),
             in_flight: VecDeque::new(),
             progress: MysqlSnapshotProgress::default(),
@@ -391,10 +398,10 @@ mod tests {
             paused_until: Instant::now(),
             prepared: watch::Sender::default(),
         };
-        copier
+        snapshot
             .reads
             .spawn(async { panic!("simulated library panic") });
-        let error = copier.wait().await.unwrap_err();
+        let error = snapshot.wait().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Internal);
     }
 }

@@ -54,12 +54,12 @@ async fn application_session(server: &dyn TestServer) -> MysqlSession {
 }
 
 async fn connect(url: String) -> MysqlSession {
-    let parts = MysqlConnectParams {
+    let params = MysqlConnectParams {
         url: Some(url),
         ..MysqlConnectParams::default()
     };
-    let address = MysqlConnectOptions::from_params(parts, Duration::from_mins(1)).unwrap();
-    MysqlSession::connect(&address).await.unwrap()
+    let options = MysqlConnectOptions::from_params(params, Duration::from_mins(1)).unwrap();
+    MysqlSession::connect(&options).await.unwrap()
 }
 
 /// Reads a global status counter.

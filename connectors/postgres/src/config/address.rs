@@ -30,7 +30,7 @@ const CONNECT_TIMEOUT_MAX: Duration = Duration::from_mins(10);
 pub(crate) struct PgConnectSettings {
     pub(crate) servers: Vec<PgHost>,
     /// Whether the servers are tried in random order.
-    pub(crate) is_random: bool,
+    pub(crate) shuffle_servers: bool,
     /// Driver options such as user and database, without a host.
     pub(crate) options: tokio_postgres::Config,
     /// TLS modes to try on each server. The next one is tried only if the server rejects the
@@ -70,30 +70,30 @@ impl PgHost {
 
 impl PgConnectSettings {
     /// Resolves secrets and loads the configured certificates.
-    pub(crate) fn resolve(access: &PgConnectionFields<'_>) -> Result<Self, ConnectorError> {
+    pub(crate) fn resolve(fields: &PgConnectionFields<'_>) -> Result<Self, ConnectorError> {
         let config_error = |message: String| ConnectorError::new(ErrorKind::Auth, message);
-        let mut settings = access.settings()?;
+        let mut settings = fields.settings()?;
         // Separate fields take precedence over the connection string.
-        settings.tls.mode = access.sslmode.or(settings.tls.mode);
-        if let Some(ca_file) = access.ca_file() {
+        settings.tls.mode = fields.sslmode.or(settings.tls.mode);
+        if let Some(ca_file) = fields.ca_file() {
             settings.tls.ca_file = Some(ca_file.to_owned());
         }
-        if let Some(identity) = access
+        if let Some(identity) = fields
             .tls
             .and_then(connection::access::TlsSettings::identity)
         {
             settings.tls.certificate = Some(identity.certificate);
             settings.tls.key = Some(identity.key);
         }
-        if access.connect_timeout_ms != default_connect_timeout_ms() {
-            let limit = Duration::from_millis(access.connect_timeout_ms);
-            settings.connect_timeout = Some(limit);
+        if fields.connect_timeout_ms != default_connect_timeout_ms() {
+            let connect_timeout = Duration::from_millis(fields.connect_timeout_ms);
+            settings.connect_timeout = Some(connect_timeout);
         }
-        if access.application_name != default_application_name() {
-            settings.application_name = Some(access.application_name.to_owned());
+        if fields.application_name != default_application_name() {
+            settings.application_name = Some(fields.application_name.to_owned());
         }
         let servers = servers(&settings).map_err(config_error)?;
-        let timeout = Duration::from_millis(access.timeout_ms);
+        let timeout = Duration::from_millis(fields.timeout_ms);
         let mut options = driver_options(&settings, timeout);
         let (modes, tls) = tls_config(&settings.tls)?;
         if settings.tls.is_direct {
@@ -102,11 +102,13 @@ impl PgConnectSettings {
         let default_timeout = Duration::from_millis(default_connect_timeout_ms());
         Ok(Self {
             display_name: display_name(&servers, &options),
-            proxy: access.proxy.map(ProxySettings::open).transpose()?,
+            proxy: fields.proxy.map(ProxySettings::open).transpose()?,
             connect_timeout: settings
                 .connect_timeout
-                .map_or(default_timeout, |limit| limit.min(CONNECT_TIMEOUT_MAX)),
-            is_random: settings.is_random,
+                .map_or(default_timeout, |connect_timeout| {
+                    connect_timeout.min(CONNECT_TIMEOUT_MAX)
+                }),
+            shuffle_servers: settings.shuffle_servers,
             tls: MakeRustlsConnect::new(tls),
             servers,
             options,
@@ -148,8 +150,8 @@ pub fn connection_targets(text: &str) -> Option<connection::ConnectionTargets> {
 fn servers(settings: &ConninfoSettings) -> Result<Vec<PgHost>, String> {
     let (hosts, addresses, ports) = (&settings.hosts, &settings.addresses, &settings.ports);
     let count = hosts.len().max(addresses.len()).max(1);
-    let differs = |length: usize| length > 1 && length != count;
-    if differs(hosts.len()) || differs(addresses.len()) || differs(ports.len()) {
+    let is_mismatched = |length: usize| length > 1 && length != count;
+    if is_mismatched(hosts.len()) || is_mismatched(addresses.len()) || is_mismatched(ports.len()) {
         return Err(format!(
             "the connection settings list {} hosts, {} IP addresses and {} ports, which do not \
              match; specify either one port or one per host",
@@ -194,7 +196,7 @@ fn driver_options(settings: &ConninfoSettings, timeout: Duration) -> tokio_postg
     options.application_name(name.unwrap_or_else(default_application_name));
     // Detect a dead server on both idle and busy connections.
     let ConninfoKeepalive {
-        is_off,
+        is_disabled: is_off,
         idle,
         interval,
         count,

@@ -92,21 +92,21 @@ fn parse_url(text: &str) -> Result<ConninfoPairs, ConninfoParseError> {
 /// Splits the credentials from the servers. The separator is the first `@`, unless another follows
 /// before the path: a host name cannot contain `@`, but a password can.
 fn split_credentials(text: &str) -> (Option<&str>, &str) {
-    let Some(first) = text.find('@') else {
+    let Some(first_at) = text.find('@') else {
         return (None, text);
     };
-    let has_parameters_before = text[..first]
+    let has_parameters_before = text[..first_at]
         .split_once('?')
         .is_some_and(|(_, parameters)| parameters.contains('='));
     if has_parameters_before {
         return (None, text);
     }
-    let servers = &text[first + 1..];
-    let path = servers.find(['/', '?']).unwrap_or(servers.len());
-    let last = servers[..path]
+    let servers = &text[first_at + 1..];
+    let path_start = servers.find(['/', '?']).unwrap_or(servers.len());
+    let last_at = servers[..path_start]
         .rfind('@')
-        .map_or(first, |index| first + 1 + index);
-    (Some(&text[..last]), &text[last + 1..])
+        .map_or(first_at, |index| first_at + 1 + index);
+    (Some(&text[..last_at]), &text[last_at + 1..])
 }
 
 fn host_and_port(server: &str) -> Result<(&str, &str), ConninfoParseError> {

@@ -19,7 +19,7 @@ pub(crate) struct ConninfoSettings {
     pub(crate) addresses: Vec<Option<IpAddr>>,
     pub(crate) ports: Vec<Option<u16>>,
     /// Whether the servers are tried in random order.
-    pub(crate) is_random: bool,
+    pub(crate) shuffle_servers: bool,
     pub(crate) user: Option<String>,
     pub(crate) password: Option<String>,
     pub(crate) dbname: Option<String>,
@@ -36,7 +36,7 @@ pub(crate) struct ConninfoSettings {
 /// TCP keepalive settings, for detecting a dead server.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ConninfoKeepalive {
-    pub(crate) is_off: bool,
+    pub(crate) is_disabled: bool,
     pub(crate) idle: Option<Duration>,
     pub(crate) interval: Option<Duration>,
     pub(crate) count: Option<u32>,
@@ -137,7 +137,7 @@ static KEYWORDS: &[(&str, KeywordHandling)] = &[
     ("hostaddr", Apply(addresses)),
     (
         "keepalives",
-        Apply(|s, v| parse_flag(v).map(|is_on| s.keepalive.is_off = !is_on)),
+        Apply(|s, v| parse_flag(v).map(|is_on| s.keepalive.is_disabled = !is_on)),
     ),
     ("keepalives_count", Apply(keepalives_count)),
     (
@@ -431,7 +431,7 @@ fn channel_binding(settings: &mut ConninfoSettings, value: &str) -> Result<(), E
 }
 
 fn load_balance_hosts(settings: &mut ConninfoSettings, value: &str) -> Result<(), ExpectedValue> {
-    settings.is_random = match value {
+    settings.shuffle_servers = match value {
         "disable" => false,
         "random" => true,
         _ => return Err("`disable` or `random`"),

@@ -25,18 +25,18 @@ const TABLES_MAX: i64 = 1_000;
 /// Connects and inspects the table, if all messages go to a single one, without creating or writing
 /// anything.
 pub(crate) async fn probe(
-    address: &PgConnectSettings,
+    settings: &PgConnectSettings,
     options: &PostgresOptions,
-    rules: &SqlWriteSettings,
+    write_settings: &SqlWriteSettings,
 ) -> Result<(), ConnectorError> {
-    let (client, _connection) = connect(address, options.timeout_ms).await?;
-    let Some(name) = rules.route.fixed() else {
+    let (client, _connection) = connect(settings, options.timeout_ms).await?;
+    let Some(name) = write_settings.route.fixed() else {
         return Ok(());
     };
     let time_limit = Duration::from_millis(options.timeout_ms);
-    let found = timeout(time_limit, describe::describe(&client, &name)).await;
-    let found = found.map_err(|_| timed_out("inspecting the target table", time_limit))??;
-    if found.is_none() && !options.create_table {
+    let table = timeout(time_limit, describe::describe(&client, &name)).await;
+    let table = table.map_err(|_| timed_out("inspecting the target table", time_limit))??;
+    if table.is_none() && !options.create_table {
         let message = format!("the table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
             .with_remedy("create it, or set `create_table`"));
@@ -46,13 +46,13 @@ pub(crate) async fn probe(
 
 /// Returns the findings for the sink's configuration.
 pub(crate) async fn check(
-    address: &PgConnectSettings,
+    settings: &PgConnectSettings,
     options: &PostgresOptions,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let time_limit = Duration::from_millis(options.timeout_ms);
-    let connected = connect(address, options.timeout_ms).await?;
-    let found = timeout(time_limit, inspect(connected, options)).await;
-    found.map_err(|_| timed_out("inspecting the target", time_limit))?
+    let connected = connect(settings, options.timeout_ms).await?;
+    let result = timeout(time_limit, inspect(connected, options)).await;
+    result.map_err(|_| timed_out("inspecting the target", time_limit))?
 }
 
 async fn inspect(
@@ -121,9 +121,9 @@ async fn check_missing_table(
 ) -> Result<Option<PreflightFinding>, ConnectorError> {
     if !options.create_table {
         let text = format!("the table `{name}` does not exist");
-        let remedy = "create it, or set `create_table`";
+        let hint = "create it, or set `create_table`";
         return Ok(Some(
-            PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy),
+            PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint),
         ));
     }
     let schema = quoted(name.schema.as_deref().unwrap_or(schema));
@@ -137,9 +137,9 @@ async fn check_missing_table(
     }
     let text =
         format!("the table `{name}` does not exist, and the user is not allowed to create it");
-    let remedy = format!("GRANT USAGE, CREATE ON SCHEMA {schema} TO {user}");
+    let hint = format!("GRANT USAGE, CREATE ON SCHEMA {schema} TO {user}");
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy),
+        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint),
     ))
 }
 
@@ -162,9 +162,9 @@ async fn check_privileges(
         "the user lacks privileges on the table `{}`: {missing_privileges}",
         table.name
     );
-    let remedy = format!("GRANT {missing_privileges} ON {} TO {user}", table.sql);
+    let hint = format!("GRANT {missing_privileges} ON {} TO {user}", table.sql);
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy),
+        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint),
     ))
 }
 
@@ -177,8 +177,8 @@ fn check_columns(table: &SqlTargetTable, options: &PostgresOptions) -> Vec<Prefl
             "the table `{}` has no key, so rows can only be inserted; updates and deletes are rejected",
             table.name
         );
-        let remedy = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy));
+        let hint = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
     }
     let is_filled = |name: &str| {
         let columns = &options.columns;
@@ -190,26 +190,26 @@ fn check_columns(table: &SqlTargetTable, options: &PostgresOptions) -> Vec<Prefl
         let text = format!(
             "the column `{name}` is NOT NULL, has no default, and is not listed in `columns`"
         );
-        let remedy = format!(
+        let hint = format!(
             "ALTER TABLE {sql} ALTER COLUMN {} DROP NOT NULL",
             quoted(name)
         );
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint));
     }
     if options.missing == PostgresMissing::Null && !options.columns.is_empty() {
         let text = "a field that is missing from a message sets its column to NULL";
-        let remedy = "set `missing: default` to leave such columns unchanged";
-        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(remedy));
+        let hint = "set `missing: default` to leave such columns unchanged";
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(hint));
     }
     findings
 }
 
 /// Lists the existing tables.
 pub(crate) async fn discover(
-    address: &PgConnectSettings,
+    settings: &PgConnectSettings,
     options: &PostgresOptions,
 ) -> Result<Vec<Dataset>, ConnectorError> {
-    let (client, _connection) = connect(address, options.timeout_ms).await?;
+    let (client, _connection) = connect(settings, options.timeout_ms).await?;
     let rows = client
         .query(
             "SELECT n.nspname::text, c.relname::text, GREATEST(c.reltuples, 0)::int8, pg_table_size(c.oid) \

@@ -28,8 +28,8 @@ pub(crate) enum EvictionScope {
 }
 
 impl EvictionScope {
-    pub(crate) fn for_ownership(tenure: SinkOwnership) -> Self {
-        match tenure {
+    pub(crate) fn for_ownership(ownership: SinkOwnership) -> Self {
+        match ownership {
             SinkOwnership::Owner => Self::WholeSink,
             SinkOwnership::Drain => Self::OwnStream,
         }

@@ -22,8 +22,8 @@ use crate::error::connector_error;
 /// Adaptive state that persists across batches and reconnects.
 #[derive(Debug, Default)]
 pub(crate) struct PgLoadState {
-    pace: FastPathBackoff,
-    blame: FaultAttribution,
+    backoff: FastPathBackoff,
+    fault_attribution: FaultAttribution,
     size_limit: AdaptiveBatchLimit,
 }
 
@@ -69,20 +69,23 @@ impl PgSinkSession {
         batch: &Batch,
         state: &mut PgLoadState,
     ) -> Result<SinkWriteResult, ConnectorError> {
-        let mut strategy = self.initial_strategy(batch, &mut state.pace);
+        let mut strategy = self.initial_strategy(batch, &mut state.backoff);
         loop {
             let result = match strategy {
                 PgLoadStrategy::Direct => self.attempt_whole(batch, None).await,
                 PgLoadStrategy::Staged => self.attempt_whole(batch, self.staged.as_ref()).await,
-                PgLoadStrategy::Narrow => self.attempt_narrow(batch, &mut state.blame).await,
+                PgLoadStrategy::Narrow => {
+                    self.attempt_narrow(batch, &mut state.fault_attribution)
+                        .await
+                }
             };
             let rejection = match result {
                 Ok(written) => {
                     if strategy == PgLoadStrategy::Direct {
-                        state.pace.record_success();
+                        state.backoff.record_success();
                     }
                     if written == SinkWriteResult::All {
-                        state.blame.record_success();
+                        state.fault_attribution.record_success();
                     }
                     return Ok(written);
                 }
@@ -98,7 +101,7 @@ impl PgSinkSession {
                 (PgLoadStrategy::Direct, rejection)
                     if self.should_fall_back_to_staging(rejection.as_ref()) =>
                 {
-                    state.pace.record_failure();
+                    state.backoff.record_failure();
                     PgLoadStrategy::Staged
                 }
                 // Deadlock. Staged rows are written in key order, unlike direct ones, so there is
@@ -111,7 +114,7 @@ impl PgSinkSession {
                 // Rejected by a check that applies to the transaction as a whole.
                 (PgLoadStrategy::Narrow, Some(rejection)) => {
                     return Err(match rejection.ambiguous {
-                        Some(doubt) => doubt.to_error(),
+                        Some(ambiguous) => ambiguous.to_error(),
                         None => ConnectorError::new(ErrorKind::Rejected, rejection.reason),
                     });
                 }
@@ -129,7 +132,7 @@ impl PgSinkSession {
         self.target.mode != PostgresOperationMode::Insert
     }
 
-    fn initial_strategy(&self, batch: &Batch, pace: &mut FastPathBackoff) -> PgLoadStrategy {
+    fn initial_strategy(&self, batch: &Batch, backoff: &mut FastPathBackoff) -> PgLoadStrategy {
         let is_new = |record: &SinkRecord| {
             matches!(
                 record.message.operation,
@@ -138,7 +141,7 @@ impl PgSinkSession {
         };
         let direct = self.target.supports_copy
             && (!self.upserts() || batch.records.iter().all(is_new))
-            && pace.should_try();
+            && backoff.should_try();
         if direct {
             PgLoadStrategy::Direct
         } else {

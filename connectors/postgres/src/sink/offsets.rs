@@ -31,11 +31,11 @@ impl PgOffsetStatements {
         client: &Client,
         table: &str,
     ) -> Result<Self, tokio_postgres::Error> {
-        let row = "workflow = $1 AND sink = $2 AND stream = $3";
-        let lock = format!("SELECT epoch, sequence FROM {table} WHERE {row} FOR UPDATE");
+        let row_filter = "workflow = $1 AND sink = $2 AND stream = $3";
+        let lock = format!("SELECT epoch, sequence FROM {table} WHERE {row_filter} FOR UPDATE");
         let update = format!(
             "UPDATE {table} SET epoch = $4, sequence = GREATEST(sequence, $5), \
-             position = COALESCE($6, position), updated_at = now() WHERE {row}"
+             position = COALESCE($6, position), updated_at = now() WHERE {row_filter}"
         );
         Ok(Self {
             lock: client.prepare(&lock).await?,
@@ -211,27 +211,27 @@ pub(crate) async fn record_origins(
     client: &mut Client,
     table: &str,
     cx: &SinkContext,
-    new: &TableOriginSet,
+    origins: &TableOriginSet,
 ) -> Result<TableOriginSet, ConnectorError> {
-    let fence = "workflow = $1 AND sink = $2 AND stream = ''";
+    let fence_filter = "workflow = $1 AND sink = $2 AND stream = ''";
     let (workflow, sink) = (&*cx.workflow, &*cx.sink);
     let transaction = client.transaction().await.map_err(connector_error)?;
-    let select = format!("SELECT position FROM {table} WHERE {fence} FOR UPDATE");
+    let select = format!("SELECT position FROM {table} WHERE {fence_filter} FOR UPDATE");
     let row = transaction.query_opt(&select, &[&workflow, &sink]).await;
     let stored_origins = row
         .and_then(|row| row.map(|row| row.try_get(0)).transpose())
         .map_err(connector_error)?;
     let stored_origins: Option<Vec<u8>> = stored_origins.flatten();
-    let mut all = TableOriginSet::from_bytes(&stored_origins.unwrap_or_default())?;
-    if all.merge(new) {
-        let update = format!("UPDATE {table} SET position = $3 WHERE {fence}");
+    let mut merged = TableOriginSet::from_bytes(&stored_origins.unwrap_or_default())?;
+    if merged.merge(origins) {
+        let update = format!("UPDATE {table} SET position = $3 WHERE {fence_filter}");
         transaction
-            .execute(&update, &[&workflow, &sink, &all.to_bytes()])
+            .execute(&update, &[&workflow, &sink, &merged.to_bytes()])
             .await
             .map_err(connector_error)?;
     }
     transaction.commit().await.map_err(connector_error)?;
-    Ok(all)
+    Ok(merged)
 }
 
 /// Parses an offset row. Returns `None` if its stream has not committed anything yet.

@@ -211,18 +211,18 @@ impl PostgresOptions {
 
     /// Returns the rules for the shared SQL sink, used when messages select their tables or fill
     /// columns by name. Returns `None` for a single table with fixed columns.
-    pub(crate) fn rules(&self) -> Option<SqlWriteSettings> {
+    pub(crate) fn write_settings(&self) -> Option<SqlWriteSettings> {
         let route = TableNameTemplate::parse(&self.table).ok()?;
         let is_single_table =
             route.is_fixed() && self.mapping != Some(SqlMapping::Auto) && self.history.is_none();
         if is_single_table || !self.columns.is_empty() {
             return None;
         }
-        Some(self.rules_for(route))
+        Some(self.write_settings_for(route))
     }
 
-    pub(crate) fn rules_for(&self, route: TableNameTemplate) -> SqlWriteSettings {
-        let data = match self.data_type {
+    pub(crate) fn write_settings_for(&self, route: TableNameTemplate) -> SqlWriteSettings {
+        let data_kind = match self.data_type {
             PostgresDataType::Jsonb | PostgresDataType::Json => ColumnKind::Json,
             PostgresDataType::Text => ColumnKind::Text,
             PostgresDataType::Bytea => ColumnKind::Bytes,
@@ -231,7 +231,10 @@ impl PostgresOptions {
             route,
             mapping: self.mapping.unwrap_or(SqlMapping::Auto),
             format: self.format,
-            document_columns: SqlWriteSettings::document_table_columns(data, self.data_type.name()),
+            document_columns: SqlWriteSettings::document_table_columns(
+                data_kind,
+                self.data_type.name(),
+            ),
             create_table: self.create_table,
             new_column: self.on_new_column,
             on_delete: self.on_delete,
@@ -286,7 +289,7 @@ impl ConnectorConfig for PostgresOptions {
             );
         }
         let supports_on_delete =
-            TableNameTemplate::parse(&self.table).is_err() || self.rules().is_some();
+            TableNameTemplate::parse(&self.table).is_err() || self.write_settings().is_some();
         if self.on_delete != SqlDelete::Delete && !supports_on_delete {
             let message = "only applies when fields are mapped to columns by name, so this configuration \
              would still delete rows; set `mapping: auto`, or remove it";

@@ -15,7 +15,7 @@ impl SqlTextSelect for PgStoreConnection {
     async fn select(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
         let result = self.client.simple_query(sql).await;
         let rows = result.map_err(connector_error)?.into_iter();
-        let text = |message| match message {
+        let to_text_row = |message| match message {
             SimpleQueryMessage::Row(row) => {
                 let fields = 0..row.len();
                 Some(
@@ -26,7 +26,7 @@ impl SqlTextSelect for PgStoreConnection {
             }
             _ => None,
         };
-        Ok(rows.filter_map(text).collect())
+        Ok(rows.filter_map(to_text_row).collect())
     }
 
     fn quote_text(&self, text: &str) -> String {

@@ -45,17 +45,17 @@ impl EncodedCopyRows {
         records: &[&SinkRecord],
         staged: bool,
     ) -> (Self, Option<String>) {
-        let bytes: usize = records
+        let capacity: usize = records
             .iter()
             .map(|record| record.message.payload.size() + 64)
             .sum();
-        let mut text = Vec::with_capacity(bytes);
+        let mut text = Vec::with_capacity(capacity);
         let mut ends = Vec::with_capacity(records.len());
         let (mut has_delete, mut missing) = (false, MissingFields::Nothing);
         let mut rejection = None;
         // One digit per column, indicating whether the message has its field.
         let mut present = Vec::with_capacity(target.columns.len());
-        for (number, record) in records.iter().enumerate() {
+        for (index, record) in records.iter().enumerate() {
             let is_delete = record.message.operation == Operation::Delete;
             present.clear();
             let encoded = encode_row(target, &record.message, is_delete, &mut text, &mut present);
@@ -69,7 +69,7 @@ impl EncodedCopyRows {
             };
             if staged {
                 text.push(b'\t');
-                text.extend_from_slice(number.to_string().as_bytes());
+                text.extend_from_slice(index.to_string().as_bytes());
                 text.extend_from_slice(if is_delete { b"\tt" } else { b"\tf" });
                 if target.keeps_missing {
                     text.push(b'\t');
@@ -360,10 +360,10 @@ fn find_escape(value: &[u8]) -> Option<usize> {
     let needs_escape = |block: &[u8]| {
         block
             .iter()
-            .fold(false, |has, byte| has | is_escaped(*byte))
+            .fold(false, |any, byte| any | is_escaped(*byte))
     };
-    let before = value.chunks(BLOCK).take_while(|block| !needs_escape(block));
-    let start = BLOCK * before.count();
+    let clean_blocks = value.chunks(BLOCK).take_while(|block| !needs_escape(block));
+    let start = BLOCK * clean_blocks.count();
     let offset = value
         .get(start..)?
         .iter()

@@ -65,11 +65,11 @@ impl StagingStatements {
 impl PgSinkSession {
     /// Connects, creates any missing tables, and prepares the statements.
     pub(crate) async fn open(
-        address: &PgConnectSettings,
+        settings: &PgConnectSettings,
         config: &PostgresOptions,
         cx: &SinkContext,
     ) -> Result<Self, ConnectorError> {
-        let (mut client, connection) = connect(address, config.timeout_ms).await?;
+        let (mut client, connection) = connect(settings, config.timeout_ms).await?;
         let time_limit = Duration::from_millis(config.timeout_ms);
         let prepared = timeout(time_limit, async {
             let target = PgTargetTable::ensure(&mut client, config).await?;
@@ -79,7 +79,7 @@ impl PgSinkSession {
         .map_err(|_| timed_out("inspecting the target tables", time_limit))??;
         if prepared.is_fsync_off {
             tracing::warn!(
-                database = %address.display_name,
+                database = %settings.display_name,
                 "PostgreSQL runs with `fsync = off`, so a host crash can lose committed writes"
             );
         }
@@ -97,15 +97,15 @@ impl PgSinkSession {
 
     /// Connects and inspects the table, without creating or writing anything.
     pub(crate) async fn probe(
-        address: &PgConnectSettings,
+        settings: &PgConnectSettings,
         config: &PostgresOptions,
     ) -> Result<(), ConnectorError> {
-        let (client, _connection) = connect(address, config.timeout_ms).await?;
+        let (client, _connection) = connect(settings, config.timeout_ms).await?;
         let time_limit = Duration::from_millis(config.timeout_ms);
-        let found = timeout(time_limit, PgTargetTable::find(&client, config))
+        let table = timeout(time_limit, PgTargetTable::find(&client, config))
             .await
             .map_err(|_| timed_out("inspecting the target tables", time_limit))??;
-        if found.is_none() && !config.create_table {
+        if table.is_none() && !config.create_table {
             let similar_name = PgTargetTable::find_case_variant(&client, config).await?;
             return Err(missing_table_error(config, similar_name));
         }
@@ -243,13 +243,13 @@ impl StagingStatements {
             PostgresOperationMode::Auto => Some(client.prepare(&target.delete_sql()).await?),
             PostgresOperationMode::Insert | PostgresOperationMode::Upsert => None,
         };
-        let folds = target.keeps_missing && target.mode != PostgresOperationMode::Insert;
+        let needs_fold = target.keeps_missing && target.mode != PostgresOperationMode::Insert;
         Ok(Self {
             copy: client.prepare(&target.copy_staging_sql()).await?,
             clear: client.prepare("DELETE FROM pg_temp.hermod_staging").await?,
             delete,
             merge: client.prepare(&merge).await?,
-            fold: if folds {
+            fold: if needs_fold {
                 Some(client.prepare(&target.fold_sql()).await?)
             } else {
                 None

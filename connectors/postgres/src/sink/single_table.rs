@@ -15,7 +15,7 @@ use crate::{config::address::PgConnectSettings, error::timed_out};
 /// determine whether the transaction committed.
 pub(crate) struct PgSingleTableSink {
     options: PostgresOptions,
-    address: PgConnectSettings,
+    settings: PgConnectSettings,
     cx: SinkContext,
     /// `None` after a failure; the next write reconnects.
     session: Option<PgSinkSession>,
@@ -28,14 +28,14 @@ impl PgSingleTableSink {
         options: PostgresOptions,
         cx: SinkContext,
     ) -> Result<Self, ConnectorError> {
-        let address = PgConnectSettings::resolve(&options.connection_fields())?;
-        let mut session = PgSinkSession::open(&address, &options, &cx).await?;
+        let settings = PgConnectSettings::resolve(&options.connection_fields())?;
+        let mut session = PgSinkSession::open(&settings, &options, &cx).await?;
         let committed = session
             .claim_offsets(&cx, Duration::from_millis(options.timeout_ms))
             .await?;
         Ok(Self {
             options,
-            address,
+            settings,
             cx,
             session: Some(session),
             load_state: PgLoadState::default(),
@@ -48,7 +48,7 @@ impl PgSingleTableSink {
     }
 
     async fn reconnect(&self) -> Result<PgSinkSession, ConnectorError> {
-        let session = PgSinkSession::open(&self.address, &self.options, &self.cx).await?;
+        let session = PgSinkSession::open(&self.settings, &self.options, &self.cx).await?;
         session
             .evict_stale_session(&self.cx, self.write_timeout())
             .await?;
@@ -62,11 +62,11 @@ impl PgSingleTableSink {
             Some(session) => session,
             None => self.reconnect().await?,
         };
-        let limit = self.write_timeout();
-        let written = timeout(limit, session.load(batch, &mut self.load_state)).await;
+        let time_limit = self.write_timeout();
+        let written = timeout(time_limit, session.load(batch, &mut self.load_state)).await;
         let Ok(written) = written else {
             self.load_state.record_timeout(batch);
-            return Err(timed_out("writing a batch", limit));
+            return Err(timed_out("writing a batch", time_limit));
         };
         let written = written?;
         self.session = Some(session);

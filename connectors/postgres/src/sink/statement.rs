@@ -159,15 +159,15 @@ impl PgTargetTable {
                 return format!("{name} AS v{index}, bool_and({}) AS h{index}", is_present_sql(index));
             }
             // Aggregate arrays as text, because `array_agg` would build a multidimensional array.
-            let (to, from) = if column.element.is_some() {
+            let (to_text, from_text) = if column.element.is_some() {
                 ("::text", format!("::{}", column.type_name))
             } else {
                 ("", String::new())
             };
-            let has = is_present_sql(index);
+            let is_present = is_present_sql(index);
             format!(
-                "(array_agg({name}{to} ORDER BY {NUMBER} DESC) FILTER (WHERE {has}))[1]{from} AS v{index}, \
-                 bool_or({has}) AS h{index}"
+                "(array_agg({name}{to_text} ORDER BY {NUMBER} DESC) FILTER (WHERE {is_present}))[1]{from_text} AS v{index}, \
+                 bool_or({is_present}) AS h{index}"
             )
         });
         let join_condition = self.join_columns(

@@ -51,7 +51,7 @@ const STATEMENTS_MAX: usize = 2_000;
 
 /// Connection settings and the location of the offset table.
 pub(crate) struct PgSinkBackend {
-    pub(crate) address: PgConnectSettings,
+    pub(crate) settings: PgConnectSettings,
     pub(crate) timeout: Duration,
     /// Schema of the offset table. Defaults to the first schema in the search path.
     pub(crate) schema: Option<String>,
@@ -64,12 +64,12 @@ pub(crate) struct PgSinkBackend {
 impl PgSinkBackend {
     pub(crate) fn from_options(
         options: &PostgresOptions,
-        rules: &SqlWriteSettings,
+        write_settings: &SqlWriteSettings,
     ) -> Result<Self, ConnectorError> {
         Ok(Self {
-            address: PgConnectSettings::resolve(&options.connection_fields())?,
+            settings: PgConnectSettings::resolve(&options.connection_fields())?,
             timeout: Duration::from_millis(options.timeout_ms),
-            schema: rules.route.schema().map(str::to_owned),
+            schema: write_settings.route.schema().map(str::to_owned),
             creates_tables: options.create_table,
             is_yugabyte: false,
         })
@@ -94,8 +94,8 @@ impl SqlSinkDatabase for PgSinkBackend {
     type Store = PgStoreConnection;
 
     async fn connect(&self) -> Result<PgStoreConnection, ConnectorError> {
-        let limit_ms = self.timeout.as_millis() as u64;
-        let (client, connection) = connect(&self.address, limit_ms).await?;
+        let timeout_ms = self.timeout.as_millis() as u64;
+        let (client, connection) = connect(&self.settings, timeout_ms).await?;
         // Replan every time, so that rows are looked up by key even if the table was empty when the
         // statement was prepared.
         let setting = "SET plan_cache_mode = force_custom_plan";
@@ -130,7 +130,7 @@ async fn ensure_offset_table(
     client: &Client,
     schema: &str,
     offset_table: &str,
-    server: &PgSinkBackend,
+    backend: &PgSinkBackend,
 ) -> Result<(), ConnectorError> {
     let query = "SELECT to_regclass($1) IS NOT NULL, to_regnamespace($2) IS NOT NULL";
     let row = client
@@ -145,16 +145,16 @@ async fn ensure_offset_table(
         let schema = format!("CREATE SCHEMA IF NOT EXISTS {}", quoted(schema));
         statements.insert(0, schema);
     }
-    if !server.creates_tables {
+    if !backend.creates_tables {
         let message = format!("the table {offset_table} does not exist");
-        let remedy = format!("set `create_table`, or run: {}", statements.join("; "));
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(remedy));
+        let hint = format!("set `create_table`, or run: {}", statements.join("; "));
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
     }
     let name = SqlTableName {
         schema: Some(schema.to_owned()),
         table: "hermod_tokens".to_owned(),
     };
-    run_ddl(client, &name, &statements, server.is_yugabyte).await
+    run_ddl(client, &name, &statements, backend.is_yugabyte).await
 }
 
 impl PgStoreConnection {
@@ -299,9 +299,9 @@ impl SqlSinkConnection for PgStoreConnection {
     async fn record_origins(
         &mut self,
         cx: &SinkContext,
-        new: &TableOriginSet,
+        origins: &TableOriginSet,
     ) -> Result<TableOriginSet, ConnectorError> {
-        offsets::record_origins(&mut self.client, &self.offset_table, cx, new).await
+        offsets::record_origins(&mut self.client, &self.offset_table, cx, origins).await
     }
 
     async fn begin(

@@ -91,27 +91,29 @@ impl SinkConnector for PostgresTable {
     type Config = PostgresOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let Some(rules) = options.rules() else {
+        let Some(write_settings) = options.write_settings() else {
             let table = PgSingleTableSink::open(options, cx).await?;
             return Ok(Self(PgSinkMode::SingleTable(Box::new(table))));
         };
-        let limit = Duration::from_millis(options.timeout_ms);
-        let server = PgSinkBackend::from_options(&options, &rules)?;
-        let tables = SqlTableSink::open(server, rules, cx, limit).await?;
+        let timeout = Duration::from_millis(options.timeout_ms);
+        let backend = PgSinkBackend::from_options(&options, &write_settings)?;
+        let tables = SqlTableSink::open(backend, write_settings, cx, timeout).await?;
         Ok(Self(PgSinkMode::Routed(Box::new(tables))))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let address = PgConnectSettings::resolve(&options.connection_fields())?;
-        match options.rules() {
-            None => PgSinkSession::probe(&address, options).await,
-            Some(rules) => check::probe(&address, options, &rules).await,
+        let settings = PgConnectSettings::resolve(&options.connection_fields())?;
+        match options.write_settings() {
+            None => PgSinkSession::probe(&settings, options).await,
+            Some(write_settings) => check::probe(&settings, options, &write_settings).await,
         }
     }
 
     fn terms(options: &Self::Config) -> SinkCapabilities {
-        let rules = options.rules();
-        rules.map_or_else(SinkCapabilities::new, |rules| rules.terms())
+        let write_settings = options.write_settings();
+        write_settings.map_or_else(SinkCapabilities::new, |write_settings| {
+            write_settings.terms()
+        })
     }
 
     async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
@@ -125,16 +127,19 @@ impl SinkConnector for PostgresTable {
     async fn read_back(
         options: &Self::Config,
     ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
-        let (mut rules, limit) = (
-            options.table_rules()?,
+        let (mut write_settings, timeout) = (
+            options.table_write_settings()?,
             Duration::from_millis(options.timeout_ms),
         );
         if options.mapping.is_none() && options.columns.is_empty() {
-            rules.mapping = SqlMapping::default_for(&rules.route);
+            write_settings.mapping = SqlMapping::default_for(&write_settings.route);
         }
-        let documents =
-            DocumentTableReader::new(PgSinkBackend::from_options(options, &rules)?, &rules, limit)?;
-        Ok(Some(Box::new(documents)))
+        let reader = DocumentTableReader::new(
+            PgSinkBackend::from_options(options, &write_settings)?,
+            &write_settings,
+            timeout,
+        )?;
+        Ok(Some(Box::new(reader)))
     }
 
     async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {

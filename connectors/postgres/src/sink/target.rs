@@ -142,8 +142,8 @@ impl PgTargetTable {
         client: &mut Client,
         config: &PostgresOptions,
     ) -> Result<Self, ConnectorError> {
-        let mut found = Self::find(client, config).await?;
-        if found.is_none() {
+        let mut existing = Self::find(client, config).await?;
+        if existing.is_none() {
             let name = parse_table_name(config)?;
             if let Some(twin) = Self::find_case_variant(client, config).await? {
                 if !config.create_table {
@@ -158,9 +158,9 @@ impl PgTargetTable {
                 &create_table_sql(config, &name),
             )
             .await?;
-            found = Self::find(client, config).await?;
+            existing = Self::find(client, config).await?;
         }
-        let target = found.ok_or_else(|| {
+        let target = existing.ok_or_else(|| {
             let message = format!(
                 "the table `{}` was dropped right after it was created",
                 config.table
@@ -179,14 +179,14 @@ impl PgTargetTable {
                  numeric; map this table's columns with `columns`"
             );
         }
-        let found = client
+        let existing = client
             .query_one(
                 "SELECT to_regclass($1) IS NOT NULL",
                 &[&target.offset_table],
             )
             .await
             .map_err(connector_error)?;
-        if !found.try_get::<_, bool>(0).map_err(connector_error)? {
+        if !existing.try_get::<_, bool>(0).map_err(connector_error)? {
             let sql = offsets::create_sql(&target.offset_table);
             create(client, config, &target.offset_table, &sql).await?;
         }
@@ -228,8 +228,8 @@ impl PgTargetTable {
             .map_err(connector_error)?;
         for column in &mut self.columns {
             let (table, name) = (&self.table, &column.name);
-            let found = rows.iter().find(|row| row.get::<_, &str>(0) == name);
-            let Some(row) = found else {
+            let matching = rows.iter().find(|row| row.get::<_, &str>(0) == name);
+            let Some(row) = matching else {
                 let mut names = rows.iter().map(|row| row.get::<_, &str>(0));
                 let similar_name =
                     names.find(|existing| existing.to_lowercase() == name.to_lowercase());
@@ -341,8 +341,10 @@ pub(crate) fn columns(config: &PostgresOptions) -> Vec<PgTargetColumn> {
 
 fn create_table_sql(config: &PostgresOptions, name: &PgTableName) -> String {
     if config.columns.is_empty() {
-        let data = config.data_type.name();
-        return format!("CREATE TABLE IF NOT EXISTS {name} (id text PRIMARY KEY, data {data})");
+        let data_type = config.data_type.name();
+        return format!(
+            "CREATE TABLE IF NOT EXISTS {name} (id text PRIMARY KEY, data {data_type})"
+        );
     }
     let mut parts: Vec<_> = config
         .columns

@@ -232,30 +232,35 @@ impl SinkConnector for YugabyteTables {
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let options = options.to_postgres();
-        let limit = Duration::from_millis(options.timeout_ms);
-        let rules = options.table_rules()?;
-        let mut server = PgSinkBackend::from_options(&options, &rules)?;
-        server.is_yugabyte = true;
-        Ok(Self(SqlTableSink::open(server, rules, cx, limit).await?))
+        let timeout = Duration::from_millis(options.timeout_ms);
+        let write_settings = options.table_write_settings()?;
+        let mut backend = PgSinkBackend::from_options(&options, &write_settings)?;
+        backend.is_yugabyte = true;
+        Ok(Self(
+            SqlTableSink::open(backend, write_settings, cx, timeout).await?,
+        ))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
         let options = options.to_postgres();
-        let address = PgConnectSettings::resolve(&options.connection_fields())?;
-        check::probe(&address, &options, &options.table_rules()?).await
+        let settings = PgConnectSettings::resolve(&options.connection_fields())?;
+        check::probe(&settings, &options, &options.table_write_settings()?).await
     }
 
     fn terms(options: &Self::Config) -> SinkCapabilities {
-        let rules = options.to_postgres().table_rules();
-        rules.map_or_else(|_| SinkCapabilities::new(), |rules| rules.terms())
+        let write_settings = options.to_postgres().table_write_settings();
+        write_settings.map_or_else(
+            |_| SinkCapabilities::new(),
+            |write_settings| write_settings.terms(),
+        )
     }
 }
 
 impl PostgresOptions {
-    /// Returns the table rules, even if all messages go to a single table as documents.
-    pub(crate) fn table_rules(&self) -> Result<SqlWriteSettings, ConnectorError> {
+    /// Returns the write settings, even if all messages go to a single table as documents.
+    pub(crate) fn table_write_settings(&self) -> Result<SqlWriteSettings, ConnectorError> {
         let route = TableNameTemplate::parse(&self.table)
             .map_err(|message| ConnectorError::new(hermod_sdk::ErrorKind::Internal, message))?;
-        Ok(self.rules_for(route))
+        Ok(self.write_settings_for(route))
     }
 }

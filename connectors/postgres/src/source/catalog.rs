@@ -158,7 +158,7 @@ impl PgCatalog {
                  WHERE a.attrelid = {id} AND a.attnum > 0 AND (a.attgenerated = '' OR {has_generated}) ORDER BY a.attnum"
             ))
             .await?;
-        let fact = |row: PgTextRow| {
+        let parse_column = |row: PgTextRow| {
             let [name, number, is_required, is_key, is_deferrable] = row.try_into().ok()?;
             Some(PgCatalogColumn {
                 name: name?,
@@ -168,7 +168,7 @@ impl PgCatalog {
                 is_deferrable: is_deferrable? == "t",
             })
         };
-        Ok(rows.into_iter().filter_map(fact).collect())
+        Ok(rows.into_iter().filter_map(parse_column).collect())
     }
 
     /// Loads the columns' types, including their base and element types, and returns the SQL type
@@ -282,7 +282,7 @@ fn parse_type_info(row: PgTextRow) -> Option<(u32, PgTypeInfo)> {
         base: base.map(|id| (id, modifier)),
         element: element.and_then(|id| id.parse().ok()),
         delimiter: *delimiter?.as_bytes().first()?,
-        is_text: is_text? == "t",
+        is_citext: is_text? == "t",
     };
     Some((id?.parse().ok()?, info))
 }

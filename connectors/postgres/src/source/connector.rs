@@ -105,8 +105,10 @@ impl UnconfirmedTables {
     /// Returns whether a stored position accounts for the tables. An older position may have the
     /// same offset.
     fn is_confirmed_by(&self, cdc_position: &PostgresCdcPosition) -> bool {
-        let from = self.included_from;
-        from.is_some_and(|from| cdc_position.offset() > from || self.is_included_in(cdc_position))
+        let included_from = self.included_from;
+        included_from.is_some_and(|included_from| {
+            cdc_position.offset() > included_from || self.is_included_in(cdc_position)
+        })
     }
 }
 
@@ -130,11 +132,12 @@ impl PostgresCdcSource {
             None => None,
         };
         let mut replication = config.replication_task(cx)?;
-        let is_requested = cdc_position
+        let is_resync_requested = cdc_position
             .as_ref()
             .is_some_and(|cdc_position| cdc_position.anew);
-        let may_resync = is_requested || replication.snapshot == PostgresSnapshot::WhenNeeded;
-        let result = if is_requested {
+        let may_resync =
+            is_resync_requested || replication.snapshot == PostgresSnapshot::WhenNeeded;
+        let result = if is_resync_requested {
             Err(gap("a new snapshot was requested"))
         } else {
             Self::start(
@@ -166,7 +169,7 @@ impl PostgresCdcSource {
             publication: &replication.publication,
             slot: &replication.slot,
             tables,
-            since: cdc_position.as_ref().map(|cdc_position| cdc_position.lsn),
+            resume_lsn: cdc_position.as_ref().map(|cdc_position| cdc_position.lsn),
         };
         let state = publication::ensure(&mut catalog, &spec).await?;
         if let Some(warning) = &state.warning {
@@ -191,7 +194,7 @@ impl PostgresCdcSource {
         let base = Arc::new(acquired.position.clone());
         let output = PgCdcOutput::new(sender, acquired.position.clone(), generation);
         let (retained_tx, retained) = watch::channel(RetainedWal::default());
-        let watch = SlotMonitor {
+        let slot_monitor = SlotMonitor {
             catalog,
             slot: replication.slot.clone(),
             has_heartbeat: replication.has_heartbeat,
@@ -222,9 +225,9 @@ impl PostgresCdcSource {
         // Queue the backfills first, so that the task emits a position that includes them before
         // anything else.
         source.queue_backfills(&state.backfills)?;
-        let run = replication.run(acquired, output, progress, requests);
-        source.tasks.spawn(run);
-        source.monitors.spawn(watch.run());
+        let replication_task = replication.run(acquired, output, progress, requests);
+        source.tasks.spawn(replication_task);
+        source.monitors.spawn(slot_monitor.run());
         Ok(source)
     }
 
@@ -261,7 +264,7 @@ impl PostgresCdcSource {
     ) -> Result<PgCdcReadResult, ConnectorError> {
         if self.ready.is_empty() {
             let mut guard = self.guard.subscribe();
-            let must_reopen = async { guard.wait_for(|it| it.must_reopen).await.is_ok() };
+            let must_reopen = async { guard.wait_for(|status| status.must_reopen).await.is_ok() };
             let batch = tokio::select! {
                 biased;
                 true = must_reopen => return Err(tables_changed()),
@@ -286,10 +289,10 @@ impl PostgresCdcSource {
             } else if !self.deferred_snapshots.is_empty() {
                 self.base = Arc::new(self.base.with_pending(&self.deferred_snapshots));
             }
-            if batch.steps.is_empty() {
+            if batch.messages.is_empty() {
                 return Ok(PgCdcReadResult::Idle(self.base.with_offset(batch.end)));
             }
-            self.ready = batch.steps;
+            self.ready = batch.messages;
         }
         let (mut messages, offsets) = self.ready.take(limit);
         if self.position_per_message || !self.deferred_snapshots.is_empty() {
@@ -340,8 +343,9 @@ impl PostgresCdcSource {
             pending::add(&mut self.deferred_snapshots, &tables);
             self.base = Arc::new(cdc_position);
         }
-        let ended = |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
-        self.commands.send(tables).map_err(ended)
+        let task_stopped =
+            |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
+        self.commands.send(tables).map_err(task_stopped)
     }
 
     pub(crate) async fn shut_down(&mut self) {
@@ -372,8 +376,8 @@ impl Source for PostgresCdcSource {
         Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.position_per_message = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.position_per_message = enabled;
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
@@ -410,19 +414,19 @@ impl Source for PostgresCdcSource {
         report
             .gauges
             .push(SourceGauge::new("retained_bytes", retained.bytes as f64));
-        if let Some(left) = retained.remaining_bytes {
+        if let Some(remaining_bytes) = retained.remaining_bytes {
             report
                 .gauges
-                .push(SourceGauge::new("left_bytes", left as f64));
+                .push(SourceGauge::new("left_bytes", remaining_bytes as f64));
         }
         let (guard_status, snapshot_error) = (self.guard.borrow(), self.snapshot_error.borrow());
         let slot_warning = self.progress.slot_warning.borrow();
-        let own = slot_warning
+        let source_warnings = slot_warning
             .iter()
             .chain(&self.warning)
             .chain(&*snapshot_error)
             .map(String::as_str);
-        let warnings: Vec<_> = own.chain(guard_status.warnings()).collect();
+        let warnings: Vec<_> = source_warnings.chain(guard_status.warnings()).collect();
         report.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
         report
     }
@@ -436,11 +440,15 @@ impl Source for PostgresCdcSource {
             return Err(ConnectorError::new(ErrorKind::Invalid, message));
         };
         let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
-        let all = tables::resolve_for_resnapshot(&mut catalog, &self.publication, &tables).await?;
+        let table_ids =
+            tables::resolve_for_resnapshot(&mut catalog, &self.publication, &tables).await?;
         // Truncate first, so that rows deleted at the source do not remain in the target.
-        self.request_snapshot(all.iter().map(|table| (*table, true)).collect())?;
-        self.guard
-            .send_modify(|status| status.diverged.retain(|table, _| !all.contains(table)));
+        self.request_snapshot(table_ids.iter().map(|table| (*table, true)).collect())?;
+        self.guard.send_modify(|status| {
+            status
+                .diverged
+                .retain(|table, _| !table_ids.contains(table));
+        });
         Ok(())
     }
 }
@@ -473,8 +481,8 @@ fn default_object_name(cx: &SourceContext) -> String {
     // Append a hash, so that names that differ only in replaced or truncated characters do not
     // collide.
     let hash = <sha2::Sha256 as sha2::Digest>::digest(full_name.as_bytes());
-    let tail = u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
-    format!("{}_{tail:08x}", &name[..name.len().min(BYTES_MAX - 9)])
+    let suffix = u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
+    format!("{}_{suffix:08x}", &name[..name.len().min(BYTES_MAX - 9)])
 }
 
 impl PostgresCdcConfig {
@@ -524,14 +532,14 @@ impl SourceConnector for PostgresCdcSource {
     ) -> Result<Self, ConnectorError> {
         match Self::open_at(&config, position, &cx).await {
             Err(error) => Err(setup::with_remedies(&config, error).await),
-            opened => opened,
+            result => result,
         }
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
         let result = async {
-            let origin = PgCdcEndpoint::from_config(config)?;
-            let mut connection = origin
+            let endpoint = PgCdcEndpoint::from_config(config)?;
+            let mut connection = endpoint
                 .connect(super::client::auth::PgSessionMode::Replication)
                 .await?;
             slot::identify(&mut connection).await.map(|_| ())

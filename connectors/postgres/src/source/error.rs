@@ -1,11 +1,11 @@
-//! Errors for gaps in the change stream, with their remedies.
+//! Errors for gaps in the change stream, with recovery instructions.
 
 use hermod_sdk::ConnectorError;
 
 use super::{codec, error};
 use crate::quote::literal;
 
-/// Remedy for missing changes. It must be applicable while the workflow is stopped.
+/// Recovery instructions for missing changes. They must work while the workflow is stopped.
 const GAP_REMEDY: &str = "set the source's `snapshot` to `when_needed` and start the workflow; a new snapshot of all \
  tables then replaces the data captured so far";
 

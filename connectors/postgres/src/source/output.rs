@@ -19,7 +19,7 @@ const BYTES_MAX: usize = 768 << 10;
 /// A batch of ordered messages. An empty batch only advances the position.
 #[derive(Debug)]
 pub(crate) struct PgCdcBatch {
-    pub(crate) steps: PositionedMessages<PgCdcOffset>,
+    pub(crate) messages: PositionedMessages<PgCdcOffset>,
     /// The part of the position that all its messages share.
     pub(crate) base: Arc<PostgresCdcPosition>,
     /// The source's offset after the batch.
@@ -42,7 +42,7 @@ impl From<ByteQueueClosed> for CdcOutputClosed {
 /// Collects messages and sends them in batches.
 pub(crate) struct PgCdcOutput {
     sender: ByteQueueSender<PgCdcBatchResult>,
-    steps: PositionedMessages<PgCdcOffset>,
+    messages: PositionedMessages<PgCdcOffset>,
     base: Arc<PostgresCdcPosition>,
     generation: u64,
 }
@@ -55,7 +55,7 @@ impl PgCdcOutput {
     ) -> Self {
         Self {
             sender,
-            steps: PositionedMessages::default(),
+            messages: PositionedMessages::default(),
             base: Arc::new(base),
             generation,
         }
@@ -71,18 +71,18 @@ impl PgCdcOutput {
     }
 
     #[inline]
-    pub(crate) fn push(&mut self, message: Message, after: PgCdcOffset) {
-        self.steps.push(message, after);
+    pub(crate) fn push(&mut self, message: Message, offset: PgCdcOffset) {
+        self.messages.push(message, offset);
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.steps.len() > MESSAGES_MAX || self.steps.bytes() > BYTES_MAX
+        self.messages.len() > MESSAGES_MAX || self.messages.bytes() > BYTES_MAX
     }
 
     /// Marks the last message as the end of a transaction, if its offset is `from`. Only such
-    /// messages carry a position, so a cut there never splits a transaction.
+    /// messages carry a position, so resuming from one never splits a transaction.
     pub(crate) fn try_mark_boundary(&mut self, from: PgCdcOffset, to: PgCdcOffset) -> bool {
-        let is_last = self.steps.last_position() == Some(&from);
+        let is_last = self.messages.last_position() == Some(&from);
         if is_last {
             self.mark_boundary(to);
         }
@@ -91,8 +91,8 @@ impl PgCdcOutput {
 
     /// Sets the position of the last message, whatever its offset was.
     pub(crate) fn mark_boundary(&mut self, to: PgCdcOffset) {
-        if let Some((message, after)) = self.steps.last_mut() {
-            *after = to;
+        if let Some((message, offset)) = self.messages.last_mut() {
+            *offset = to;
             let position = self.base.with_offset(to);
             message.position = Some(Position::encode(self.generation, &position));
         }
@@ -102,30 +102,31 @@ impl PgCdcOutput {
     /// turn out to end the transaction.
     pub(crate) async fn send(&mut self, in_transaction: bool) -> Result<(), CdcOutputClosed> {
         let held_back = if in_transaction {
-            self.steps.split_last()
+            self.messages.split_last()
         } else {
             PositionedMessages::default()
         };
-        let fresh = PositionedMessages::with_capacity(self.steps.len().min(MESSAGES_MAX) + 1);
-        let steps = replace(&mut self.steps, fresh);
-        self.steps.append(held_back);
-        self.forward(steps).await
+        let next_batch =
+            PositionedMessages::with_capacity(self.messages.len().min(MESSAGES_MAX) + 1);
+        let messages = replace(&mut self.messages, next_batch);
+        self.messages.append(held_back);
+        self.forward(messages).await
     }
 
     /// Sends messages that were collected elsewhere.
     pub(crate) async fn forward(
         &mut self,
-        steps: PositionedMessages<PgCdcOffset>,
+        messages: PositionedMessages<PgCdcOffset>,
     ) -> Result<(), CdcOutputClosed> {
-        match steps.last_position() {
-            Some(&end) => self.send_batch(steps, end).await,
+        match messages.last_position() {
+            Some(&end) => self.send_batch(messages, end).await,
             None => Ok(()),
         }
     }
 
     /// Buffers messages that were collected elsewhere.
-    pub(crate) fn append(&mut self, steps: PositionedMessages<PgCdcOffset>) {
-        self.steps.append(steps);
+    pub(crate) fn append(&mut self, messages: PositionedMessages<PgCdcOffset>) {
+        self.messages.append(messages);
     }
 
     /// Sends a position without messages.
@@ -135,12 +136,16 @@ impl PgCdcOutput {
 
     async fn send_batch(
         &mut self,
-        steps: PositionedMessages<PgCdcOffset>,
+        messages: PositionedMessages<PgCdcOffset>,
         end: PgCdcOffset,
     ) -> Result<(), CdcOutputClosed> {
         let base = Arc::clone(&self.base);
-        let bytes = steps.bytes();
-        let batch = PgCdcBatch { steps, base, end };
+        let bytes = messages.bytes();
+        let batch = PgCdcBatch {
+            messages,
+            base,
+            end,
+        };
         Ok(self.sender.send(Ok(batch), bytes).await?)
     }
 

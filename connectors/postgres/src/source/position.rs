@@ -71,10 +71,10 @@ pub struct PostgresSnapshotState {
     /// See `page`.
     pub row: u16,
     /// The table's filenode. If it changes, the rows have moved and the table is restarted.
-    #[serde(default, skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_unset")]
     pub file: u32,
     /// Identifies the read of the table, for tables whose rows may move between two reads.
-    #[serde(default, skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_unset")]
     pub reading: u32,
     /// Whether sinks truncate the tables first, so that deleted rows do not remain in the target.
     #[serde(default, skip_serializing_if = "is_false")]
@@ -111,7 +111,7 @@ fn is_false(value: &bool) -> bool {
     clippy::trivially_copy_pass_by_ref,
     reason = "serde passes a reference"
 )]
-fn is_none(number: &u32) -> bool {
+fn is_unset(number: &u32) -> bool {
     *number == 0
 }
 
@@ -215,7 +215,7 @@ impl TypedPosition for PostgresCdcPosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
-        let has_moved = match (self.offset(), other.offset()) {
+        let rows_may_have_moved = match (self.offset(), other.offset()) {
             // A row that followed a position in one read may precede it in the next.
             (PgCdcOffset::Snapshot(a), PgCdcOffset::Snapshot(b)) => {
                 a.table == b.table && (a.filenode, a.read_id) != (b.filenode, b.read_id)
@@ -223,7 +223,7 @@ impl TypedPosition for PostgresCdcPosition {
             _ => false,
         };
         // Positions of different slots are not comparable, even if their LSNs look alike.
-        self.slot == other.slot && !has_moved && self.offset() >= other.offset()
+        self.slot == other.slot && !rows_may_have_moved && self.offset() >= other.offset()
     }
 }
 

@@ -48,7 +48,7 @@ pub(crate) struct PublicationSpec<'a> {
     /// The configured table names. If empty, all tables in the publication are captured.
     pub(crate) tables: &'a [String],
     /// The LSN from which changes are needed, if CDC has already started.
-    pub(crate) since: Option<Lsn>,
+    pub(crate) resume_lsn: Option<Lsn>,
 }
 
 /// The state of the publication after [`ensure`].
@@ -108,7 +108,7 @@ pub(crate) async fn with_children(
     catalog: &mut PgCatalog,
     tables: &[PgCatalogTable],
 ) -> Result<Vec<PgCatalogTable>, ConnectorError> {
-    let ids: Vec<_> = tables.iter().map(|found| found.id.to_string()).collect();
+    let ids: Vec<_> = tables.iter().map(|entry| entry.id.to_string()).collect();
     let rows = catalog
         .query(&format!(
             "WITH RECURSIVE tree (id) AS (SELECT unnest('{{{}}}'::oid[]) UNION SELECT c.oid FROM tree \
@@ -119,9 +119,9 @@ pub(crate) async fn with_children(
             ids.join(",")
         ))
         .await?;
-    let mut all: Vec<_> = rows.into_iter().filter_map(parse_table).collect();
-    all.sort();
-    Ok(all)
+    let mut with_children: Vec<_> = rows.into_iter().filter_map(parse_table).collect();
+    with_children.sort();
+    Ok(with_children)
 }
 
 fn parse_table(row: PgTextRow) -> Option<PgCatalogTable> {
@@ -174,7 +174,7 @@ async fn try_ensure(
 /// The difference between a publication's tables and the configured ones.
 #[derive(Default)]
 struct PublicationDiff {
-    kept: Vec<PgCatalogTable>,
+    retained: Vec<PgCatalogTable>,
     missing: Vec<PgCatalogTable>,
     extra: Vec<PgCatalogTable>,
 }
@@ -191,9 +191,9 @@ impl PublicationDiff {
         let named = resolve_tables(catalog, spec.tables).await?;
         let desired = with_children(catalog, &named).await?;
         let published = members(catalog, spec.publication, is_managed).await?;
-        let has = |all: &[PgCatalogTable], candidate: &PgCatalogTable| {
-            let mut all = all.iter();
-            all.any(|other| {
+        let contains = |tables: &[PgCatalogTable], candidate: &PgCatalogTable| {
+            let mut tables = tables.iter();
+            tables.any(|other| {
                 other.id == candidate.id || other.id == candidate.root || other.root == candidate.id
             })
         };
@@ -201,13 +201,13 @@ impl PublicationDiff {
         let required = if is_managed { &desired } else { &named };
         let missing = required
             .iter()
-            .filter(|candidate| !has(&published, candidate));
+            .filter(|candidate| !contains(&published, candidate));
         let missing = missing.cloned().collect();
-        let (kept, extra) = published
+        let (retained, extra) = published
             .into_iter()
-            .partition(|candidate| has(&desired, candidate));
+            .partition(|candidate| contains(&desired, candidate));
         Ok(Self {
-            kept,
+            retained,
             missing,
             extra,
         })
@@ -234,7 +234,7 @@ async fn check_unmanaged(
     let missing = ids(&diff.missing);
     let assessment = identity::assess(catalog, spec.publication, &missing).await?;
     let mut problems = assessment.problems;
-    if spec.since.is_none() {
+    if spec.resume_lsn.is_none() {
         problems.extend(identity::audit(catalog, spec.publication).await?);
     }
     if !problems.is_empty() {
@@ -256,17 +256,17 @@ async fn update(
     mut metadata: PublicationMetadata,
 ) -> Result<Option<PublicationState>, ConnectorError> {
     let mut diff = PublicationDiff::compute(catalog, spec, true).await?;
-    for found in diff.kept.iter().chain(&diff.missing) {
+    for entry in diff.retained.iter().chain(&diff.missing) {
         // The sinks still hold the predecessor's rows under this name, just as for a table that was
         // excluded for a while.
-        if metadata.is_successor(&table(&found.schema, &found.name), found.id) {
-            metadata.exclude_table(found.id);
+        if metadata.is_successor(&table(&entry.schema, &entry.name), entry.id) {
+            metadata.exclude_table(entry.id);
         }
     }
     let problems = admission::admit(catalog, spec, &metadata, &mut diff.missing).await?;
     let mut statements = diff.statements(spec.publication);
     let PublicationDiff {
-        kept,
+        retained,
         missing,
         extra,
     } = &diff;
@@ -279,16 +279,16 @@ async fn update(
         ));
     }
     if !spec.tables.is_empty() {
-        metadata.record_names(names(kept).chain(names(missing)));
+        metadata.record_names(names(retained).chain(names(missing)));
     }
     if !metadata.slots.iter().any(|slot| slot == spec.slot) {
         metadata.slots.push(spec.slot.to_owned());
     }
-    admission::record_backfills(catalog, spec, &mut metadata, (kept, missing)).await?;
-    for found in extra {
-        metadata.exclude_table(found.id);
+    admission::record_backfills(catalog, spec, &mut metadata, (retained, missing)).await?;
+    for entry in extra {
+        metadata.exclude_table(entry.id);
     }
-    if spec.since.is_none() {
+    if spec.resume_lsn.is_none() {
         // The initial snapshot covers them all.
         metadata.confirm(spec.slot);
     }
@@ -300,8 +300,8 @@ async fn update(
             return Ok(None);
         }
     }
-    let published = kept.iter().chain(missing);
-    let incomplete = published.filter(|found| metadata.excluded.contains(&found.id));
+    let published = retained.iter().chain(missing);
+    let incomplete = published.filter(|entry| metadata.excluded.contains(&entry.id));
     let incomplete: Vec<_> = incomplete.map(|it| table(&it.schema, &it.name)).collect();
     Ok(Some(PublicationState {
         is_managed: true,
@@ -312,12 +312,12 @@ async fn update(
 }
 
 pub(crate) fn ids(tables: &[PgCatalogTable]) -> Vec<u32> {
-    tables.iter().map(|found| found.id).collect()
+    tables.iter().map(|entry| entry.id).collect()
 }
 
 fn names(tables: &[PgCatalogTable]) -> impl Iterator<Item = (String, u32)> {
     let tables = tables.iter();
-    tables.map(|found| (table(&found.schema, &found.name), found.id))
+    tables.map(|entry| (table(&entry.schema, &entry.name), entry.id))
 }
 
 /// Makes autovacuum release its locks on the tables, which it does only for a session that has
@@ -325,14 +325,14 @@ fn names(tables: &[PgCatalogTable]) -> impl Iterator<Item = (String, u32)> {
 /// held meanwhile.
 async fn wait_for_vacuum(catalog: &mut PgCatalog, tables: Vec<u32>) -> Result<(), ConnectorError> {
     let ids: Vec<_> = tables.into_iter().map(|id| id.to_string()).collect();
-    let busy = catalog
+    let locked_tables = catalog
         .query(&format!(
             "SELECT relation::regclass FROM pg_locks WHERE granted AND mode = 'ShareUpdateExclusiveLock' \
              AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relation = ANY ('{{{}}}'::oid[])",
             ids.join(",")
         ))
         .await?;
-    for table in busy.into_iter().flatten().flatten() {
+    for table in locked_tables.into_iter().flatten().flatten() {
         let lock = format!(
             "SET LOCAL lock_timeout = '2s'; LOCK TABLE ONLY {table} IN SHARE UPDATE EXCLUSIVE MODE"
         );
@@ -342,27 +342,27 @@ async fn wait_for_vacuum(catalog: &mut PgCatalog, tables: Vec<u32>) -> Result<()
     Ok(())
 }
 
-/// Atomically runs statements that change a publication, provided its comment is still `from`.
+/// Atomically runs statements that change a publication, provided its comment is still the old one.
 /// Returns false if the comment has changed since the statements were built.
 async fn compare_and_alter(
     catalog: &mut PgCatalog,
     publication: &str,
-    (from, to): (Option<&str>, Option<String>),
+    (old_comment, new_comment): (Option<&str>, Option<String>),
     statements: &[String],
 ) -> Result<bool, ConnectorError> {
     let query = comment_query(publication);
-    let from = from.map_or("NULL".to_owned(), literal);
+    let old_comment = old_comment.map_or("NULL".to_owned(), literal);
     let body = format!(
         "BEGIN PERFORM pg_advisory_xact_lock({ADVISORY_LOCK_KEY}); SET LOCAL lock_timeout = '{LOCK_TIMEOUT}'; \
-         IF ({query}) IS NOT DISTINCT FROM {from} THEN {}; END IF; EXCEPTION WHEN lock_not_available THEN \
+         IF ({query}) IS NOT DISTINCT FROM {old_comment} THEN {}; END IF; EXCEPTION WHEN lock_not_available THEN \
          RAISE lock_not_available USING MESSAGE = 'the publication cannot be changed while DDL or VACUUM locks one of its tables', \
          HINT = 'Hermod does not queue for the lock, and tries again'; END",
         statements.join("; ")
     );
     // Statements sent in one query run in one transaction.
     let sql = format!("DO {}; {query}", literal(&body));
-    let mut found = catalog.query(&sql).await?.into_iter().flatten().flatten();
-    Ok(found.next() == to)
+    let mut comments = catalog.query(&sql).await?.into_iter().flatten().flatten();
+    Ok(comments.next() == new_comment)
 }
 
 /// Returns the query for a publication's comment.
@@ -380,10 +380,10 @@ async fn create(
     spec: &PublicationSpec<'_>,
 ) -> Result<bool, ConnectorError> {
     let publication = spec.publication;
-    if let Some(since) = spec.since {
+    if let Some(resume_lsn) = spec.resume_lsn {
         return Err(gap(format!(
             "the publication `{publication}` does not exist: it was dropped, or the source \
-             previously used a different one; changes since `{since}` are missing, because a new \
+             previously used a different one; changes since `{resume_lsn}` are missing, because a new \
              publication cannot provide them"
         )));
     }
@@ -504,7 +504,7 @@ pub(crate) async fn confirm_backfills(
 }
 
 fn table_list(tables: &[PgCatalogTable]) -> String {
-    let only = |found: &PgCatalogTable| format!("ONLY {}", table(&found.schema, &found.name));
+    let only = |entry: &PgCatalogTable| format!("ONLY {}", table(&entry.schema, &entry.name));
     let quoted = tables.iter().map(only);
     quoted.collect::<Vec<_>>().join(", ")
 }

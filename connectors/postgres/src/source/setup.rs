@@ -50,9 +50,9 @@ pub(crate) async fn inspect(
         .unwrap_or_default();
     let mut tables = Vec::new();
     if !config.tables.is_empty() {
-        for named in config.tables.chunks(1) {
-            match publication::resolve_tables(&mut catalog, named).await {
-                Ok(found) => tables.extend(found),
+        for table_name in config.tables.chunks(1) {
+            match publication::resolve_tables(&mut catalog, table_name).await {
+                Ok(resolved) => tables.extend(resolved),
                 // Report each missing table along with the other findings.
                 Err(error) if error.kind() == ErrorKind::Auth => {
                     findings.push(PreflightFinding::new(
@@ -66,9 +66,9 @@ pub(crate) async fn inspect(
         tables.sort();
         tables.dedup();
         let mut not_owned = Vec::new();
-        for found in &tables {
-            if !check_table(&mut catalog, found, &user, &mut findings).await? {
-                not_owned.push(table(&found.schema, &found.name));
+        for resolved in &tables {
+            if !check_table(&mut catalog, resolved, &user, &mut findings).await? {
+                not_owned.push(table(&resolved.schema, &resolved.name));
             }
         }
         findings.extend(check_publication(&mut catalog, config, &user, &not_owned).await?);
@@ -83,26 +83,34 @@ async fn check_identities(
     config: &PostgresCdcConfig,
     tables: &[PgCatalogTable],
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let named = config.publication_name.as_deref().unwrap_or_default();
-    let comment = publication::comment(catalog, named).await?;
-    let mut problems = identity::audit(catalog, named).await?;
+    let publication_name = config.publication_name.as_deref().unwrap_or_default();
+    let comment = publication::comment(catalog, publication_name).await?;
+    let mut problems = identity::audit(catalog, publication_name).await?;
     // An unmanaged publication includes child tables only if its owner added them.
     let tables = match comment {
         Some(comment) if PublicationMetadata::parse(&comment).is_none() => tables.to_vec(),
         _ => publication::with_children(catalog, tables).await?,
     };
     let ids = publication::ids(&tables);
-    for problem in identity::assess(catalog, named, &ids).await?.problems {
-        if !problems.iter().any(|known| known.text == problem.text) {
+    for problem in identity::assess(catalog, publication_name, &ids)
+        .await?
+        .problems
+    {
+        if !problems
+            .iter()
+            .any(|existing| existing.text == problem.text)
+        {
             problems.push(problem);
         }
     }
-    let findings = problems.iter().map(|it| it.finding(FindingSeverity::Fault));
+    let findings = problems
+        .iter()
+        .map(|entry| entry.finding(FindingSeverity::Fault));
     Ok(findings.collect())
 }
 
-/// Adds the remedies from the preflight checks, as listed by the connection test, to an error that
-/// needs user action.
+/// Adds the fixes that the preflight checks suggest, as listed by the connection test, to an error
+/// that needs user action.
 pub(crate) async fn with_remedies(
     config: &PostgresCdcConfig,
     error: ConnectorError,
@@ -111,17 +119,17 @@ pub(crate) async fn with_remedies(
         return error;
     }
     // If connecting fails, the original error is all there is to report.
-    let found = inspect(config).await.unwrap_or_default();
-    let faults = found
+    let finding = inspect(config).await.unwrap_or_default();
+    let faults = finding
         .iter()
-        .filter(|found| found.weight == FindingSeverity::Fault);
-    let remedies =
-        faults.filter_map(|found| Some(format!("{}: {}", found.text, found.mend.as_ref()?)));
-    let remedies: Vec<_> = remedies.collect();
-    if remedies.is_empty() {
+        .filter(|finding| finding.weight == FindingSeverity::Fault);
+    let fixes =
+        faults.filter_map(|finding| Some(format!("{}: {}", finding.text, finding.mend.as_ref()?)));
+    let fixes: Vec<_> = fixes.collect();
+    if fixes.is_empty() {
         return error;
     }
-    error.with_remedy(remedies.join("; "))
+    error.with_remedy(fixes.join("; "))
 }
 
 /// Drops the slot and the publication. Idempotent, so it can be retried until it succeeds.
@@ -152,7 +160,7 @@ pub(crate) async fn tables(config: &PostgresCdcConfig) -> Result<Vec<Dataset>, C
         ))
         .await?;
     let mut columns = columns(&mut catalog).await?;
-    let found = |row: PgTextRow| {
+    let to_dataset = |row: PgTextRow| {
         let [id, schema, name, rows, has_key] = row.try_into().ok()?;
         let mut dataset = Dataset::new("table", schema?, name?);
         // `reltuples` is -1 if the table has never been analyzed.
@@ -167,7 +175,7 @@ pub(crate) async fn tables(config: &PostgresCdcConfig) -> Result<Vec<Dataset>, C
         }
         Some(dataset)
     };
-    Ok(rows.into_iter().filter_map(found).collect())
+    Ok(rows.into_iter().filter_map(to_dataset).collect())
 }
 
 /// Returns the captured columns by table OID. Uses one query for all tables, because there may be
@@ -187,7 +195,7 @@ async fn columns(catalog: &mut PgCatalog) -> Result<HashMap<String, Vec<Column>>
     // There are few distinct types, however many columns there are. Resolve each once, as a column
     // of a synthetic table.
     let (mut types, mut type_indexes) = (Vec::new(), HashMap::new());
-    let mut found = Vec::with_capacity(rows.len());
+    let mut column_rows = Vec::with_capacity(rows.len());
     for row in rows {
         let Ok(
             [
@@ -215,12 +223,12 @@ async fn columns(catalog: &mut PgCatalog) -> Result<HashMap<String, Vec<Column>>
             types.len() - 1
         });
         let is_true = |flag: Option<String>| flag.as_deref() == Some("t");
-        found.push((table, name, type_index, is_true(required), is_true(key)));
+        column_rows.push((table, name, type_index, is_true(required), is_true(key)));
     }
     let type_table = catalog.build_table(0, "", "", b'd', &types).await?;
     let mut tables = HashMap::<_, Vec<Column>>::new();
-    for (table, name, type_index, is_required, is_key) in found {
-        let mut column = type_table.shape.columns()[type_index].clone();
+    for (table, name, type_index, is_required, is_key) in column_rows {
+        let mut column = type_table.row_schema.columns()[type_index].clone();
         column.name = name.into();
         column.key = is_key;
         column.nullable = !is_required;
@@ -240,12 +248,12 @@ pub(crate) async fn sample(
         schema: Some(dataset.schema.to_string()),
         table: dataset.name.to_string(),
     };
-    let found = publication::resolve_tables(&mut catalog, &[table_name.to_string()]).await?;
+    let resolved = publication::resolve_tables(&mut catalog, &[table_name.to_string()]).await?;
     let mut messages = Vec::new();
-    let Some(found) = found.first() else {
+    let Some(resolved) = resolved.first() else {
         return Ok(messages);
     };
-    let Some(published_table) = find_by_oid(&mut catalog, found.id).await? else {
+    let Some(published_table) = find_by_oid(&mut catalog, resolved.id).await? else {
         return Ok(messages);
     };
     let projection = load_projection(&mut catalog, &published_table, None).await?;
@@ -256,8 +264,8 @@ pub(crate) async fn sample(
         &projection.columns,
         table(&published_table.schema, &published_table.name),
     );
-    let copy = format!("COPY (SELECT {columns} FROM {qualified_name} LIMIT {count}) TO STDOUT");
-    connection.copy_out(&copy).await?;
+    let copy_sql = format!("COPY (SELECT {columns} FROM {qualified_name} LIMIT {count}) TO STDOUT");
+    connection.copy_out(&copy_sql).await?;
     let (mut copy_row, mut encoder) = (PgCopyRow::default(), RowMessageEncoder::default());
     while let Some(row) = connection.next_copy_row().await? {
         copy_row.parse_line(&row);
@@ -284,8 +292,8 @@ fn catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorError> {
 fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<String> {
     let [level, slots, senders, can_replicate, user, wal_limit] = row.try_into().ok()?;
     let user = user?;
-    let mut add = |weight, message: &str, remedy: String| {
-        findings.push(PreflightFinding::new(weight, message).with_remedy(remedy));
+    let mut add = |severity, message: &str, fix: String| {
+        findings.push(PreflightFinding::new(severity, message).with_remedy(fix));
     };
     if level? != "logical" {
         let message = "`wal_level` must be `logical` for the WAL to include row changes; changing it requires \
@@ -296,11 +304,11 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
             "ALTER SYSTEM SET wal_level = 'logical'".to_owned(),
         );
     }
-    for (left, setting) in [
+    for (available, setting) in [
         (slots, "max_replication_slots"),
         (senders, "max_wal_senders"),
     ] {
-        if left?.parse::<i64>().ok()? <= 0 {
+        if available?.parse::<i64>().ok()? <= 0 {
             let message = format!(
                 "the `{setting}` limit has been reached; raising it requires a server restart"
             );
@@ -322,8 +330,8 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
     if wal_limit.as_deref() == Some("-1") {
         let message = "WAL retention is unlimited, so a stalled slot can fill the server's disk; set \
          `max_slot_wal_keep_size` to limit it";
-        let remedy = "ALTER SYSTEM SET max_slot_wal_keep_size = '50GB'; SELECT pg_reload_conf()";
-        add(FindingSeverity::Warning, message, remedy.to_owned());
+        let fix = "ALTER SYSTEM SET max_slot_wal_keep_size = '50GB'; SELECT pg_reload_conf()";
+        add(FindingSeverity::Warning, message, fix.to_owned());
     }
     Some(user)
 }
@@ -332,7 +340,7 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
 /// it.
 async fn check_table(
     catalog: &mut PgCatalog,
-    found: &PgCatalogTable,
+    catalog_table: &PgCatalogTable,
     user: &str,
     findings: &mut Vec<PreflightFinding>,
 ) -> Result<bool, ConnectorError> {
@@ -341,15 +349,16 @@ async fn check_table(
             "SELECT has_table_privilege(c.oid, 'SELECT'), pg_has_role(c.relowner, 'USAGE'), c.relkind = 'p' AND NOT EXISTS \
              (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indimmediate) \
              FROM pg_class c WHERE c.oid = {}",
-            found.id
+            catalog_table.id
         ))
         .await?;
     let Some(Ok(row)) = rows.into_iter().next().map(<[_; 3]>::try_from) else {
         return Ok(true);
     };
-    let [may_read, owns, has_keyless_partitions] = row.map(|it| it.as_deref() == Some("t"));
-    let table_name = table(&found.schema, &found.name);
-    if !may_read {
+    let [can_select, is_owner, has_keyless_partitions] =
+        row.map(|value| value.as_deref() == Some("t"));
+    let table_name = table(&catalog_table.schema, &catalog_table.name);
+    if !can_select {
         let message = format!("the user `{user}` lacks the SELECT privilege on {table_name}");
         let grant = format!("GRANT SELECT ON {table_name} TO {}", name(user));
         findings.push(PreflightFinding::new(FindingSeverity::Fault, message).with_remedy(grant));
@@ -362,14 +371,14 @@ async fn check_table(
         let fix = format!("ALTER TABLE {table_name} ADD PRIMARY KEY (…)");
         findings.push(PreflightFinding::new(FindingSeverity::Warning, message).with_remedy(fix));
     }
-    findings.extend(check_omissions(catalog, found).await?);
-    Ok(owns)
+    findings.extend(check_omissions(catalog, catalog_table).await?);
+    Ok(is_owner)
 }
 
 /// Warns about the parts of a table that the server does not send.
 async fn check_omissions(
     catalog: &mut PgCatalog,
-    found: &PgCatalogTable,
+    catalog_table: &PgCatalogTable,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let rows = catalog
         .query(&format!(
@@ -377,13 +386,13 @@ async fn check_omissions(
              SELECT (SELECT string_agg(c.oid::regclass::text, ', ') FROM tree JOIN pg_class c ON c.oid = id \
              WHERE c.relpersistence = 'u'), (SELECT string_agg(quote_ident(attname), ', ') FROM pg_attribute \
              WHERE attrelid = {id} AND attgenerated <> '' AND NOT attisdropped)",
-            id = found.id
+            id = catalog_table.id
         ))
         .await?;
     let Some(Ok([unlogged, generated])) = rows.into_iter().next().map(<[_; 2]>::try_from) else {
         return Ok(Vec::new());
     };
-    let table_name = table(&found.schema, &found.name);
+    let table_name = table(&catalog_table.schema, &catalog_table.name);
     let unlogged = unlogged.map(|names| {
         let message =
             format!("changes in UNLOGGED parts of {table_name} are not captured: {names}");
@@ -407,28 +416,28 @@ async fn check_publication(
     user: &str,
     not_owned: &[String],
 ) -> Result<Option<PreflightFinding>, ConnectorError> {
-    let named = literal(config.publication_name.as_deref().unwrap_or_default());
-    let row = catalog
-        .query(&PUBLICATION_QUERY.replace('$', &named))
+    let publication_name = literal(config.publication_name.as_deref().unwrap_or_default());
+    let rows = catalog
+        .query(&PUBLICATION_QUERY.replace('$', &publication_name))
         .await?;
-    let Some(Ok([exists, database])) = row.into_iter().next().map(<[_; 2]>::try_from) else {
+    let Some(Ok([exists, database])) = rows.into_iter().next().map(<[_; 2]>::try_from) else {
         return Ok(None);
     };
     if exists.as_deref() == Some("t") {
         return Ok(None);
     }
-    let (message, remedy) = if !not_owned.is_empty() {
+    let (message, fix) = if !not_owned.is_empty() {
         let tables = not_owned.join(", ");
-        let named = config.publication_name.as_deref().map(name);
-        let publication = named.unwrap_or_else(|| "hermod".to_owned());
-        let belong = if not_owned.len() == 1 {
+        let publication_name = config.publication_name.as_deref().map(name);
+        let publication = publication_name.unwrap_or_else(|| "hermod".to_owned());
+        let verb = if not_owned.len() == 1 {
             "belongs"
         } else {
             "belong"
         };
         (
             format!(
-                "{tables} {belong} to another role, which must create the publication; then set \
+                "{tables} {verb} to another role, which must create the publication; then set \
                  `publication_name` to its name"
             ),
             format!("CREATE PUBLICATION {publication} FOR TABLE {tables}"),
@@ -448,6 +457,6 @@ async fn check_publication(
         return Ok(None);
     };
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Fault, message).with_remedy(remedy),
+        PreflightFinding::new(FindingSeverity::Fault, message).with_remedy(fix),
     ))
 }

@@ -49,7 +49,7 @@ pub(crate) async fn identify(
     connection: &mut PgWireConnection,
 ) -> Result<PgSystemInfo, ConnectorError> {
     let rows = connection.query("IDENTIFY_SYSTEM").await?;
-    let server = |row: PgTextRow| {
+    let parse_row = |row: PgTextRow| {
         let [system, timeline, end, database] = row.try_into().ok()?;
         Some(PgSystemInfo {
             system: system?,
@@ -59,7 +59,7 @@ pub(crate) async fn identify(
             fork_lsn: None,
         })
     };
-    rows.into_iter().next().and_then(server).ok_or_else(|| {
+    rows.into_iter().next().and_then(parse_row).ok_or_else(|| {
         ConnectorError::new(
             ErrorKind::Internal,
             "PostgreSQL returned an invalid response to `IDENTIFY_SYSTEM`",
@@ -86,7 +86,7 @@ pub(crate) async fn find_in(
 }
 
 /// Describes a slot that another session holds.
-pub(crate) fn in_use(slot: &str, pid: u32) -> String {
+pub(crate) fn in_use_message(slot: &str, pid: u32) -> String {
     format!(
         "the slot `{slot}` is in use by PID {pid}; each workflow needs its own slot: if that \
          session belongs to another workflow or client, change or remove `slot_name`"
@@ -157,8 +157,8 @@ pub(crate) async fn create(
     let rows = connection.query(&command).await?;
     connection.read_timeout = READ_TIMEOUT;
     let parse_row = |row: PgTextRow| {
-        let [_, since, snapshot, _] = row.try_into().ok()?;
-        Some((since?.parse().ok()?, snapshot?))
+        let [_, consistent_point, snapshot, _] = row.try_into().ok()?;
+        Some((consistent_point?.parse().ok()?, snapshot?))
     };
     rows.into_iter().next().and_then(parse_row).ok_or_else(|| {
         ConnectorError::new(
@@ -253,11 +253,11 @@ pub(crate) fn check_not_advanced(
     if slot.confirmed <= from {
         return Ok(());
     }
-    let holder = slot.active_pid.map(|pid| format!(" (in use by PID {pid})"));
+    let owner = slot.active_pid.map(|pid| format!(" (in use by PID {pid})"));
     Err(shared_slot_gap(format!(
         "the slot `{name}`{} was advanced by another client or recreated: changes between \
          `{from}` and `{}` are missing",
-        holder.unwrap_or_default(),
+        owner.unwrap_or_default(),
         slot.confirmed
     )))
 }
@@ -267,27 +267,27 @@ fn check_timeline(
     server: &PgSystemInfo,
     position: &PostgresCdcPosition,
 ) -> Result<(), ConnectorError> {
-    let (now, before, from) = (server.timeline, position.timeline(), position.lsn);
-    if now == before {
+    let (current, captured, from) = (server.timeline, position.timeline(), position.lsn);
+    if current == captured {
         return Ok(());
     }
     let Some(fork_lsn) = server.fork_lsn else {
         return Err(gap(format!(
-            "the server is on timeline {now}, which does not descend from the captured timeline \
-             {before}: changes since `{from}` are unknown"
+            "the server is on timeline {current}, which does not descend from the captured timeline \
+             {captured}: changes since `{from}` are unknown"
         )));
     };
     // A partially read transaction has its commit record after the position.
     if from > fork_lsn || from == fork_lsn && position.done > 0 {
         return Err(gap(format!(
-            "the server was promoted at `{fork_lsn}` (timeline {now}), but changes were \
+            "the server was promoted at `{fork_lsn}` (timeline {current}), but changes were \
              captured up to `{from}`: the changes in between were emitted but are no longer in \
              the database"
         )));
     }
     if position.copy.is_some() {
         return Err(gap(format!(
-            "the server was promoted at `{fork_lsn}` (timeline {now}) during the initial \
+            "the server was promoted at `{fork_lsn}` (timeline {current}) during the initial \
              snapshot: it may lack rows that were already read"
         )));
     }
@@ -336,11 +336,11 @@ mod tests {
             invalidation: Some("idle_timeout".to_owned()),
             ..slot.clone()
         };
-        let read = ReplicationSlot {
+        let advanced = ReplicationSlot {
             confirmed: Lsn(101),
             ..slot.clone()
         };
-        let other = PgSystemInfo {
+        let other_server = PgSystemInfo {
             system: "8".to_owned(),
             ..server.clone()
         };
@@ -365,10 +365,10 @@ mod tests {
             (None, &server, "no longer exists"),
             (Some(&lost), &server, "wal_removed"),
             (Some(&invalid), &server, "idle_timeout"),
-            (Some(&read), &server, "between `0/64` and `0/65`"),
+            (Some(&advanced), &server, "between `0/64` and `0/65`"),
             (
                 Some(&slot),
-                &other,
+                &other_server,
                 "not the server that was being captured",
             ),
             (Some(&slot), &restored, "restored from a backup"),
@@ -404,13 +404,13 @@ mod tests {
         };
         assert!(check(Some(&failover_slot), &promoted(100), &stored_position()).is_ok());
         assert!(check(Some(&failover_slot), &promoted(99), &stored_position()).is_err());
-        let mut within = stored_position();
-        within.done = 1;
-        assert!(check(Some(&failover_slot), &promoted(100), &within).is_err());
+        let mut mid_transaction = stored_position();
+        mid_transaction.done = 1;
+        assert!(check(Some(&failover_slot), &promoted(100), &mid_transaction).is_err());
         // From here on, the position is on the new timeline, past the end of the old one.
-        let mut later = stored_position();
-        (later.promoted_to, later.lsn) = (Some(2), Lsn(300));
-        assert!(check(Some(&failover_slot), &promoted(100), &later).is_ok());
+        let mut after_promotion = stored_position();
+        (after_promotion.promoted_to, after_promotion.lsn) = (Some(2), Lsn(300));
+        assert!(check(Some(&failover_slot), &promoted(100), &after_promotion).is_ok());
     }
 
     #[test]

@@ -139,24 +139,28 @@ impl<'a> CdcFixture<'a> {
 
 /// Reads exactly `count` messages, and returns them with the last position.
 async fn read(source: &mut PostgresCdcSource, count: usize) -> (Vec<Message>, Position) {
-    let (mut all, mut position) = (Vec::new(), None);
-    while all.len() < count {
+    let (mut messages, mut position) = (Vec::new(), None);
+    while messages.len() < count {
         let limit = ReadLimit {
-            messages: count - all.len(),
+            messages: count - messages.len(),
             ..LIMIT
         };
-        let read = timeout(TIMEOUT, source.read(limit)).await;
-        let read =
-            read.unwrap_or_else(|_| panic!("received {} of {count} messages: {all:?}", all.len()));
-        match read.unwrap_or_else(|error| panic!("{}", error.report())) {
+        let result = timeout(TIMEOUT, source.read(limit)).await;
+        let result = result.unwrap_or_else(|_| {
+            panic!(
+                "received {} of {count} messages: {messages:?}",
+                messages.len()
+            )
+        });
+        match result.unwrap_or_else(|error| panic!("{}", error.report())) {
             ReadOutcome::Batch(batch) => {
-                all.extend(batch.messages);
+                messages.extend(batch.messages);
                 position = Some(batch.position);
             }
             ReadOutcome::End => panic!("CDC ended unexpectedly"),
         }
     }
-    (all, position.expect("something was read"))
+    (messages, position.expect("something was read"))
 }
 
 fn payload(message: &Message) -> String {
@@ -193,10 +197,10 @@ impl UpsertReplica {
             self.0.remove(&key);
             return;
         }
-        let new: Value =
+        let fields: Value =
             serde_json::from_slice(&message.payload.bytes()).expect("a payload is JSON");
         let row = self.0.entry(key).or_insert_with(|| serde_json::json!({}));
-        for (name, value) in new.as_object().expect("a payload is an object") {
+        for (name, value) in fields.as_object().expect("a payload is an object") {
             row[name] = value.clone();
         }
     }
@@ -224,16 +228,16 @@ fn assert_matches_table(replica: &UpsertReplica, fixture: &CdcFixture<'_>) {
     let differs = |key: &&String| replica.0.get(*key) != expected.0.get(*key);
     let lines = keys.filter(differs).map(|key| {
         format!(
-            "{key}: {:?} in place of {:?}",
+            "{key}: got {:?}, expected {:?}",
             abbreviate(replica.0.get(key)),
             abbreviate(expected.0.get(key))
         )
     });
     let lines: std::collections::BTreeSet<_> = lines.collect();
-    let first: Vec<_> = lines.iter().take(10).collect();
+    let sample: Vec<_> = lines.iter().take(10).collect();
     assert!(
         lines.is_empty(),
-        "{} of {} rows differ: {first:#?}",
+        "{} of {} rows differ: {sample:#?}",
         lines.len(),
         expected.0.len()
     );

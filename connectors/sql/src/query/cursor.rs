@@ -40,11 +40,11 @@ impl SqlCursorValue {
     /// sort by character.
     pub(crate) fn from_timestamp(text: String) -> Self {
         let year = text.split('-').next().unwrap_or_default();
-        let is_usual = year.len() == 4
+        let sorts_as_text = year.len() == 4
             && text
                 .bytes()
-                .all(|sign| b"0123456789-:. +TZ".contains(&sign));
-        if is_usual {
+                .all(|byte| b"0123456789-:. +TZ".contains(&byte));
+        if sorts_as_text {
             Self::Plain(text)
         } else {
             Self::Text(text)
@@ -90,9 +90,9 @@ impl SqlCursorValue {
     pub fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
             _ if self == other => Some(Ordering::Equal),
-            (Self::Number(one), Self::Number(other)) => compare_numbers(one, other),
-            (Self::Plain(one), Self::Plain(other)) | (Self::Bytes(one), Self::Bytes(other)) => {
-                Some(one.cmp(other))
+            (Self::Number(value), Self::Number(other)) => compare_numbers(value, other),
+            (Self::Plain(value), Self::Plain(other)) | (Self::Bytes(value), Self::Bytes(other)) => {
+                Some(value.cmp(other))
             }
             _ => None,
         }
@@ -100,27 +100,27 @@ impl SqlCursorValue {
 }
 
 /// Compares two numbers of any length digit by digit.
-fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
-    let parts = |text: &'_ str| -> Option<(bool, String, String)> {
+fn compare_numbers(a: &str, b: &str) -> Option<Ordering> {
+    let parse = |text: &'_ str| -> Option<(bool, String, String)> {
         let (is_negative, text) = match text.strip_prefix('-') {
             Some(rest) => (true, rest),
             None => (false, text),
         };
-        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+        let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
         let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let whole = whole.trim_start_matches('0').to_owned();
+        let integer = integer.trim_start_matches('0').to_owned();
         let fraction = fraction.trim_end_matches('0').to_owned();
-        (is_number(&whole) && is_number(&fraction)).then(|| {
-            let is_zero = whole.is_empty() && fraction.is_empty();
-            (is_negative && !is_zero, whole, fraction)
+        (is_number(&integer) && is_number(&fraction)).then(|| {
+            let is_zero = integer.is_empty() && fraction.is_empty();
+            (is_negative && !is_zero, integer, fraction)
         })
     };
-    let ((minus, whole, fraction), (other_minus, other_whole, other_fraction)) =
-        (parts(one)?, parts(other)?);
-    let magnitude = (whole.len().cmp(&other_whole.len()))
-        .then_with(|| whole.cmp(&other_whole))
-        .then_with(|| fraction.cmp(&other_fraction));
-    Some(match (minus, other_minus) {
+    let ((a_is_negative, integer, fraction), (b_is_negative, b_integer, b_fraction)) =
+        (parse(a)?, parse(b)?);
+    let magnitude = (integer.len().cmp(&b_integer.len()))
+        .then_with(|| integer.cmp(&b_integer))
+        .then_with(|| fraction.cmp(&b_fraction));
+    Some(match (a_is_negative, b_is_negative) {
         (false, false) => magnitude,
         (true, true) => magnitude.reverse(),
         (true, false) => Ordering::Less,

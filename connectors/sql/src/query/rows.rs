@@ -19,7 +19,7 @@ pub struct FetchedSqlRow {
 pub struct SqlRowEncoder {
     /// Each column name as a JSON object key, including the colon.
     labels: Vec<Box<[u8]>>,
-    shape: Arc<RowSchema>,
+    row_schema: Arc<RowSchema>,
     /// The template that every message is cloned from.
     template: Message,
     order: Vec<usize>,
@@ -29,9 +29,9 @@ pub struct SqlRowEncoder {
     out: Vec<u8>,
     value_ranges: Vec<Range<usize>>,
     json_nulls: Vec<u16>,
-    after: Vec<Option<SqlCursorValue>>,
+    sort_values: Vec<Option<SqlCursorValue>>,
     /// The first column of the current row that is not valid UTF-8.
-    invalid: Option<Text>,
+    invalid_column: Option<Text>,
     rows: Vec<FetchedSqlRow>,
     bytes: usize,
 }
@@ -46,11 +46,11 @@ impl SqlRowEncoder {
         hash_into_id: bool,
     ) -> Self {
         let mut columns = description.columns.clone();
-        for (at, column) in columns.iter_mut().enumerate() {
-            column.key = key.contains(&at);
+        for (index, column) in columns.iter_mut().enumerate() {
+            column.key = key.contains(&index);
             column.nullable &= !column.key;
         }
-        let shape = RowSchema::new(columns);
+        let row_schema = RowSchema::new(columns);
         let label = |column: &Column| {
             // Serializing a string cannot fail.
             let name = serde_json::to_vec(&*column.name).unwrap_or_default();
@@ -59,13 +59,13 @@ impl SqlRowEncoder {
         let mut message = Message::new(Text::new(), hermod_sdk::Payload::absent())
             .with_operation(Operation::Snapshot)
             .with_table(description.table.clone())
-            .with_row(RowMetadata::new(Arc::clone(&shape)));
+            .with_row(RowMetadata::new(Arc::clone(&row_schema)));
         message.database = description.database.clone();
         message.schema = description.schema.clone();
         Self {
             labels: description.columns.iter().map(label).collect(),
-            after: vec![None; order.len()],
-            shape,
+            sort_values: vec![None; order.len()],
+            row_schema,
             template: message,
             order,
             key,
@@ -73,7 +73,7 @@ impl SqlRowEncoder {
             out: Vec::new(),
             value_ranges: Vec::new(),
             json_nulls: Vec::new(),
-            invalid: None,
+            invalid_column: None,
             rows: Vec::new(),
             bytes: 0,
         }
@@ -105,17 +105,17 @@ impl SqlRowEncoder {
         cursor_value: impl FnOnce() -> Option<SqlCursorValue>,
         write: impl FnOnce(&mut Vec<u8>) -> bool,
     ) {
-        let at = self.value_ranges.len();
-        self.out.push(if at == 0 { b'{' } else { b',' });
-        if let Some(label) = self.labels.get(at) {
+        let index = self.value_ranges.len();
+        self.out.push(if index == 0 { b'{' } else { b',' });
+        if let Some(label) = self.labels.get(index) {
             self.out.extend_from_slice(label);
         }
-        if let Some(sort_index) = self.order.iter().position(|column| *column == at) {
-            self.after[sort_index] = cursor_value();
+        if let Some(sort_index) = self.order.iter().position(|column| *column == index) {
+            self.sort_values[sort_index] = cursor_value();
         }
         let start = self.out.len();
         if write(&mut self.out) {
-            self.json_nulls.push(at as u16);
+            self.json_nulls.push(index as u16);
         }
         self.value_ranges.push(start..self.out.len());
     }
@@ -123,7 +123,8 @@ impl SqlRowEncoder {
     /// Records that the next value is not valid UTF-8, which makes the row a dead letter (I13).
     /// Returns `false` for a sort column, because no position could be stored after such a row.
     pub(crate) fn mark_invalid(&mut self, column: &Column) -> bool {
-        self.invalid.get_or_insert_with(|| column.name.clone());
+        self.invalid_column
+            .get_or_insert_with(|| column.name.clone());
         !self.order.contains(&self.value_ranges.len())
     }
 
@@ -133,15 +134,19 @@ impl SqlRowEncoder {
             self.out.push(b'{');
         }
         self.out.push(b'}');
-        let after: Vec<_> = self.after.iter_mut().filter_map(Option::take).collect();
+        let sort_values: Vec<_> = self
+            .sort_values
+            .iter_mut()
+            .filter_map(Option::take)
+            .collect();
         let mut message = self.template.clone();
         message.key = self.key();
-        message.id = self.id(&after);
+        message.id = self.id(&sort_values);
         if !self.json_nulls.is_empty() {
-            let row = RowMetadata::new(Arc::clone(&self.shape));
+            let row = RowMetadata::new(Arc::clone(&self.row_schema));
             message.set_row(Some(row.with_json_nulls(self.json_nulls.drain(..))));
         }
-        if let Some(column) = self.invalid.take() {
+        if let Some(column) = self.invalid_column.take() {
             let reason = format!(
                 "cannot read row `{}`: column `{column}` is not valid UTF-8",
                 message.id
@@ -151,7 +156,10 @@ impl SqlRowEncoder {
         self.value_ranges.clear();
         self.bytes += self.out.len();
         message.payload = std::mem::take(&mut self.out).into();
-        self.rows.push(FetchedSqlRow { message, after });
+        self.rows.push(FetchedSqlRow {
+            message,
+            after: sort_values,
+        });
     }
 
     /// Returns the rows encoded since the last call, and their size in bytes.
@@ -162,7 +170,7 @@ impl SqlRowEncoder {
 
     /// Returns the message key: the value of the key column, or a JSON array for a composite key.
     fn key(&self) -> Option<Bytes> {
-        let value = |at: &usize| &self.out[self.value_ranges[*at].clone()];
+        let value = |index: &usize| &self.out[self.value_ranges[*index].clone()];
         match &self.key[..] {
             [] => None,
             [only] => Some(match value(only) {
@@ -171,7 +179,7 @@ impl SqlRowEncoder {
                     let text: String = serde_json::from_slice(quoted).unwrap_or_default();
                     text.into()
                 }
-                plain => Bytes::copy_from_slice(plain),
+                unquoted => Bytes::copy_from_slice(unquoted),
             }),
             multiple => {
                 let values: Vec<_> = multiple.iter().map(value).collect();
@@ -182,12 +190,12 @@ impl SqlRowEncoder {
 
     /// Returns an ID that is the same whenever the unchanged row is read again: its sort key, plus
     /// a hash of its values if the sort key does not change with them.
-    fn id(&self, after: &[SqlCursorValue]) -> Text {
+    fn id(&self, sort_values: &[SqlCursorValue]) -> Text {
         let mut id = self.template.table.to_string();
         if !id.is_empty() {
             id.push(':');
         }
-        match after {
+        match sort_values {
             [only] => id.push_str(only.text()),
             multiple => {
                 let texts: Vec<_> = multiple.iter().map(SqlCursorValue::text).collect();

@@ -44,8 +44,8 @@ impl OrderedSelectBuilder<'_> {
         }
     }
 
-    fn name(&self, at: usize) -> String {
-        self.reader.quote_identifier(&self.columns[at].name)
+    fn name(&self, index: usize) -> String {
+        self.reader.quote_identifier(&self.columns[index].name)
     }
 
     /// Selects up to `limit` rows after a position, with an optional upper bound on the first sort
@@ -53,29 +53,33 @@ impl OrderedSelectBuilder<'_> {
     pub fn page(
         &self,
         after: &[SqlCursorValue],
-        up_to: Option<&SqlCursorValue>,
+        upper_bound: Option<&SqlCursorValue>,
         limit: usize,
     ) -> BoundSelect {
         let mut values = Vec::new();
-        let mut bind = |at: usize, value: &SqlCursorValue| {
+        let mut bind = |index: usize, value: &SqlCursorValue| {
             values.push(value.clone());
-            self.reader.placeholder(values.len(), &self.columns[at])
+            self.reader.placeholder(values.len(), &self.columns[index])
         };
         let mut conditions = Vec::new();
-        if let Some(up_to) = up_to {
-            let at = self.order[0];
-            conditions.push(format!("{} <= {}", self.name(at), bind(at, up_to)));
+        if let Some(upper_bound) = upper_bound {
+            let index = self.order[0];
+            conditions.push(format!(
+                "{} <= {}",
+                self.name(index),
+                bind(index, upper_bound)
+            ));
         }
         // Expand to `a >= 1 AND (a > 1 OR b >= 2 AND (b > 2 …))`. Servers use an index for this
         // form, but not for `(a, b) > (1, 2)`.
         let pairs = self.order.iter().copied().zip(after);
         let (mut keyset, mut open_parens) = (String::new(), 0);
-        for (nth, (at, value)) in pairs.enumerate() {
-            let name = self.name(at);
-            if nth + 1 == after.len() {
-                keyset.push_str(&format!("{name} > {}", bind(at, value)));
+        for (position, (index, value)) in pairs.enumerate() {
+            let name = self.name(index);
+            if position + 1 == after.len() {
+                keyset.push_str(&format!("{name} > {}", bind(index, value)));
             } else {
-                let (first, second) = (bind(at, value), bind(at, value));
+                let (first, second) = (bind(index, value), bind(index, value));
                 keyset.push_str(&format!("{name} >= {first} AND ({name} > {second} OR "));
                 open_parens += 1;
             }
@@ -88,7 +92,7 @@ impl OrderedSelectBuilder<'_> {
             .iter()
             .map(|column| self.reader.select_item(column));
         let select_list = select_list.collect::<Vec<_>>().join(", ");
-        let order = self.order.iter().map(|at| self.name(*at));
+        let order = self.order.iter().map(|index| self.name(*index));
         let order = order.collect::<Vec<_>>().join(", ");
         let condition = if conditions.is_empty() {
             String::new()
@@ -112,8 +116,8 @@ impl OrderedSelectBuilder<'_> {
     }
 
     /// Selects a row that has NULL in the given column.
-    pub fn null_probe(&self, at: usize) -> BoundSelect {
-        let name = self.name(at);
+    pub fn null_probe(&self, index: usize) -> BoundSelect {
+        let name = self.name(index);
         BoundSelect::plain(format!(
             "SELECT 1 FROM {} WHERE {name} IS NULL LIMIT 1",
             self.table_expression()

@@ -32,12 +32,12 @@ impl AdaptiveBatchLimit {
             return None;
         }
         let last = records.last()?.seq;
-        let mut latest = records.iter().rev();
+        let mut newest_first = records.iter().rev();
         Some(Batch {
             records: records.to_vec(),
             token: BatchToken {
                 last,
-                position: latest.find_map(|record| record.message.position.clone()),
+                position: newest_first.find_map(|record| record.message.position.clone()),
                 ..batch.token.clone()
             },
         })
@@ -45,8 +45,12 @@ impl AdaptiveBatchLimit {
 }
 
 /// Returns outcomes for `total` records when only a prefix of them was written.
-pub fn pad_outcomes(front: SinkWriteResult, written: usize, total: usize) -> SinkWriteResult {
-    let mut outcomes = match front {
+pub fn pad_outcomes(
+    prefix_result: SinkWriteResult,
+    written: usize,
+    total: usize,
+) -> SinkWriteResult {
+    let mut outcomes = match prefix_result {
         SinkWriteResult::All => vec![RecordOutcome::Written; written],
         SinkWriteResult::Each(outcomes) => outcomes,
     };
@@ -64,13 +68,13 @@ mod tests {
 
     use super::*;
 
-    fn batch(numbers: &[u64]) -> Batch {
+    fn batch(seqs: &[u64]) -> Batch {
         let record = |seq: &u64| SinkRecord {
             seq: *seq,
             message: Message::new("x", "1"),
         };
         Batch {
-            records: numbers.iter().map(record).collect(),
+            records: seqs.iter().map(record).collect(),
             token: BatchToken {
                 stream: "s".into(),
                 epoch: 1,
@@ -83,21 +87,21 @@ mod tests {
 
     #[test]
     fn batch_is_halved_after_each_timeout_and_grows_back() {
-        let (whole, mut limit) = (
+        let (full, mut limit) = (
             batch(&[1, 2, 3, 3, 3, 4, 5, 6]),
             AdaptiveBatchLimit::default(),
         );
-        assert!(limit.prefix(&whole).is_none());
-        let mut fronts = Vec::new();
+        assert!(limit.prefix(&full).is_none());
+        let mut prefixes = Vec::new();
         for _ in 0..4 {
-            limit.halve(whole.records.len());
-            let front = limit.prefix(&whole).unwrap();
-            fronts.push((front.records.len(), front.token.last));
+            limit.halve(full.records.len());
+            let prefix = limit.prefix(&full).unwrap();
+            prefixes.push((prefix.records.len(), prefix.token.last));
         }
-        assert_eq!(fronts, [(5, 3), (2, 2), (1, 1), (1, 1)]);
+        assert_eq!(prefixes, [(5, 3), (2, 2), (1, 1), (1, 1)]);
         for records in [1, 2, 4] {
             limit.grow(records);
         }
-        assert!(limit.prefix(&whole).is_none());
+        assert!(limit.prefix(&full).is_none());
     }
 }

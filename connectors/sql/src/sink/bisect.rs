@@ -70,27 +70,31 @@ pub async fn bisect(
     records: &[&SinkRecord],
     attribution: &mut FaultAttribution,
 ) -> Result<Option<TransactionProgress>, SqlTransactionError> {
-    let (mut done, mut suspected) = (0, transaction.row_count());
-    while done < transaction.row_count() {
-        if done == suspected {
-            suspected = transaction.row_count();
+    let (mut written, mut suspect_end) = (0, transaction.row_count());
+    while written < transaction.row_count() {
+        if written == suspect_end {
+            suspect_end = transaction.row_count();
         }
-        let first = seq_group_end(records, done);
-        let middle = seq_group_end(records, done + (suspected - done - 1) / 2);
-        let end = if middle < suspected { middle } else { first };
-        match try_write_range(transaction, done..end).await? {
-            None => done = end,
-            Some(rejection) if end == first => {
+        let first_group_end = seq_group_end(records, written);
+        let middle = seq_group_end(records, written + (suspect_end - written - 1) / 2);
+        let end = if middle < suspect_end {
+            middle
+        } else {
+            first_group_end
+        };
+        match try_write_range(transaction, written..end).await? {
+            None => written = end,
+            Some(rejection) if end == first_group_end => {
                 let (index, rejection) =
-                    find_rejected_row(transaction, done..end, rejection).await?;
+                    find_rejected_row(transaction, written..end, rejection).await?;
                 let reason = rejection.reason.clone();
                 attribute_fault(transaction, records, index, rejection, attribution).await?;
                 return Ok(Some(TransactionProgress {
-                    count: done,
+                    count: written,
                     rejected: Some(RejectedSqlRecord { index, reason }),
                 }));
             }
-            Some(_) => suspected = end,
+            Some(_) => suspect_end = end,
         }
     }
     Ok(None)
@@ -102,19 +106,19 @@ async fn find_rejected_row(
     range: Range<usize>,
     group_rejection: SqlRowRejection,
 ) -> Result<(usize, SqlRowRejection), SqlTransactionError> {
-    let mut found = (range.end - 1, group_rejection);
+    let mut rejected = (range.end - 1, group_rejection);
     if range.len() == 1 {
-        return Ok(found);
+        return Ok(rejected);
     }
     transaction.savepoint("number").await?;
     for index in range {
         if let Some(rejection) = try_write_range(transaction, index..index + 1).await? {
-            found = (index, rejection);
+            rejected = (index, rejection);
             break;
         }
     }
     transaction.rollback_to_savepoint("number").await?;
-    Ok(found)
+    Ok(rejected)
 }
 
 /// Writes a range of rows, or rolls the range back and returns the rejection.
@@ -180,16 +184,17 @@ async fn similar_row_succeeds(
     records: &[&SinkRecord],
     index: usize,
 ) -> Result<bool, SqlTransactionError> {
-    if (0..seq_group_start(records, index)).any(|at| transaction.is_same_operation(at, index)) {
+    if (0..seq_group_start(records, index)).any(|other| transaction.is_same_operation(other, index))
+    {
         return Ok(true);
     }
     let later = seq_group_end(records, index)..transaction.row_count();
     let similar: Vec<_> = later
-        .filter(|at| transaction.is_same_operation(*at, index))
+        .filter(|other| transaction.is_same_operation(*other, index))
         .collect();
-    for at in similar.into_iter().take(LOOK_AHEAD) {
+    for other in similar.into_iter().take(LOOK_AHEAD) {
         transaction.savepoint("other").await?;
-        let rejection = try_write_range(transaction, at..at + 1).await?;
+        let rejection = try_write_range(transaction, other..other + 1).await?;
         transaction.rollback_to_savepoint("other").await?;
         if rejection.is_none() {
             return Ok(true);

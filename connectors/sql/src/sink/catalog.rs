@@ -63,8 +63,8 @@ impl SqlTableCatalog {
             message.table.clone(),
             row_schema.map_or(0, RowSchema::id),
         );
-        if let Some(found) = self.mappings.get(&key) {
-            return Ok(found.clone());
+        if let Some(cached) = self.mappings.get(&key) {
+            return Ok(cached.clone());
         }
         let name = settings
             .route
@@ -80,8 +80,8 @@ impl SqlTableCatalog {
         if message.table_event().is_some() && row_schema.is_none() {
             // A missing table is already empty. Do not cache the result, since later rows may
             // create the table.
-            let found = self.table(store, settings, &name).await?;
-            return Ok(found.map(|table| Arc::new(SqlTableMapping::new(table, None, settings))));
+            let cached = self.table(store, settings, &name).await?;
+            return Ok(cached.map(|table| Arc::new(SqlTableMapping::new(table, None, settings))));
         }
         let table = self
             .ensure_table(store, settings, &name, row_schema)
@@ -106,15 +106,17 @@ impl SqlTableCatalog {
         if let Some(table) = self.tables.get(name) {
             return Ok(Some(table.clone()));
         }
-        let mut found = store.describe(name).await?;
+        let mut described = store.describe(name).await?;
         if let Some(history) = &settings.history {
-            found = found.map(|table| history.adapt_table(table)).transpose()?;
+            described = described
+                .map(|table| history.adapt_table(table))
+                .transpose()?;
         }
-        let found = found.map(Arc::new);
-        if let Some(table) = &found {
+        let described = described.map(Arc::new);
+        if let Some(table) = &described {
             self.tables.insert(name.clone(), table.clone());
         }
-        Ok(found)
+        Ok(described)
     }
 
     /// Returns a table that has the columns of the row schema, creating or altering it if allowed.

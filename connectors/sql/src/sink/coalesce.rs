@@ -67,7 +67,7 @@ pub(crate) fn coalesce<'a>(
     let changes: Vec<&SqlRowChange<'a>> = changes.iter().flatten().collect();
     let is_truncate =
         |change: &&SqlRowChange<'_>| matches!(change.operation, RowOperation::Truncate { .. });
-    for part in changes.chunk_by(|one, next| is_truncate(one) == is_truncate(next)) {
+    for part in changes.chunk_by(|one, b| is_truncate(one) == is_truncate(b)) {
         if !is_truncate(&part[0]) {
             coalesce_rows(part, direct, &mut steps);
             continue;
@@ -126,16 +126,16 @@ impl RowChangeKey {
     fn from_change(change: &SqlRowChange<'_>) -> Self {
         let table = &change.mapping.table;
         let is_missing =
-            |at: &usize| matches!(change.cells[*at], SqlRowCell::Absent | SqlRowCell::Null);
+            |index: &usize| matches!(change.cells[*index], SqlRowCell::Absent | SqlRowCell::Null);
         let (mut exact, mut normalized) = (Vec::new(), Vec::new());
         if !change.mapping.is_insert_only() && !table.key.iter().any(is_missing) {
-            for at in &table.key {
-                change.cells[*at].add_to_key(&mut exact);
+            for index in &table.key {
+                change.cells[*index].add_to_key(&mut exact);
                 // Delimit by length, because a value could contain any separator.
                 exact.extend_from_slice(&exact.len().to_be_bytes());
                 key_normalization::append_normalized(
-                    change.cells[*at],
-                    &table.columns[*at],
+                    change.cells[*index],
+                    &table.columns[*index],
                     &mut normalized,
                 );
             }
@@ -161,16 +161,16 @@ fn coalesce_rows<'a>(
     for change in changes {
         let (table, key): (&SqlTargetTable, _) =
             (&change.mapping.table, RowChangeKey::from_change(change));
-        let group = |groups: &[TableChangeGroup<'a>]| {
+        let find_group = |groups: &[TableChangeGroup<'a>]| {
             let mut groups = groups.iter();
-            groups.position(|group| ptr::eq(group.table, table))
+            groups.position(|find_group| ptr::eq(find_group.table, table))
         };
         // Two forms of a possibly equal key are written in sequence, so that the database decides
         // whether they match. The same goes for two versions of one row.
-        if group(&groups).is_some_and(|at| groups[at].conflicts_with(&key)) {
+        if find_group(&groups).is_some_and(|index| groups[index].conflicts_with(&key)) {
             flush_groups(std::mem::take(&mut groups), direct, steps);
         }
-        let at = group(&groups).unwrap_or_else(|| {
+        let index = find_group(&groups).unwrap_or_else(|| {
             groups.push(TableChangeGroup {
                 table,
                 rows: Vec::new(),
@@ -178,7 +178,7 @@ fn coalesce_rows<'a>(
             });
             groups.len() - 1
         });
-        groups[at].add(change, key);
+        groups[index].add(change, key);
     }
     flush_groups(groups, direct, steps);
 }
@@ -191,7 +191,7 @@ fn flush_groups<'a>(
     sort_by_foreign_keys(&mut groups, |group| group.table);
     for group in groups.iter_mut().rev() {
         // Sort so that concurrent writers acquire locks in the same order.
-        group.rows.sort_by(|one, other| one.key.cmp(&other.key));
+        group.rows.sort_by(|one, b| one.key.cmp(&b.key));
         let deleted = group.rows.iter().filter(|row| row.is_deleted);
         let rows: Vec<_> = deleted.map(|row| row.cells.clone()).collect();
         if !rows.is_empty() {
@@ -218,14 +218,14 @@ impl<'a> TableChangeGroup<'a> {
     /// Returns whether the group has a row with a possibly equal key that cannot be merged with
     /// this one.
     fn conflicts_with(&self, key: &RowChangeKey) -> bool {
-        let found = self.index_by_key.get(&key.normalized);
+        let existing = self.index_by_key.get(&key.normalized);
         let keeps_history = self.table.versions.is_some();
-        found.is_some_and(|at| keeps_history || self.rows[*at].key != key.exact)
+        existing.is_some_and(|index| keeps_history || self.rows[*index].key != key.exact)
     }
 
     fn add(&mut self, change: &'a SqlRowChange<'a>, key: RowChangeKey) {
         let is_new = change.operation == RowOperation::Write { is_new: true };
-        let Some(at) = self.index_by_key.get(&key.normalized).copied() else {
+        let Some(index) = self.index_by_key.get(&key.normalized).copied() else {
             if !key.exact.is_empty() {
                 self.index_by_key.insert(key.normalized, self.rows.len());
             }
@@ -239,7 +239,7 @@ impl<'a> TableChangeGroup<'a> {
             });
             return;
         };
-        let row = &mut self.rows[at];
+        let row = &mut self.rows[index];
         match change.operation {
             RowOperation::Delete => {
                 row.cells = Cow::Borrowed(&change.cells);
@@ -263,14 +263,14 @@ impl<'a> TableChangeGroup<'a> {
     }
 
     fn emit_steps(self, direct: bool, steps: &mut Vec<SqlWriteStep<'a>>) {
-        let first = steps.len();
+        let first_step = steps.len();
         for row in self.rows {
             if row.is_deleted && !row.is_alive {
                 continue;
             }
-            let has = |at: usize| row.cells[at] != SqlRowCell::Absent;
+            let has_value = |index: usize| row.cells[index] != SqlRowCell::Absent;
             let mut expected = row.mapping.expected.iter().enumerate();
-            let is_complete = expected.all(|(at, is_expected)| !is_expected || has(at));
+            let is_complete = expected.all(|(index, is_expected)| !is_expected || has_value(index));
             let action = if self.table.versions.is_some() {
                 SqlStatementKind::AddVersion
             } else if row.key.is_empty() || (direct && row.is_new && is_complete) {
@@ -283,21 +283,23 @@ impl<'a> TableChangeGroup<'a> {
                 SqlStatementKind::Patch
             };
             let inherited = row.mapping.inherited_columns(&row.cells);
-            let fits = |step: &&mut SqlWriteStep<'_>| {
+            let is_compatible = |step: &&mut SqlWriteStep<'_>| {
                 step.action == action
                     && step.inherited == inherited
                     && (0..row.cells.len())
-                        .filter(|at| has(*at))
+                        .filter(|index| has_value(*index))
                         .eq(step.columns.iter().copied())
             };
-            if let Some(step) = steps[first..].iter_mut().find(fits) {
+            if let Some(step) = steps[first_step..].iter_mut().find(is_compatible) {
                 step.rows.push(row.cells);
                 continue;
             }
             steps.push(SqlWriteStep {
                 table: self.table,
                 action,
-                columns: (0..row.cells.len()).filter(|at| has(*at)).collect(),
+                columns: (0..row.cells.len())
+                    .filter(|index| has_value(*index))
+                    .collect(),
                 inherited,
                 rows: vec![row.cells],
             });
@@ -309,14 +311,14 @@ impl<'a> TableChangeGroup<'a> {
 fn sort_by_foreign_keys<T>(items: &mut Vec<T>, table: impl Fn(&T) -> &SqlTargetTable) {
     let mut sorted = Vec::with_capacity(items.len());
     while !items.is_empty() {
-        let has_unsorted_parent = |one: &T| {
-            let one = table(one);
+        let has_unsorted_parent = |item: &T| {
+            let item = table(item);
             let mut others = items.iter().map(&table);
-            others.any(|other| other.sql != one.sql && one.parents.contains(&other.sql))
+            others.any(|other| other.sql != item.sql && item.parents.contains(&other.sql))
         };
         let next = items
             .iter()
-            .position(|one| !has_unsorted_parent(one))
+            .position(|item| !has_unsorted_parent(item))
             .unwrap_or(0);
         sorted.push(items.remove(next));
     }

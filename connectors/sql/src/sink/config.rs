@@ -86,7 +86,7 @@ pub struct SqlWriteSettings {
 }
 
 impl SqlWriteSettings {
-    /// Returns the sink terms that follow from these settings.
+    /// Returns the sink capabilities that follow from these settings.
     pub fn terms(&self) -> SinkCapabilities {
         if self.supports_truncate() {
             SinkCapabilities::new().supporting(&[TableEventKind::Truncate])

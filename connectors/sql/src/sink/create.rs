@@ -13,10 +13,10 @@ use crate::name::SqlTableName;
 /// Returns the columns that a table needs, including the soft-delete and history columns.
 pub(crate) fn required_columns(columns: &[Column], settings: &SqlWriteSettings) -> Vec<Column> {
     let mut columns = columns.to_vec();
-    let has_mark = columns
+    let has_soft_delete_column = columns
         .iter()
         .any(|column| column.name == SOFT_DELETE_COLUMN);
-    if settings.on_delete == SqlDelete::Mark && !has_mark {
+    if settings.on_delete == SqlDelete::Mark && !has_soft_delete_column {
         columns.push(Column::new(SOFT_DELETE_COLUMN, ColumnKind::Boolean));
     }
     if let Some(history) = &settings.history {
@@ -50,16 +50,16 @@ pub(crate) async fn create_table_sql(
         let constraint = if column.key { " NOT NULL" } else { "" };
         format!("{} {type_name}{constraint}", store.quoted(&column.name))
     };
-    let mut parts: Vec<_> = columns.iter().zip(types).map(column).collect();
+    let mut definitions: Vec<_> = columns.iter().zip(types).map(column).collect();
     let keys = columns.iter().filter(|column| column.key);
     let keys: Vec<_> = keys.map(|column| store.quoted(&column.name)).collect();
     if !keys.is_empty() {
-        parts.push(format!("PRIMARY KEY ({})", keys.join(", ")));
+        definitions.push(format!("PRIMARY KEY ({})", keys.join(", ")));
     }
     statements.push(format!(
         "CREATE TABLE IF NOT EXISTS {} ({}){}",
         name.quoted(|name| store.quoted(name)),
-        parts.join(", "),
+        definitions.join(", "),
         store.create_table_suffix()
     ));
     Ok(statements)
@@ -72,9 +72,9 @@ pub(crate) async fn add_columns_sql(
     columns: &[Column],
 ) -> Result<Vec<String>, ConnectorError> {
     let types = store.types(columns).await?;
-    let add = |(column, type_name): (&Column, String)| {
+    let add_column_sql = |(column, type_name): (&Column, String)| {
         let name = store.quoted(&column.name);
         format!("ALTER TABLE {} ADD COLUMN {name} {type_name}", table.sql)
     };
-    Ok(columns.iter().zip(types).map(add).collect())
+    Ok(columns.iter().zip(types).map(add_column_sql).collect())
 }

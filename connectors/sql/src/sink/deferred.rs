@@ -37,10 +37,10 @@ impl DeferredViolations {
         &self,
         transaction: &mut OpenBatchTransaction<'_, S>,
     ) -> Result<Option<String>, SqlTransactionError> {
-        let found = transaction.store.deferred_violations().await?;
-        Ok(found
+        let violations = transaction.store.deferred_violations().await?;
+        Ok(violations
             .into_iter()
-            .find(|one| !self.preexisting.contains(one)))
+            .find(|violation| !self.preexisting.contains(violation)))
     }
 
     /// Returns the transaction's progress, given that `progress` is its progress under all other
@@ -84,17 +84,18 @@ async fn find_violating_record<S: SqlSinkConnection>(
     records: &[&SinkRecord],
     violation: &String,
 ) -> Result<usize, SqlTransactionError> {
-    // Invariant: the rows before `done` do not produce the violation, and the rows before `end` do.
-    let (mut done, mut end) = (0, transaction.row_count());
-    while seq_group_end(records, done) < end {
-        let middle = seq_group_end(records, done + (end - done - 1) / 2);
+    // Invariant: the rows before the start of the search range do not produce the violation, and
+    // the rows before `end` do.
+    let (mut written, mut end) = (0, transaction.row_count());
+    while seq_group_end(records, written) < end {
+        let middle = seq_group_end(records, written + (end - written - 1) / 2);
         let middle = if middle < end {
             middle
         } else {
-            seq_group_end(records, done)
+            seq_group_end(records, written)
         };
         transaction.savepoint("half").await?;
-        rewrite_range(transaction, done..middle).await?;
+        rewrite_range(transaction, written..middle).await?;
         if transaction
             .store
             .deferred_violations()
@@ -105,10 +106,10 @@ async fn find_violating_record<S: SqlSinkConnection>(
             end = middle;
         } else {
             transaction.release_savepoint("half").await?;
-            done = middle;
+            written = middle;
         }
     }
-    let mut index = done;
+    let mut index = written;
     transaction.savepoint("half").await?;
     while index + 1 < end {
         rewrite_range(transaction, index..index + 1).await?;

@@ -51,11 +51,11 @@ pub fn format_number(number: &str) -> Result<String, &'static str> {
 pub fn format_numeric_text(text: &str) -> Option<String> {
     let number = text.trim();
     let digits = number.strip_prefix('-').unwrap_or(number);
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
-    let is_number = [whole, fraction]
+    let (integer, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
+    let is_number = [integer, fraction]
         .iter()
         .all(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()));
-    if !is_number || whole.len() < TEXT_DIGITS_MIN {
+    if !is_number || integer.len() < TEXT_DIGITS_MIN {
         return None;
     }
     format_number(number).ok()
@@ -64,24 +64,28 @@ pub fn format_numeric_text(text: &str) -> Option<String> {
 /// Parses an unsigned JSON number into billionths, truncating any finer precision.
 fn billionths(number: &str) -> Option<i128> {
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let (integer, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let exponent: i64 = exponent.parse().ok()?;
-    let digits: Vec<u8> = whole.bytes().chain(fraction.bytes()).collect();
+    let digits: Vec<u8> = integer.bytes().chain(fraction.bytes()).collect();
     let zeros = digits.iter().take_while(|digit| **digit == b'0').count();
     if zeros == digits.len() {
         return Some(0);
     }
     // Index just past the last digit that is kept.
     let end = exponent
-        .checked_add(i64::try_from(whole.len()).ok()?)?
+        .checked_add(i64::try_from(integer.len()).ok()?)?
         .checked_add(9)?;
     let end = usize::try_from(end).unwrap_or(0);
     // At most twenty integer digits and nine fractional digits.
     if end > zeros + 30 {
         return None;
     }
-    let digit = |at: usize| digits.get(at).map_or(0, |digit| i128::from(digit - b'0'));
-    Some((zeros..end).fold(0, |value, at| 10 * value + digit(at)))
+    let digit = |index: usize| {
+        digits
+            .get(index)
+            .map_or(0, |digit| i128::from(digit - b'0'))
+    };
+    Some((zeros..end).fold(0, |value, index| 10 * value + digit(index)))
 }
 
 fn format_micros(microseconds: i128) -> String {

@@ -13,9 +13,9 @@ pub struct FastPathBackoff {
 impl FastPathBackoff {
     /// Returns whether to try the fast path this time.
     pub fn should_try(&mut self) -> bool {
-        let is_over = self.remaining == 0;
+        let is_ready = self.remaining == 0;
         self.remaining = self.remaining.saturating_sub(1);
-        is_over
+        is_ready
     }
 
     /// Records that the fast path failed, so that it is skipped for a while.

@@ -64,17 +64,17 @@ impl FaultAttribution {
         }
         let already_blamed = self.last_faulty_row == Some(seq);
         let is_trusted = is_row_level && self.row_rejections < ROW_REJECTIONS_MAX;
-        let since = match self.blocked {
-            Some((blocking_seq, since)) if blocking_seq == seq => since,
+        let blocked_since = match self.blocked {
+            Some((blocking_seq, blocked_since)) if blocking_seq == seq => blocked_since,
             _ => now,
         };
-        if others_succeed || already_blamed || is_trusted || now - since >= BLOCK_TIMEOUT {
+        if others_succeed || already_blamed || is_trusted || now - blocked_since >= BLOCK_TIMEOUT {
             self.row_rejections += u32::from(is_row_level && !already_blamed && !others_succeed);
             self.last_faulty_row = Some(seq);
             self.blocked = None;
             return true;
         }
-        self.blocked = Some((seq, since));
+        self.blocked = Some((seq, blocked_since));
         false
     }
 
@@ -111,14 +111,14 @@ mod tests {
     #[test]
     fn broken_table_dead_letters_one_message_every_15_minutes() {
         let (mut attribution, mut now) = (FaultAttribution::default(), Instant::now());
-        let (mut seq, mut dead) = (1, 0);
+        let (mut seq, mut dead_letters) = (1, 0);
         for _ in 0..60 {
             if attribution.is_row_at_fault_at(seq, false, false, now) {
-                (seq, dead) = (seq + 1, dead + 1);
+                (seq, dead_letters) = (seq + 1, dead_letters + 1);
             }
             now += Duration::from_mins(1);
         }
-        assert_eq!(dead, 3);
+        assert_eq!(dead_letters, 3);
     }
 
     #[test]

@@ -77,7 +77,7 @@ impl SqlHistory {
         let name = &table.name;
         let mut key = Vec::new();
         for column in &self.by {
-            let Some(at) = table.column_index(column) else {
+            let Some(index) = table.column_index(column) else {
                 if from.is_none() || to.is_none() {
                     // This column may be added along with them.
                     return Ok(table);
@@ -89,17 +89,23 @@ impl SqlHistory {
                     "set `by` to the columns that identify an entity".to_owned(),
                 );
             };
-            key.push(at);
+            key.push(index);
         }
         if key.is_empty() {
-            key.extend(table.key.iter().copied().filter(|at| Some(*at) != from));
+            key.extend(
+                table
+                    .key
+                    .iter()
+                    .copied()
+                    .filter(|index| Some(*index) != from),
+            );
             if key.is_empty() {
                 let message = format!("table `{name}` has no key that identifies an entity");
                 return config_error(message, "list the identifying columns in `by`".to_owned());
             }
         }
         key.sort_unstable();
-        if table.key.iter().all(|at| key.contains(at)) && !table.key.is_empty() {
+        if table.key.iter().all(|index| key.contains(index)) && !table.key.is_empty() {
             let message =
                 format!("the primary key of table `{name}` allows only one row per entity");
             let hint = format!(
@@ -111,8 +117,8 @@ impl SqlHistory {
         let (Some(from), Some(to)) = (from, to) else {
             return Ok(table);
         };
-        for (at, column) in table.columns.iter_mut().enumerate() {
-            column.spec.key = key.contains(&at);
+        for (index, column) in table.columns.iter_mut().enumerate() {
+            column.spec.key = key.contains(&index);
         }
         let is_tracked = |column: &SqlTableColumn| {
             let mut tracked = self.of.iter();
@@ -194,12 +200,16 @@ pub fn statements(
 ) -> Option<Vec<String>> {
     let table = step.table;
     let versions = table.versions.as_ref()?;
-    let column = |at: usize| dialect.name(&table.columns[at].spec.name);
+    let column = |index: usize| dialect.name(&table.columns[index].spec.name);
     let (from, to) = (column(versions.from), column(versions.to));
     let valid_from = dialect.value(versions.from);
     let key_matches = |alias: &str| {
-        let equal = |at: &usize| format!("{alias}.{} = {}", column(*at), dialect.value(*at));
-        let key = step.columns.iter().filter(|at| table.key.contains(at));
+        let equal =
+            |index: &usize| format!("{alias}.{} = {}", column(*index), dialect.value(*index));
+        let key = step
+            .columns
+            .iter()
+            .filter(|index| table.key.contains(index));
         key.map(equal).collect::<Vec<_>>()
     };
     let is_current = |alias: &str| {
@@ -207,14 +217,14 @@ pub fn statements(
         terms.push(format!("{alias}.{to} IS NULL"));
         terms.join(" AND ")
     };
-    let close = |differs: &str| {
+    let close_version = |differs: &str| {
         let condition = format!("{} AND t.{from} < {valid_from}{differs}", is_current("t"));
         dialect.update(&table.sql, &[(to.clone(), valid_from.clone())], &condition)
     };
     if step.action == SqlStatementKind::CloseVersion {
         // A version that starts at the same instant was never valid, so it is deleted.
         return Some(vec![
-            close(""),
+            close_version(""),
             dialect.delete(&table.sql, &is_current("t")),
         ]);
     }
@@ -222,29 +232,37 @@ pub fn statements(
         return None;
     }
     let values = step.columns.iter().copied();
-    let values = values.filter(|at| !table.key.contains(at) && *at != versions.from);
+    let values = values.filter(|index| !table.key.contains(index) && *index != versions.from);
     let values: Vec<usize> = values.collect();
-    let differ = values.iter().filter(|at| versions.tracked[**at]).map(|at| {
-        let current = format!("t.{}", column(*at));
-        dialect.differs(&table.columns[*at], &current, &dialect.value(*at))
-    });
-    let differ: Vec<_> = differ.collect();
-    let mut statements = Vec::new();
-    if !differ.is_empty() {
-        statements.push(close(&format!(" AND ({})", differ.join(" OR "))));
-    }
-    let set = values
+    let differences = values
         .iter()
-        .filter(|at| table.columns[**at].writability == ColumnWritability::Always);
-    let set: Vec<_> = set.map(|at| (column(*at), dialect.value(*at))).collect();
-    if !set.is_empty() {
-        statements.push(dialect.update(&table.sql, &set, &is_current("t")));
+        .filter(|index| versions.tracked[**index])
+        .map(|index| {
+            let current = format!("t.{}", column(*index));
+            dialect.differs(&table.columns[*index], &current, &dialect.value(*index))
+        });
+    let differences: Vec<_> = differences.collect();
+    let mut statements = Vec::new();
+    if !differences.is_empty() {
+        statements.push(close_version(&format!(
+            " AND ({})",
+            differences.join(" OR ")
+        )));
+    }
+    let assignments = values
+        .iter()
+        .filter(|index| table.columns[**index].writability == ColumnWritability::Always);
+    let assignments: Vec<_> = assignments
+        .map(|index| (column(*index), dialect.value(*index)))
+        .collect();
+    if !assignments.is_empty() {
+        statements.push(dialect.update(&table.sql, &assignments, &is_current("t")));
     }
     let inherited = step.inherited.iter();
     let names = step.columns.iter().chain(inherited.clone());
-    let names: Vec<_> = names.map(|at| column(*at)).collect();
-    let selected = step.columns.iter().map(|at| dialect.value(*at));
-    let selected = selected.chain(inherited.map(|at| format!("p.{}", column(*at))));
+    let names: Vec<_> = names.map(|index| column(*index)).collect();
+    let selected = step.columns.iter().map(|index| dialect.value(*index));
+    let selected = selected.chain(inherited.map(|index| format!("p.{}", column(*index))));
     let key = column(table.key[0]);
     let mut previous = key_matches("p");
     previous.push(format!("p.{to} = {valid_from}"));

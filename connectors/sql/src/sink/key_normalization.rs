@@ -50,8 +50,9 @@ pub(crate) fn append_normalized(cell: SqlRowCell<'_>, column: &SqlTableColumn, o
             text => out.extend_from_slice(normalize_number(text).as_bytes()),
         },
         ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant => {
-            let is_digit = |sign: char| sign.is_ascii_digit() || sign == '-';
-            let is_number = matches!(cell, SqlRowCell::Json(json) if json.starts_with(is_digit));
+            let starts_number = |c: char| c.is_ascii_digit() || c == '-';
+            let is_number =
+                matches!(cell, SqlRowCell::Json(json) if json.starts_with(starts_number));
             append_timestamp(&text, is_number, out);
         }
         ColumnKind::Uuid => {
@@ -66,7 +67,7 @@ pub(crate) fn append_normalized(cell: SqlRowCell<'_>, column: &SqlTableColumn, o
 /// Rewrites a number without an exponent or insignificant zeros. Other text is returned unchanged.
 fn normalize_number(text: &str) -> Cow<'_, str> {
     let text = text.trim();
-    let is_plain = text.bytes().all(|sign| sign.is_ascii_digit()) && !text.starts_with('0');
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_digit()) && !text.starts_with('0');
     if is_plain {
         return Cow::Borrowed(text);
     }
@@ -79,29 +80,29 @@ fn canonical_decimal(text: &str) -> Option<String> {
         None => ("", text.strip_prefix('+').unwrap_or(text)),
     };
     let (digits, exponent) = magnitude.split_once(['e', 'E']).unwrap_or((magnitude, "0"));
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let digits = format!("{whole}{fraction}");
+    let (integer, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let digits = format!("{integer}{fraction}");
     if digits.is_empty() || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
         return None;
     }
     let exponent: i32 = exponent.parse().ok()?;
     // Number of digits before the decimal point.
-    let point = exponent.checked_add(i32::try_from(whole.len()).ok()?)?;
+    let point = exponent.checked_add(i32::try_from(integer.len()).ok()?)?;
     if !(-DIGITS_MAX..=DIGITS_MAX).contains(&point) {
         return None;
     }
     let leading_zeros = "0".repeat(usize::try_from(-point).unwrap_or_default());
     let point = usize::try_from(point).unwrap_or_default();
     let digits = format!("{leading_zeros}{digits:0<point$}");
-    let (whole, fraction) = digits.split_at(point);
-    let (whole, fraction) = (
-        whole.trim_start_matches('0'),
+    let (integer, fraction) = digits.split_at(point);
+    let (integer, fraction) = (
+        integer.trim_start_matches('0'),
         fraction.trim_end_matches('0'),
     );
-    Some(match (whole, fraction) {
+    Some(match (integer, fraction) {
         ("", "") => "0".to_owned(),
-        (whole, "") => format!("{sign}{whole}"),
-        (whole, fraction) => format!("{sign}{whole}.{fraction}"),
+        (integer, "") => format!("{sign}{integer}"),
+        (integer, fraction) => format!("{sign}{integer}.{fraction}"),
     })
 }
 
@@ -124,21 +125,21 @@ fn append_timestamp(text: &str, is_number: bool, out: &mut Vec<u8>) {
 fn append_text(text: &str, out: &mut Vec<u8>) {
     let text = text.trim_end_matches(' ');
     if text.is_ascii() {
-        out.extend(text.bytes().map(|letter| letter.to_ascii_lowercase()));
+        out.extend(text.bytes().map(|ch| ch.to_ascii_lowercase()));
         return;
     }
     // Uppercase first: `ß` expands to two letters, and `ſ` has the same uppercase as `s`.
     let upper = text.chars().flat_map(char::to_uppercase).nfkd();
     let lower = upper.flat_map(char::to_lowercase).nfkd();
-    let mut letter = [0; 4];
-    for plain in lower.filter(|letter| !is_combining_mark(*letter)) {
+    let mut ch = [0; 4];
+    for base_char in lower.filter(|ch| !is_combining_mark(*ch)) {
         // Some collations treat all characters outside the Basic Multilingual Plane as equal.
-        let plain = if plain > '\u{ffff}' {
+        let base_char = if base_char > '\u{ffff}' {
             '\u{fffd}'
         } else {
-            plain
+            base_char
         };
-        out.extend_from_slice(plain.encode_utf8(&mut letter).as_bytes());
+        out.extend_from_slice(base_char.encode_utf8(&mut ch).as_bytes());
     }
 }
 
@@ -192,15 +193,15 @@ mod tests {
         ] {
             let first = normalized(equivalent[0], kind);
             for other in equivalent {
-                let shown = String::from_utf8_lossy(&first);
-                assert_eq!(normalized(other, kind), first, "{other}: {shown}");
+                let expected_text = String::from_utf8_lossy(&first);
+                assert_eq!(normalized(other, kind), first, "{other}: {expected_text}");
             }
         }
     }
 
     #[test]
     fn distinct_values_normalize_differently() {
-        for (kind, one, other) in [
+        for (kind, a, b) in [
             (ColumnKind::Integer, "9007199254740993", "9007199254740992"),
             (ColumnKind::Integer, "10", "1"),
             (ColumnKind::Integer, "5", "-5"),
@@ -209,11 +210,7 @@ mod tests {
             (ColumnKind::Text, r#"" a""#, r#""a""#),
             (ColumnKind::Bytes, r#""QQ==""#, r#""qq==""#),
         ] {
-            assert_ne!(
-                normalized(one, kind),
-                normalized(other, kind),
-                "{one} {other}"
-            );
+            assert_ne!(normalized(a, kind), normalized(b, kind), "{a} {b}");
         }
     }
 }

@@ -52,20 +52,21 @@ impl SqlTableMapping {
         row_schema: Option<&RowSchema>,
         settings: &SqlWriteSettings,
     ) -> Self {
-        let written = |at: &usize| table.columns[*at].writability != ColumnWritability::Never;
+        let is_writable =
+            |index: &usize| table.columns[*index].writability != ColumnWritability::Never;
         let fields: Vec<_> = if let Some(row_schema) = row_schema {
             let columns = row_schema.columns().iter();
             let field = |column: &Column| MappedField {
                 name: column.name.clone(),
-                column: table.column_index(&column.name).filter(written),
+                column: table.column_index(&column.name).filter(is_writable),
                 kind: column.kind,
             };
             columns.map(field).collect()
         } else {
             let columns = table.columns.iter().enumerate();
-            let field = |(at, column): (usize, &table::SqlTableColumn)| MappedField {
+            let field = |(index, column): (usize, &table::SqlTableColumn)| MappedField {
                 name: column.spec.name.clone(),
-                column: Some(at).filter(written),
+                column: Some(index).filter(is_writable),
                 kind: ColumnKind::Other,
             };
             columns.map(field).collect()
@@ -73,11 +74,11 @@ impl SqlTableMapping {
         let columns = table.columns.iter();
         let mut expected: Vec<_> = columns.map(table::SqlTableColumn::is_required).collect();
         if row_schema.is_some() {
-            for at in fields.iter().filter_map(|field| field.column) {
-                expected[at] = true;
+            for index in fields.iter().filter_map(|field| field.column) {
+                expected[index] = true;
             }
         }
-        let mark =
+        let soft_delete_column =
             (settings.on_delete == SqlDelete::Mark).then(|| table.column_index(SOFT_DELETE_COLUMN));
         Self {
             fields,
@@ -85,7 +86,7 @@ impl SqlTableMapping {
             kind: settings.mapping,
             format: settings.format,
             on_delete: settings.on_delete,
-            soft_delete_column: mark.flatten(),
+            soft_delete_column: soft_delete_column.flatten(),
             rejects_deletes: settings.rejects_deletes,
             insert_only: settings.insert_only,
             extra_fields: row_schema.map(|_| settings.new_column),
@@ -104,19 +105,19 @@ impl SqlTableMapping {
         let Some(versions) = &self.table.versions else {
             return Vec::new();
         };
-        let is_inherited = |at: &usize| {
-            let column = &self.table.columns[*at];
-            cells[*at] == SqlRowCell::Absent
-                && *at != versions.to
+        let is_inherited = |index: &usize| {
+            let column = &self.table.columns[*index];
+            cells[*index] == SqlRowCell::Absent
+                && *index != versions.to
                 && column.writability != ColumnWritability::Never
-                && (self.expected[*at] || !column.has_default)
+                && (self.expected[*index] || !column.has_default)
         };
         (0..cells.len()).filter(is_inherited).collect()
     }
 
     /// Returns whether any field maps to the given column.
-    pub(crate) fn fills(&self, at: usize) -> bool {
-        self.fields.iter().any(|field| field.column == Some(at))
+    pub(crate) fn maps_column(&self, index: usize) -> bool {
+        self.fields.iter().any(|field| field.column == Some(index))
     }
 
     /// Returns the part of a message that holds the row. For a delete, this may be the before
@@ -142,10 +143,10 @@ impl SqlTableMapping {
         body: &'a [u8],
         missing_columns: &mut Vec<Column>,
     ) -> Result<Option<SqlRowChange<'a>>, String> {
-        let change = |act, cells| {
+        let change = |operation, cells| {
             Ok(Some(SqlRowChange {
                 mapping: self,
-                operation: act,
+                operation,
                 cells,
             }))
         };
@@ -176,24 +177,24 @@ impl SqlTableMapping {
             self.check_key(is_delete, &cells)?;
         }
         if is_delete {
-            for (at, cell) in cells.iter_mut().enumerate() {
-                if !self.table.key.contains(&at) {
+            for (index, cell) in cells.iter_mut().enumerate() {
+                if !self.table.key.contains(&index) {
                     *cell = SqlRowCell::Absent;
                 }
             }
         }
-        if let Some(mark) = self.soft_delete_column {
-            cells[mark] = SqlRowCell::Json(if is_delete { "true" } else { "false" });
+        if let Some(soft_delete_column) = self.soft_delete_column {
+            cells[soft_delete_column] = SqlRowCell::Json(if is_delete { "true" } else { "false" });
         }
         self.set_validity(message, &mut cells);
-        let act = match (is_delete, self.on_delete) {
+        let operation = match (is_delete, self.on_delete) {
             (true, SqlDelete::Mark) => RowOperation::SoftDelete,
             (true, _) => RowOperation::Delete,
             (false, _) => RowOperation::Write {
                 is_new: !is_changed,
             },
         };
-        change(act, cells)
+        change(operation, cells)
     }
 
     /// Extracts the value of each column from a message.
@@ -205,8 +206,8 @@ impl SqlTableMapping {
     ) -> Result<Vec<SqlRowCell<'a>>, String> {
         let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
         if self.kind == SqlMapping::Document {
-            for (at, column) in self.table.columns.iter().enumerate() {
-                cells[at] = match &*column.spec.name {
+            for (index, column) in self.table.columns.iter().enumerate() {
+                cells[index] = match &*column.spec.name {
                     "id" => SqlRowCell::Text(&message.id),
                     "data" => SqlRowCell::Bytes(body),
                     _ => SqlRowCell::Absent,
@@ -215,8 +216,8 @@ impl SqlTableMapping {
         } else {
             self.fill(body, &mut cells, missing_columns)?;
             let row = message.row();
-            for at in row.map_or(&[][..], |row| row.json_nulls()) {
-                let field = self.fields.get(usize::from(*at));
+            for index in row.map_or(&[][..], |row| row.json_nulls()) {
+                let field = self.fields.get(usize::from(*index));
                 // A workflow may have replaced or removed the value.
                 if let Some(column) = field.and_then(|field| field.column)
                     && cells[column] == SqlRowCell::Null
@@ -237,24 +238,25 @@ impl SqlTableMapping {
     }
 
     fn check_key(&self, is_delete: bool, cells: &[SqlRowCell<'_>]) -> Result<(), String> {
-        let what = if is_delete { "a delete" } else { "an update" };
+        let operation = if is_delete { "a delete" } else { "an update" };
         if is_delete && self.rejects_deletes {
             return Err(format!(
-                "the message is {what}, which `operation_mode` does not allow"
+                "the message is {operation}, which `operation_mode` does not allow"
             ));
         }
         if self.table.key.is_empty() {
             return Err(format!(
-                "the message is {what}, but table {} has no primary key to identify the row; to \
+                "the message is {operation}, but table {} has no primary key to identify the row; to \
                  fix it, run: ALTER TABLE {0} ADD PRIMARY KEY (...)",
                 self.table.sql
             ));
         }
-        let is_missing = |at: &&usize| matches!(cells[**at], SqlRowCell::Absent | SqlRowCell::Null);
+        let is_missing =
+            |index: &&usize| matches!(cells[**index], SqlRowCell::Absent | SqlRowCell::Null);
         match self.table.key.iter().find(is_missing) {
-            Some(at) => Err(format!(
-                "the message is {what} with no value for key column `{}`",
-                self.table.columns[*at].spec.name
+            Some(index) => Err(format!(
+                "the message is {operation} with no value for key column `{}`",
+                self.table.columns[*index].spec.name
             )),
             None => Ok(()),
         }
@@ -273,15 +275,15 @@ impl SqlTableMapping {
             cells,
             missing_columns,
         };
-        let read = visitor.deserialize(&mut reader).and_then(|()| reader.end());
-        read.map_err(|error| {
-            let what = if error.is_data() {
+        let result = visitor.deserialize(&mut reader).and_then(|()| reader.end());
+        result.map_err(|error| {
+            let problem = if error.is_data() {
                 "must be a JSON object for its fields to be mapped to columns"
             } else {
                 "is not valid JSON"
             };
             format!(
-                "payload {what} (line {}, column {})",
+                "payload {problem} (line {}, column {})",
                 error.line(),
                 error.column()
             )
@@ -301,10 +303,10 @@ impl<'a> RowCellsVisitor<'_, 'a> {
     fn visit_extra_field(&mut self, name: &str, text: &'a str) {
         let (table, policy) = (&self.mapping.table, self.mapping.extra_fields);
         let Some(policy) = policy else { return };
-        if let Some(at) = table.column_index(name) {
-            let is_free = self.cells[at] == SqlRowCell::Absent;
-            if is_free && table.columns[at].writability != ColumnWritability::Never {
-                self.cells[at] = cell(text, ColumnKind::Other);
+        if let Some(index) = table.column_index(name) {
+            let is_free = self.cells[index] == SqlRowCell::Absent;
+            if is_free && table.columns[index].writability != ColumnWritability::Never {
+                self.cells[index] = cell(text, ColumnKind::Other);
             }
         } else if let Some(missing_columns) = &mut self.missing_columns
             && policy != SqlNewColumn::Ignore
@@ -354,13 +356,13 @@ impl<'a> Visitor<'a> for RowCellsVisitor<'_, 'a> {
         // Fields usually arrive in row schema order.
         let mut next = 0;
         let fields = &self.mapping.fields[..];
-        while let Some(found) = map.next_key_seed(FieldNameSeed { fields, next })? {
+        while let Some(lookup) = map.next_key_seed(FieldNameSeed { fields, next })? {
             let value: &'a RawValue = map.next_value()?;
-            match found {
-                FieldLookupResult::Field(at) => {
-                    next = at + 1;
-                    if let Some(column) = fields[at].column {
-                        self.cells[column] = cell(value.get(), fields[at].kind);
+            match lookup {
+                FieldLookupResult::Field(index) => {
+                    next = index + 1;
+                    if let Some(column) = fields[index].column {
+                        self.cells[column] = cell(value.get(), fields[index].kind);
                     }
                 }
                 FieldLookupResult::Extra(name) => self.visit_extra_field(&name, value.get()),
@@ -400,13 +402,13 @@ impl<'a> Visitor<'a> for FieldNameSeed<'_> {
     }
 
     fn visit_borrowed_str<E>(self, name: &'a str) -> Result<Self::Value, E> {
-        let found = self.index_of(name).map(FieldLookupResult::Field);
-        Ok(found.unwrap_or(FieldLookupResult::Extra(Cow::Borrowed(name))))
+        let field = self.index_of(name).map(FieldLookupResult::Field);
+        Ok(field.unwrap_or(FieldLookupResult::Extra(Cow::Borrowed(name))))
     }
 
     fn visit_str<E>(self, name: &str) -> Result<Self::Value, E> {
-        let found = self.index_of(name).map(FieldLookupResult::Field);
-        Ok(found.unwrap_or_else(|| FieldLookupResult::Extra(Cow::Owned(name.to_owned()))))
+        let field = self.index_of(name).map(FieldLookupResult::Field);
+        Ok(field.unwrap_or_else(|| FieldLookupResult::Extra(Cow::Owned(name.to_owned()))))
     }
 }
 

@@ -50,12 +50,12 @@ fn insert(client: &impl SqlTextClient, cx: &SinkContext, stream: &str, epoch: i6
     )
 }
 
-fn on_conflict_ignore<C: SqlTextClient>(_console: &C) -> &'static str {
+fn on_conflict_ignore<C: SqlTextClient>(_client: &C) -> &'static str {
     C::ON_CONFLICT_IGNORE
 }
 
-fn integer(row: &SqlTextRow, at: usize) -> Result<Option<i64>, ConnectorError> {
-    let text = row.get(at).and_then(Option::as_deref);
+fn integer(row: &SqlTextRow, index: usize) -> Result<Option<i64>, ConnectorError> {
+    let text = row.get(index).and_then(Option::as_deref);
     text.map(str::parse).transpose().map_err(|_| {
         let message = "the offset table contains a value that is not an integer";
         ConnectorError::new(ErrorKind::Corrupt, message)
@@ -161,10 +161,13 @@ pub async fn rewind<C: SqlTextClient>(
     let stream = client.literal(&cx.stream);
     let last = last.map(to_db_integer).transpose()?;
     let last = last.map_or("NULL".to_owned(), |last| last.to_string());
-    let row = format!("{sink_filter} AND stream = {stream} AND epoch = {epoch}");
+    let row_filter = format!("{sink_filter} AND stream = {stream} AND epoch = {epoch}");
     client.query_as_text(C::BEGIN).await?;
-    let found = format!("SELECT stream FROM {offset_table} WHERE {row}{}", C::LOCK);
-    if client.query_as_text(&found).await?.is_empty() {
+    let lock_query = format!(
+        "SELECT stream FROM {offset_table} WHERE {row_filter}{}",
+        C::LOCK
+    );
+    if client.query_as_text(&lock_query).await?.is_empty() {
         client.query_as_text("ROLLBACK").await?;
         // I5: a newer owner has raised the epoch.
         let message = format!("stream `{}` is no longer owned at epoch {epoch}", cx.stream);
@@ -172,7 +175,7 @@ pub async fn rewind<C: SqlTextClient>(
     }
     client
         .query_as_text(&format!(
-            "UPDATE {offset_table} SET sequence = {last}, updated_at = CURRENT_TIMESTAMP WHERE {row}"
+            "UPDATE {offset_table} SET sequence = {last}, updated_at = CURRENT_TIMESTAMP WHERE {row_filter}"
         ))
         .await?;
     client.query_as_text("COMMIT").await.map(drop)
@@ -188,23 +191,23 @@ pub async fn record_origins<C: SqlTextClient>(
         client.offset_table_name().to_owned(),
         sink_predicate(client, cx),
     );
-    let fence = format!("{sink_filter} AND stream = ''");
+    let fence_filter = format!("{sink_filter} AND stream = ''");
     let select = format!(
-        "SELECT HEX(position) FROM {offset_table} WHERE {fence}{}",
+        "SELECT HEX(position) FROM {offset_table} WHERE {fence_filter}{}",
         C::LOCK
     );
     client.query_as_text(C::BEGIN).await?;
     let rows = client.query_as_text(&select).await?;
     let encoded = rows.first().and_then(|row| row.first().cloned().flatten());
     let encoded = decode_hex(&encoded.unwrap_or_default()).ok_or_else(corrupt_position)?;
-    let mut all = TableOriginSet::from_bytes(&encoded)?;
-    if all.merge(new) {
-        let encoded = hex_literal(&all.to_bytes());
-        let update = format!("UPDATE {offset_table} SET position = {encoded} WHERE {fence}");
+    let mut origins = TableOriginSet::from_bytes(&encoded)?;
+    if origins.merge(new) {
+        let encoded = hex_literal(&origins.to_bytes());
+        let update = format!("UPDATE {offset_table} SET position = {encoded} WHERE {fence_filter}");
         client.query_as_text(&update).await?;
     }
     client.query_as_text("COMMIT").await?;
-    Ok(all)
+    Ok(origins)
 }
 
 /// Starts a transaction and locks the stream's offset row.
@@ -222,10 +225,10 @@ pub async fn begin<C: SqlTextClient>(
     );
     client.query_as_text(C::BEGIN).await?;
     let rows = client.query_as_text(&lock).await?;
-    let read = |row: &SqlTextRow| -> Result<_, ConnectorError> {
+    let parse_row = |row: &SqlTextRow| -> Result<_, ConnectorError> {
         Ok((integer(row, 0)?.unwrap_or_default(), integer(row, 1)?))
     };
-    let row = rows.first().map(read).transpose()?;
+    let row = rows.first().map(parse_row).transpose()?;
     LockedSqlOffset::from_row(row, &batch.token.stream, batch.token.epoch)
 }
 

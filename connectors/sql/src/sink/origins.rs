@@ -53,8 +53,8 @@ impl TableOriginSet {
 
     /// Returns whether the target table may also hold rows from another source table.
     pub(crate) fn is_shared(&self, (table, source): TableOrigin) -> bool {
-        let mut all = self.0.range((table, 0)..=(table, u64::MAX));
-        all.any(|(_, other)| *other != source) || self.0.len() >= ORIGINS_MAX
+        let mut sources = self.0.range((table, 0)..=(table, u64::MAX));
+        sources.any(|(_, other)| *other != source) || self.0.len() >= ORIGINS_MAX
     }
 
     /// Serializes the set for the offset table.
@@ -84,7 +84,7 @@ impl TableOriginSet {
         let number = |bytes: &[u8; 8]| u64::from_be_bytes(*bytes);
         let pairs = pairs
             .iter()
-            .map(|[one, other]| (number(one), number(other)));
+            .map(|[table, source]| (number(table), number(source)));
         Ok(Self(pairs.collect()))
     }
 }
@@ -105,10 +105,10 @@ mod tests {
         for (table, message) in [("all", &a), ("all", &b), ("a", &a)] {
             origins.insert(origin(table, message));
         }
-        let read = TableOriginSet::from_bytes(&origins.to_bytes()).unwrap();
-        assert_eq!(read, origins);
-        assert!(read.is_shared(origin("all", &a)) && read.is_shared(origin("a", &b)));
-        assert!(!read.is_shared(origin("a", &a)) && !read.is_shared(origin("b", &b)));
+        let decoded = TableOriginSet::from_bytes(&origins.to_bytes()).unwrap();
+        assert_eq!(decoded, origins);
+        assert!(decoded.is_shared(origin("all", &a)) && decoded.is_shared(origin("a", &b)));
+        assert!(!decoded.is_shared(origin("a", &a)) && !decoded.is_shared(origin("b", &b)));
         // The hashes must stay stable, because members running other versions read them.
         assert_eq!(
             origin("a", &a),
@@ -118,8 +118,8 @@ mod tests {
             TableOriginSet::from_bytes(&[]).unwrap(),
             TableOriginSet::default()
         );
-        for damaged in [&[2][..], &[1, 0], &[1, 0, 0, 0, 0, 0, 0, 0, 0]] {
-            assert!(TableOriginSet::from_bytes(damaged).is_err(), "{damaged:?}");
+        for corrupt in [&[2][..], &[1, 0], &[1, 0, 0, 0, 0, 0, 0, 0, 0]] {
+            assert!(TableOriginSet::from_bytes(corrupt).is_err(), "{corrupt:?}");
         }
     }
 }

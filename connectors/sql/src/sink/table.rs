@@ -92,10 +92,10 @@ impl SqlTargetTable {
     /// Sets the key columns, in table order.
     #[must_use]
     pub fn with_key(mut self, names: &[String]) -> Self {
-        for (at, column) in self.columns.iter_mut().enumerate() {
+        for (index, column) in self.columns.iter_mut().enumerate() {
             column.spec.key = names.iter().any(|name| *name == *column.spec.name);
             if column.spec.key {
-                self.key.push(at);
+                self.key.push(index);
             }
         }
         self
@@ -105,14 +105,14 @@ impl SqlTargetTable {
     /// case-insensitive match.
     pub(crate) fn column_index(&self, name: &str) -> Option<usize> {
         let columns = || self.columns.iter().enumerate();
-        if let Some((at, _)) = columns().find(|(_, column)| column.spec.name == name) {
-            return Some(at);
+        if let Some((index, _)) = columns().find(|(_, column)| column.spec.name == name) {
+            return Some(index);
         }
         let name = name.to_lowercase();
         let mut candidates =
             columns().filter(|(_, column)| column.spec.name.to_lowercase() == name);
         match (candidates.next(), candidates.next()) {
-            (Some((at, _)), None) => Some(at),
+            (Some((index, _)), None) => Some(index),
             _ => None,
         }
     }

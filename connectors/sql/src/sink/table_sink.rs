@@ -151,18 +151,18 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             cx: &self.cx,
             state: &mut self.state,
             missing_columns: Vec::new(),
-            reason: String::new(),
+            rejection_reason: String::new(),
         };
-        let Ok(written) =
+        let Ok(result) =
             timeout(self.timeout, batch_write.write_limited(&mut session, batch)).await
         else {
             self.state.batch_limit.halve(batch.records.len());
             return Err(timed_out("writing a batch", self.timeout));
         };
-        let written = written?;
+        let result = result?;
         session.last_used = Instant::now();
         self.session = Some(session);
-        Ok(written)
+        Ok(result)
     }
 
     /// Closes the connection.
@@ -209,7 +209,7 @@ struct SqlBatchWrite<'a> {
     /// Columns that rows have values for but that their tables lack.
     missing_columns: Vec<(Arc<SqlTargetTable>, Vec<Column>)>,
     /// The reason the database rejected the transaction as a whole.
-    reason: String,
+    rejection_reason: String,
 }
 
 /// For each record in a batch, its table mapping or the reason it cannot be written.
@@ -226,10 +226,10 @@ impl SqlBatchWrite<'_> {
             return self.write_all(session, batch).await;
         };
         let count = prefix.records.len();
-        let written = self.write_all(session, &prefix).await?;
+        let result = self.write_all(session, &prefix).await?;
         self.state.batch_limit.grow(count);
         Ok(batch_limit::pad_outcomes(
-            written,
+            result,
             count,
             batch.records.len(),
         ))
@@ -240,7 +240,7 @@ impl SqlBatchWrite<'_> {
         session: &mut SqlSinkSession<S>,
         batch: &Batch,
     ) -> Result<SinkWriteResult, ConnectorError> {
-        let mut destinations = self.resolve_tables(session, batch).await?;
+        let mut mappings = self.resolve_tables(session, batch).await?;
         let mut strategy = if self.state.fast_path.should_try() {
             SqlWriteStrategy::Direct
         } else {
@@ -249,15 +249,15 @@ impl SqlBatchWrite<'_> {
         let mut deadlocks = 0;
         loop {
             let store = &mut session.store;
-            let rejection = match self.attempt(store, batch, &destinations, strategy).await {
-                Ok(written) => {
+            let rejection = match self.attempt(store, batch, &mappings, strategy).await {
+                Ok(result) => {
                     if strategy == SqlWriteStrategy::Direct {
                         self.state.fast_path.record_success();
                     }
-                    if written == SinkWriteResult::All {
+                    if result == SinkWriteResult::All {
                         self.state.fault_attribution.record_success();
                     }
-                    return Ok(written);
+                    return Ok(result);
                 }
                 Err(SqlTransactionError::Other(error)) => return Err(error),
                 Err(SqlTransactionError::NeedsFallback) => None,
@@ -267,11 +267,11 @@ impl SqlBatchWrite<'_> {
             if !self.missing_columns.is_empty() {
                 for (table, columns) in self.missing_columns.drain(..) {
                     let (catalog, name) = (&mut session.catalog, table.name.clone());
-                    let altered =
+                    let alter =
                         catalog.add_missing_columns(store, self.settings, &name, table, columns);
-                    altered.await?;
+                    alter.await?;
                 }
-                destinations = self.resolve_tables(session, batch).await?;
+                mappings = self.resolve_tables(session, batch).await?;
                 continue;
             }
             strategy = match (strategy, rejection) {
@@ -293,7 +293,7 @@ impl SqlBatchWrite<'_> {
                     SqlWriteStrategy::Coalesced
                 }
                 (SqlWriteStrategy::Bisect, Some(rejection)) => {
-                    self.reason = rejection.reason;
+                    self.rejection_reason = rejection.reason;
                     SqlWriteStrategy::BisectDeferred
                 }
                 // The rejection cannot be attributed to any row.
@@ -319,19 +319,20 @@ impl SqlBatchWrite<'_> {
     ) -> Result<ResolvedBatchMappings, ConnectorError> {
         loop {
             let version = session.catalog.version;
-            let mut found = Vec::with_capacity(batch.records.len());
+            let mut mappings = Vec::with_capacity(batch.records.len());
             for record in &batch.records {
                 let (store, message) = (&mut session.store, &record.message);
                 let catalog = &mut session.catalog;
                 match catalog.resolve(store, self.settings, message).await {
-                    Ok(destination) => found.push(Ok(destination)),
-                    Err(TableResolveError::Message(reason)) => found.push(Err(reason)),
+                    Ok(mapping_result) => mappings.push(Ok(mapping_result)),
+                    Err(TableResolveError::Message(reason)) => mappings.push(Err(reason)),
                     Err(TableResolveError::Target(error)) => return Err(error),
                 }
             }
             if session.catalog.version == version {
-                self.guard_shared_tables(session, batch, &mut found).await?;
-                return Ok(found);
+                self.guard_shared_tables(session, batch, &mut mappings)
+                    .await?;
+                return Ok(mappings);
             }
         }
     }
@@ -342,28 +343,28 @@ impl SqlBatchWrite<'_> {
         &mut self,
         session: &mut SqlSinkSession<S>,
         batch: &Batch,
-        found: &mut ResolvedBatchMappings,
+        mappings: &mut ResolvedBatchMappings,
     ) -> Result<(), ConnectorError> {
-        let new = std::mem::take(&mut session.catalog.origins);
+        let new_origins = std::mem::take(&mut session.catalog.origins);
         let is_truncate = |message: &Message| {
             let event = message.table_event();
             self.settings.applies_truncate() && matches!(event, Some(TableEvent::Truncate { .. }))
         };
         let mut messages = batch.records.iter().map(|record| &record.message);
         // Other nodes may have recorded more origins in the meantime.
-        if !self.state.origins.contains_all(&new) || messages.any(is_truncate) {
-            self.state.origins = session.store.record_origins(self.cx, &new).await?;
+        if !self.state.origins.contains_all(&new_origins) || messages.any(is_truncate) {
+            self.state.origins = session.store.record_origins(self.cx, &new_origins).await?;
         }
-        for (record, destination) in batch.records.iter().zip(found) {
+        for (record, mapping_result) in batch.records.iter().zip(mappings) {
             let message = &record.message;
-            if let Ok(Some(mapping)) = destination
+            if let Ok(Some(mapping)) = mapping_result
                 && is_truncate(message)
                 && self
                     .state
                     .origins
                     .is_shared(origin(&mapping.table.sql, message))
             {
-                *destination = Err(format!(
+                *mapping_result = Err(format!(
                     "`{}` was truncated at the source, but table `{}` may also hold rows from \
                      other tables; delete the affected rows manually, or use `{{schema}}` and \
                      `{{table}}` in the sink's `table` to give each source table its own target",
@@ -378,21 +379,21 @@ impl SqlBatchWrite<'_> {
         &mut self,
         store: &mut S,
         batch: &Batch,
-        destinations: &ResolvedBatchMappings,
+        mappings: &ResolvedBatchMappings,
         strategy: SqlWriteStrategy,
     ) -> Result<SinkWriteResult, SqlTransactionError> {
         let offset = store.begin(self.cx, batch).await?;
-        let fresh = offset.unwritten(batch);
-        let fresh_destinations = &destinations[batch.records.len() - fresh.len()..];
+        let unwritten = offset.unwritten(batch);
+        let unwritten_mappings = &mappings[batch.records.len() - unwritten.len()..];
         let body =
-            |(record, destination): (&&SinkRecord, &Result<ResolvedTableMapping, String>)| {
-                let mapping = destination.as_ref().ok().and_then(Option::as_ref);
+            |(record, mapping_result): (&&SinkRecord, &Result<ResolvedTableMapping, String>)| {
+                let mapping = mapping_result.as_ref().ok().and_then(Option::as_ref);
                 mapping.map_or_else(Bytes::new, |mapping| mapping.body(&record.message))
             };
-        let bodies: Vec<Bytes> = fresh.iter().zip(fresh_destinations).map(body).collect();
+        let bodies: Vec<Bytes> = unwritten.iter().zip(unwritten_mappings).map(body).collect();
         let (changes, rejected) = decode_changes(
-            &fresh,
-            fresh_destinations,
+            &unwritten,
+            unwritten_mappings,
             &bodies,
             &mut self.missing_columns,
         );
@@ -427,20 +428,24 @@ impl SqlBatchWrite<'_> {
                 }
                 _ => None,
             };
-            let bisected =
-                bisect(&mut transaction, &fresh, &mut self.state.fault_attribution).await?;
+            let bisected = bisect(
+                &mut transaction,
+                &unwritten,
+                &mut self.state.fault_attribution,
+            )
+            .await?;
             let progress = bisected.unwrap_or(progress);
             match violations {
                 Some(violations) => {
-                    let reason = &self.reason;
+                    let reason = &self.rejection_reason;
                     violations
-                        .limit_progress(&mut transaction, &fresh, progress, reason)
+                        .limit_progress(&mut transaction, &unwritten, progress, reason)
                         .await?
                 }
                 None => progress,
             }
         };
-        match offset_to_commit(batch, offset.last, &fresh, &progress) {
+        match offset_to_commit(batch, offset.last, &unwritten, &progress) {
             Some((last, position)) => store.commit(self.cx, batch, last, position).await?,
             None => store.execute("ROLLBACK").await?,
         }
@@ -454,14 +459,14 @@ fn unavailable(message: &str) -> ConnectorError {
 
 /// Decodes records into changes, stopping before the sequence number of the first one that fails.
 fn decode_changes<'a>(
-    fresh: &[&'a SinkRecord],
-    destinations: &'a [Result<ResolvedTableMapping, String>],
+    unwritten: &[&'a SinkRecord],
+    mappings: &'a [Result<ResolvedTableMapping, String>],
     bodies: &'a [Bytes],
     missing_columns: &mut Vec<(Arc<SqlTargetTable>, Vec<Column>)>,
 ) -> (Vec<Option<SqlRowChange<'a>>>, Option<RejectedSqlRecord>) {
-    let mut changes = Vec::with_capacity(fresh.len());
-    for (index, record) in fresh.iter().enumerate() {
-        let change = match &destinations[index] {
+    let mut changes = Vec::with_capacity(unwritten.len());
+    for (index, record) in unwritten.iter().enumerate() {
+        let change = match &mappings[index] {
             Ok(Some(mapping)) => {
                 let mut columns = Vec::new();
                 let change = mapping.decode_change(&record.message, &bodies[index], &mut columns);
@@ -474,7 +479,7 @@ fn decode_changes<'a>(
         match change {
             Ok(change) => changes.push(change),
             Err(reason) => {
-                changes.truncate(seq_group_start(fresh, index));
+                changes.truncate(seq_group_start(unwritten, index));
                 return (changes, Some(RejectedSqlRecord { index, reason }));
             }
         }
@@ -489,16 +494,16 @@ fn record_missing_columns(
     columns: Vec<Column>,
 ) {
     for column in columns {
-        let found = missing_columns
+        let position = missing_columns
             .iter()
             .position(|(existing, _)| existing.sql == table.sql);
-        let at = found.unwrap_or_else(|| {
+        let index = position.unwrap_or_else(|| {
             missing_columns.push((table.clone(), Vec::new()));
             missing_columns.len() - 1
         });
         // Compare case-insensitively, as the table's column lookup does.
         let name = column.name.to_lowercase();
-        let table_columns = &mut missing_columns[at].1;
+        let table_columns = &mut missing_columns[index].1;
         if !table_columns
             .iter()
             .any(|existing| existing.name.to_lowercase() == name)

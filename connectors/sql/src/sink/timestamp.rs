@@ -19,12 +19,12 @@ pub fn normalize_to_utc(text: &str) -> String {
 
 fn try_convert_to_utc(text: &str) -> Option<String> {
     let (date, time) = text.split_once(['T', 't', ' '])?;
-    let is_date = |sign: u8| sign.is_ascii_digit() || sign == b'-';
-    if date.len() < "1-1-1".len() || !date.bytes().all(is_date) {
+    let is_date_byte = |sign: u8| sign.is_ascii_digit() || sign == b'-';
+    if date.len() < "1-1-1".len() || !date.bytes().all(is_date_byte) {
         return None;
     }
     let (time, offset) = match time.find(['Z', 'z', '+', '-']) {
-        Some(at) => time.split_at(at),
+        Some(offset_start) => time.split_at(offset_start),
         None => (time, ""),
     };
     let time = time.trim_end();

@@ -41,8 +41,8 @@ impl<S: SqlSinkConnection> OpenBatchTransaction<'_, S> {
             return Err(SqlTransactionError::NeedsFallback);
         }
         self.store.check_constraints_immediately().await?;
-        for done in self.performed.clone() {
-            match done {
+        for operation in self.performed.clone() {
+            match operation {
                 TransactionOperation::Savepoint(name) => {
                     self.store.execute(&format!("SAVEPOINT {name}")).await?;
                 }
@@ -56,7 +56,7 @@ impl<S: SqlSinkConnection> OpenBatchTransaction<'_, S> {
     }
 
     fn savepoint_index(&self, name: &str) -> usize {
-        let is_match = |done: &TransactionOperation| matches!(done, TransactionOperation::Savepoint(saved) if *saved == name);
+        let is_match = |operation: &TransactionOperation| matches!(operation, TransactionOperation::Savepoint(savepoint) if *savepoint == name);
         self.performed
             .iter()
             .rposition(is_match)
@@ -82,8 +82,8 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
 
     async fn release_savepoint(&mut self, name: &'static str) -> Result<(), SqlTransactionError> {
         self.execute(&format!("RELEASE SAVEPOINT {name}")).await?;
-        let saved = self.savepoint_index(name);
-        self.performed.remove(saved);
+        let index = self.savepoint_index(name);
+        self.performed.remove(index);
         Ok(())
     }
 
@@ -105,12 +105,12 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
         // Tables that are truncated together may reference each other, and none can be truncated
         // before the tables that reference it.
         let is_truncate = |change: &Option<SqlRowChange<'_>>| {
-            let act = change.as_ref().map(|change| change.operation);
-            matches!(act, Some(RowOperation::Truncate { .. }))
+            let operation = change.as_ref().map(|change| change.operation);
+            matches!(operation, Some(RowOperation::Truncate { .. }))
         };
         if self.changes[range.clone()].last().is_some_and(is_truncate) {
-            let more = self.changes[range.end..].iter();
-            range.end += more.take_while(|change| is_truncate(change)).count();
+            let following = self.changes[range.end..].iter();
+            range.end += following.take_while(|change| is_truncate(change)).count();
         }
         let steps = coalesce(&self.changes[range.clone()], false);
         self.store.apply(&steps).await?;
@@ -118,8 +118,8 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
         Ok(())
     }
 
-    async fn write_empty(&mut self, like: usize) -> Result<(), SqlTransactionError> {
-        let mut steps = coalesce(&self.changes[like..=like], false);
+    async fn write_empty(&mut self, template_row: usize) -> Result<(), SqlTransactionError> {
+        let mut steps = coalesce(&self.changes[template_row..=template_row], false);
         steps.retain(|step| !matches!(step.action, SqlStatementKind::Truncate { .. }));
         for step in &mut steps {
             step.rows.clear();
@@ -127,13 +127,13 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
         self.store.apply(&steps).await
     }
 
-    fn is_same_operation(&self, one: usize, other: usize) -> bool {
-        let operation = |at: usize| {
-            let change = self.changes[at].as_ref()?;
+    fn is_same_operation(&self, a: usize, b: usize) -> bool {
+        let operation = |index: usize| {
+            let change = self.changes[index].as_ref()?;
             let is_write = matches!(change.operation, RowOperation::Write { .. });
             Some((is_write, Arc::as_ptr(&change.mapping.table)))
         };
-        operation(one) == operation(other)
+        operation(a) == operation(b)
     }
 
     fn supplies_column(&self, row: usize, table: &str, column: &str) -> bool {
@@ -143,7 +143,9 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
         let target = &change.mapping.table;
         let column_index = target.column_index(column);
         // If the source has the column, the change should have supplied it.
-        let fills = |at: usize| change.cells[at] != SqlRowCell::Absent || change.mapping.fills(at);
-        target.sql != table || column_index.is_some_and(fills)
+        let is_supplied = |index: usize| {
+            change.cells[index] != SqlRowCell::Absent || change.mapping.maps_column(index)
+        };
+        target.sql != table || column_index.is_some_and(is_supplied)
     }
 }

@@ -133,11 +133,11 @@ impl<'a> SqlRowCell<'a> {
 
 /// Returns the unescaped contents of a JSON string.
 pub(crate) fn unquoted(text: &str) -> Cow<'_, str> {
-    let inside = text
+    let contents = text
         .strip_prefix('"')
         .and_then(|text| text.strip_suffix('"'));
-    match inside {
-        Some(inside) if !inside.contains('\\') => Cow::Borrowed(inside),
+    match contents {
+        Some(contents) if !contents.contains('\\') => Cow::Borrowed(contents),
         // The text was already parsed as JSON, so it is a valid string.
         _ => Cow::Owned(serde_json::from_str(text).unwrap_or_default()),
     }
@@ -166,7 +166,7 @@ pub fn has_fraction(text: &str) -> bool {
         return false;
     }
     let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
     // Saturate an exponent that overflows.
     let saturated = if exponent.starts_with('-') {
         i32::MIN
@@ -175,8 +175,8 @@ pub fn has_fraction(text: &str) -> bool {
     };
     let exponent = i64::from(exponent.parse::<i32>().unwrap_or(saturated));
     let fraction = fraction.trim_end_matches('0');
-    let last = if fraction.is_empty() {
-        let digits = whole.trim_start_matches(['+', '-', '0']);
+    let last_digit_exponent = if fraction.is_empty() {
+        let digits = integer.trim_start_matches(['+', '-', '0']);
         if digits.is_empty() {
             return false;
         }
@@ -184,7 +184,7 @@ pub fn has_fraction(text: &str) -> bool {
     } else {
         -(fraction.len() as i64)
     };
-    last + exponent < 0
+    last_digit_exponent + exponent < 0
 }
 
 /// Rejects text that is too long for its column. The error includes the required length.
@@ -219,7 +219,7 @@ mod tests {
 
     #[test]
     fn detects_fractions_in_any_notation() {
-        for whole in [
+        for integral in [
             "5",
             "-5.0",
             "0",
@@ -235,9 +235,9 @@ mod tests {
             "2024-01-01",
             "1e99999999999",
         ] {
-            assert!(!has_fraction(whole), "{whole}");
+            assert!(!has_fraction(integral), "{integral}");
         }
-        for other in [
+        for fractional in [
             "1.7",
             "-0.5",
             "15e-1",
@@ -246,7 +246,7 @@ mod tests {
             "12345678901234567890.1",
             "1e-99999999999",
         ] {
-            assert!(has_fraction(other), "{other}");
+            assert!(has_fraction(fractional), "{fractional}");
         }
     }
 

@@ -7,16 +7,16 @@ use hermod_sdk::{Column, ColumnKind};
 /// Source: SQLite, "Datatypes In SQLite", section 3.1, whose rules are applied in the same order.
 pub(crate) fn from_declared(declared: &str) -> ColumnKind {
     let declared = declared.to_ascii_uppercase();
-    let has = |parts: &[&str]| parts.iter().any(|part| declared.contains(part));
-    if has(&["INT"]) {
+    let contains_any = |parts: &[&str]| parts.iter().any(|part| declared.contains(part));
+    if contains_any(&["INT"]) {
         ColumnKind::Integer
-    } else if has(&["CHAR", "CLOB", "TEXT"]) {
+    } else if contains_any(&["CHAR", "CLOB", "TEXT"]) {
         ColumnKind::Text
-    } else if has(&["BLOB"]) {
+    } else if contains_any(&["BLOB"]) {
         ColumnKind::Bytes
     } else if declared.is_empty() || declared == "ANY" {
         ColumnKind::Other
-    } else if has(&["REAL", "FLOA", "DOUB"]) {
+    } else if contains_any(&["REAL", "FLOA", "DOUB"]) {
         ColumnKind::Float
     } else {
         ColumnKind::Decimal

@@ -41,7 +41,7 @@ pub(crate) fn check_access(path: &Path, access: FileAccess) -> Result<(), Connec
 }
 
 /// Checks whether a file can be opened or created, as far as that is possible before SQLite tries.
-pub(crate) fn check_writable(path: &Path, creates: bool) -> Result<(), ConnectorError> {
+pub(crate) fn check_writable(path: &Path, may_create: bool) -> Result<(), ConnectorError> {
     check_access(path, FileAccess::Write)?;
     let config_error = |message: String, hint: &str| {
         Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
@@ -58,7 +58,7 @@ pub(crate) fn check_writable(path: &Path, creates: bool) -> Result<(), Connector
     }
     match check_permission(path, Access::WRITE_OK) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            if !creates {
+            if !may_create {
                 let message = format!("file `{display_path}` does not exist");
                 return config_error(message, "set `create_table`, or correct `path`");
             }
@@ -102,10 +102,10 @@ pub(crate) fn check_permission(path: &Path, access: Access) -> io::Result<()> {
 /// Returns the name of a directory's file system if it is a network file system.
 pub(crate) fn network_file_system(directory: &Path) -> Option<&'static str> {
     let kind = rustix::fs::statfs(directory).ok()?.f_type as u64 & 0xffff_ffff;
-    let found = NETWORK_FILE_SYSTEMS
+    let entry = NETWORK_FILE_SYSTEMS
         .iter()
-        .find(|(existing, _)| *existing == kind);
-    found.map(|(_, name)| *name)
+        .find(|(magic, _)| *magic == kind);
+    entry.map(|(_, name)| *name)
 }
 
 /// Returns whether a database is in WAL mode.
@@ -119,9 +119,9 @@ fn is_wal_mode(path: &Path) -> bool {
 /// Reads the first bytes of a file, and keeps it open for the lifetime of the process.
 fn read_header(path: &Path, bytes: &mut [u8]) -> io::Result<()> {
     static OPEN: Mutex<BTreeMap<(u64, u64), fs::File>> = Mutex::new(BTreeMap::new());
-    let found = fs::metadata(path)?;
-    let mut open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
-    let file = match open.entry((found.dev(), found.ino())) {
+    let metadata = fs::metadata(path)?;
+    let mut open_files = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let file = match open_files.entry((metadata.dev(), metadata.ino())) {
         Entry::Occupied(existing) => existing.into_mut(),
         Entry::Vacant(new) => new.insert(fs::File::open(path)?),
     };

@@ -47,7 +47,7 @@ pub struct SqliteReader {
     columns: Vec<Column>,
 }
 
-fn path(config: &SqlReaderConfig) -> Result<PathBuf, ConnectorError> {
+fn database_path(config: &SqlReaderConfig) -> Result<PathBuf, ConnectorError> {
     if let Some(path) = &config.path {
         return Ok(path.clone());
     }
@@ -56,7 +56,7 @@ fn path(config: &SqlReaderConfig) -> Result<PathBuf, ConnectorError> {
     Ok(path_in(&text.unwrap_or_default()))
 }
 
-/// Parses `sqlite:/path`, `sqlite:///path` and `sqlite://folder/file`.
+/// Extracts the path from `sqlite:/path`, `sqlite:///path` or `sqlite://directory/file`.
 pub fn path_in(connection_string: &str) -> PathBuf {
     let path = connection_string.trim().strip_prefix("sqlite:");
     let path = path.unwrap_or(connection_string);
@@ -68,7 +68,7 @@ pub fn path_in(connection_string: &str) -> PathBuf {
 
 /// Rejects SQL with an additional statement that could open another file (I10). The driver runs
 /// every statement in the text.
-fn confined(sql: String) -> Result<AssertSqlSafe<String>, ConnectorError> {
+fn check_no_file_access(sql: String) -> Result<AssertSqlSafe<String>, ConnectorError> {
     let trailing = sql.split_once(';').map_or("", |(_, rest)| rest);
     let mut words = trailing.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let opens_files = |word: &str| {
@@ -86,8 +86,8 @@ fn confined(sql: String) -> Result<AssertSqlSafe<String>, ConnectorError> {
 
 /// Returns the inode of a file, or 0 if it does not exist.
 async fn file_inode(path: &Path) -> u64 {
-    let found = tokio::fs::metadata(path).await;
-    found.map_or(0, |found| found.ino())
+    let metadata = tokio::fs::metadata(path).await;
+    metadata.map_or(0, |metadata| metadata.ino())
 }
 
 /// Checks whether a file can be read, as far as that is possible before SQLite tries.
@@ -132,10 +132,10 @@ fn query_error(error: sqlx::Error) -> ConnectorError {
 /// Returns the column kind for a declared type.
 fn kind_of(declared: &str) -> ColumnKind {
     let declared = declared.to_ascii_uppercase();
-    let has = |part| declared.contains(part);
-    if has("BOOL") {
+    let contains = |part| declared.contains(part);
+    if contains("BOOL") {
         ColumnKind::Boolean
-    } else if has("DATE") || has("TIME") || declared == "JSON" {
+    } else if contains("DATE") || contains("TIME") || declared == "JSON" {
         // May hold text, seconds or days, depending on the application.
         ColumnKind::Text
     } else {
@@ -146,7 +146,7 @@ fn kind_of(declared: &str) -> ColumnKind {
 impl SqliteReader {
     /// Opens the SQLite file for reading.
     pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
-        let path = path(config)?;
+        let path = database_path(config)?;
         let checked = path.clone();
         let checked = tokio::task::spawn_blocking(move || check_readable(&checked)).await;
         checked.map_err(|error| {
@@ -158,11 +158,11 @@ impl SqliteReader {
             .read_only(true)
             // Another application may hold the write lock for a while.
             .busy_timeout(Duration::from_millis(config.timeout_ms / 2));
-        let file = file_inode(&path).await;
+        let inode = file_inode(&path).await;
         let connection = SqliteConnection::connect_with(&options).await;
         Ok(Self {
             path,
-            inode: file,
+            inode,
             connection: connection.map_err(connector_error)?,
             columns: Vec::new(),
         })
@@ -178,7 +178,7 @@ impl SqliteReader {
     }
 
     async fn rows(&mut self, sql: String) -> Result<Vec<SqliteRow>, ConnectorError> {
-        let query = sqlx::query(confined(sql)?);
+        let query = sqlx::query(check_no_file_access(sql)?);
         query
             .fetch_all(&mut self.connection)
             .await
@@ -189,23 +189,23 @@ impl SqliteReader {
     async fn infer_computed_kinds(&mut self) -> Result<(), ConnectorError> {
         let untyped = self.columns.iter().enumerate();
         let untyped = untyped.filter(|(_, column)| column.kind == ColumnKind::Other);
-        let untyped: Vec<usize> = untyped.map(|(at, _)| at).collect();
+        let untyped: Vec<usize> = untyped.map(|(index, _)| index).collect();
         if untyped.is_empty() {
             return Ok(());
         }
         let types = untyped
             .iter()
-            .map(|at| format!("typeof({})", quote_identifier(&self.columns[*at].name)));
+            .map(|index| format!("typeof({})", quote_identifier(&self.columns[*index].name)));
         let types = types.collect::<Vec<_>>().join(", ");
         let rows = self
             .rows(format!("SELECT {types} FROM temp.{VIEW} LIMIT 1"))
             .await?;
-        for (position, at) in untyped.into_iter().enumerate() {
-            let found = rows
+        for (position, index) in untyped.into_iter().enumerate() {
+            let type_name = rows
                 .first()
                 .and_then(|row| row.try_get::<String, _>(position).ok());
-            let column = &mut self.columns[at];
-            column.kind = match found.as_deref() {
+            let column = &mut self.columns[index];
+            column.kind = match type_name.as_deref() {
                 Some("integer") => ColumnKind::Integer,
                 Some("real") => ColumnKind::Float,
                 Some("blob") => ColumnKind::Bytes,
@@ -226,17 +226,17 @@ enum SqliteStoredValue {
 }
 
 impl SqliteStoredValue {
-    fn from_row(row: &SqliteRow, at: usize) -> sqlx::Result<Self> {
-        let raw = row.try_get_raw(at)?;
+    fn from_row(row: &SqliteRow, index: usize) -> sqlx::Result<Self> {
+        let raw = row.try_get_raw(index)?;
         if raw.is_null() {
             return Ok(Self::Null);
         }
         let kind = raw.type_info().name().to_owned();
         Ok(match &*kind {
-            "INTEGER" => Self::Integer(row.try_get_unchecked(at)?),
-            "REAL" => Self::Real(row.try_get_unchecked(at)?),
-            "BLOB" => Self::Blob(row.try_get_unchecked(at)?),
-            _ => Self::Text(row.try_get_unchecked(at)?),
+            "INTEGER" => Self::Integer(row.try_get_unchecked(index)?),
+            "REAL" => Self::Real(row.try_get_unchecked(index)?),
+            "BLOB" => Self::Blob(row.try_get_unchecked(index)?),
+            _ => Self::Text(row.try_get_unchecked(index)?),
         })
     }
 
@@ -278,7 +278,8 @@ fn bind_cursor_value<'q>(
     value: &SqlCursorValue,
 ) -> Option<Query<'q, Sqlite, SqliteArguments>> {
     Some(match value {
-        // Bind numbers: SQLite does not treat numeric text as equal to them.
+        // Bind a number as a number: SQLite would not treat its text form as equal to the stored
+        // value.
         SqlCursorValue::Number(text) => match text.parse::<i64>() {
             Ok(number) => query.bind(number),
             Err(_) => query.bind(text.parse::<f64>().ok()?),
@@ -370,23 +371,24 @@ impl SqlQueryReader for SqliteReader {
         rows: &mut SqlRowEncoder,
     ) -> Result<(), ConnectorError> {
         self.ensure_same_file().await?;
-        let query = sqlx::query(confined(select.sql.clone())?);
+        let query = sqlx::query(check_no_file_access(select.sql.clone())?);
         let mut values = select.values.iter().enumerate();
-        let bind = |query, (at, value): (usize, &SqlCursorValue)| {
+        let bind = |query, (index, value): (usize, &SqlCursorValue)| {
             bind_cursor_value(query, value)
-                .ok_or_else(|| value.corrupt_error(&format!("?{}", at + 1)))
+                .ok_or_else(|| value.corrupt_error(&format!("?{}", index + 1)))
         };
         let query = values.try_fold(query, bind)?;
-        let mut found = query.fetch(&mut self.connection);
-        while let Some(row) = found.try_next().await.map_err(query_error)? {
-            for (at, column) in self.columns.iter().enumerate() {
-                let value = SqliteStoredValue::from_row(&row, at).or_else(|error| {
-                    match row.try_get_unchecked::<&[u8], _>(at) {
-                        Ok(bytes) if rows.mark_invalid(column) => Ok(SqliteStoredValue::Text(
-                            hermod_connectors_kit::unreadable::escaped(bytes),
-                        )),
-                        _ => Err(error),
-                    }
+        let mut stream = query.fetch(&mut self.connection);
+        while let Some(row) = stream.try_next().await.map_err(query_error)? {
+            for (index, column) in self.columns.iter().enumerate() {
+                let value = SqliteStoredValue::from_row(&row, index).or_else(|error| match row
+                    .try_get_unchecked::<&[u8], _>(
+                    index,
+                ) {
+                    Ok(bytes) if rows.mark_invalid(column) => Ok(SqliteStoredValue::Text(
+                        hermod_connectors_kit::unreadable::escaped(bytes),
+                    )),
+                    _ => Err(error),
                 });
                 let value = value.map_err(|error| {
                     let message = format!("a value in column `{}` is not valid text", column.name);
@@ -396,8 +398,8 @@ impl SqlQueryReader for SqliteReader {
                 })?;
                 match value.cursor_value() {
                     None => rows.null(),
-                    Some(mark) => rows.value(
-                        || mark,
+                    Some(cursor_value) => rows.value(
+                        || cursor_value,
                         |out| {
                             value.write(column, out);
                             false

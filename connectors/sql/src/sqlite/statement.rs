@@ -79,8 +79,8 @@ impl HistorySqlDialect for SqliteHistoryDialect {
         quote_identifier(name)
     }
 
-    fn value(&self, at: usize) -> String {
-        format!("s.c{at}")
+    fn value(&self, index: usize) -> String {
+        format!("s.c{index}")
     }
 
     fn rows(&self) -> &str {
@@ -103,25 +103,25 @@ impl HistorySqlDialect for SqliteHistoryDialect {
         )
     }
 
-    fn differs(&self, _: &SqlTableColumn, one: &str, other: &str) -> String {
-        format!("{one} IS NOT {other}")
+    fn differs(&self, _: &SqlTableColumn, left: &str, right: &str) -> String {
+        format!("{left} IS NOT {right}")
     }
 }
 
 fn history_statements(step: &SqlWriteStep<'_>) -> Result<Vec<SqliteBoundStatement>, String> {
     let names = step.columns.iter().enumerate();
-    let names = names.map(|(nth, at)| format!("column{} AS c{at}", nth + 1));
+    let names = names.map(|(position, index)| format!("column{} AS c{index}", position + 1));
     let names = names.collect::<Vec<_>>().join(", ");
-    let mut all = Vec::new();
-    for part in chunked_statements(step, &format!("(SELECT {names} FROM (VALUES "), ")) AS s")? {
+    let mut bound_statements = Vec::new();
+    for chunk in chunked_statements(step, &format!("(SELECT {names} FROM (VALUES "), ")) AS s")? {
         let statements =
-            history::statements(step, &SqliteHistoryDialect(part.sql)).unwrap_or_default();
-        all.extend(statements.into_iter().map(|sql| SqliteBoundStatement {
+            history::statements(step, &SqliteHistoryDialect(chunk.sql)).unwrap_or_default();
+        bound_statements.extend(statements.into_iter().map(|sql| SqliteBoundStatement {
             sql,
-            values: part.values.clone(),
+            values: chunk.values.clone(),
         }));
     }
-    Ok(all)
+    Ok(bound_statements)
 }
 
 fn per_row_statements(
@@ -130,35 +130,38 @@ fn per_row_statements(
 ) -> Result<Vec<SqliteBoundStatement>, String> {
     let table = &step.table.sql;
     // Number the parameters by column, so that both statements can share the same values.
-    let number = |name: &str| {
-        let columns = step.columns.iter().map(|at| &step.table.columns[*at]);
+    let placeholder = |name: &str| {
+        let columns = step
+            .columns
+            .iter()
+            .map(|column_index| &step.table.columns[*column_index]);
         let index = columns
             .into_iter()
             .position(|column| quote_identifier(&column.spec.name) == name);
         format!("?{}", index.unwrap_or_default() + 1)
     };
-    let equal = join_columns(step, " AND ", is_key, |name| {
-        format!("{name} = {}", number(name))
+    let key_condition = join_columns(step, " AND ", is_key, |name| {
+        format!("{name} = {}", placeholder(name))
     });
     let set = join_columns(step, ", ", is_non_key, |name| {
-        format!("{name} = {}", number(name))
+        format!("{name} = {}", placeholder(name))
     });
-    let values = join_columns(step, ", ", |_| true, number);
+    let values = join_columns(step, ", ", |_| true, placeholder);
     let mut statements = Vec::new();
     for row in &step.rows {
         let bound = step
             .columns
             .iter()
-            .map(|at| bind_value(row[*at], step.table, *at));
+            .map(|column_index| bind_value(row[*column_index], step.table, *column_index));
         let bound = bound.collect::<Result<Vec<_>, _>>()?;
         if !set.is_empty() {
             statements.push(SqliteBoundStatement {
-                sql: format!("UPDATE {table} SET {set} WHERE {equal}"),
+                sql: format!("UPDATE {table} SET {set} WHERE {key_condition}"),
                 values: bound.clone(),
             });
         }
         if step.action == SqlStatementKind::Patch {
-            let missing = format!("NOT EXISTS (SELECT 1 FROM {table} WHERE {equal})");
+            let missing = format!("NOT EXISTS (SELECT 1 FROM {table} WHERE {key_condition})");
             statements.push(SqliteBoundStatement {
                 sql: format!("INSERT INTO {table} ({names}) SELECT {values} WHERE {missing}"),
                 values: bound,
@@ -179,8 +182,8 @@ fn chunked_statements(
     let statement = |rows: &[std::borrow::Cow<'_, [SqlRowCell<'_>]>]| {
         let mut values = Vec::with_capacity(rows.len() * width);
         for row in rows {
-            for at in &step.columns {
-                values.push(bind_value(row[*at], step.table, *at)?);
+            for index in &step.columns {
+                values.push(bind_value(row[*index], step.table, *index)?);
             }
         }
         let rows = vec![&*placeholders; rows.len()].join(",");
@@ -199,18 +202,18 @@ fn chunked_statements(
 fn bind_value(
     cell: SqlRowCell<'_>,
     table: &SqlTargetTable,
-    at: usize,
+    index: usize,
 ) -> Result<SqliteBindValue, String> {
-    let column = &table.columns[at];
+    let column = &table.columns[index];
     let kind = column.spec.kind;
     let is_number = matches!(
         kind,
         ColumnKind::Integer | ColumnKind::Float | ColumnKind::Decimal
     );
-    let lossy = |what: &str| {
+    let lossy = |description: &str| {
         let (name, native) = (&column.spec.name, &column.spec.native);
         Err(format!(
-            "column `{name}` of {} is declared as {native}, which would alter {what}; declare it as TEXT",
+            "column `{name}` of {} is declared as {native}, which would alter {description}; declare it as TEXT",
             table.sql
         ))
     };
@@ -258,7 +261,7 @@ fn join_columns(
     include: impl Fn(&SqlTableColumn) -> bool,
     render: impl Fn(&str) -> String,
 ) -> String {
-    let columns = step.columns.iter().map(|at| &step.table.columns[*at]);
+    let columns = step.columns.iter().map(|index| &step.table.columns[*index]);
     let items = columns.filter(|column| include(column));
     let items = items.map(|column| render(&quote_identifier(&column.spec.name)));
     items.collect::<Vec<_>>().join(separator)

@@ -152,7 +152,7 @@ async fn narrow_column_is_reported_and_rejects_only_that_row() {
 
 #[tokio::test]
 async fn on_new_column_adds_ignores_or_pauses() {
-    let (old, new) = (
+    let (old_schema, new_schema) = (
         notes_schema(),
         RowSchema::new(vec![key("id"), note(None), key("more")]),
     );
@@ -167,12 +167,13 @@ async fn on_new_column_adds_ignores_or_pauses() {
             &schema,
             "t",
             Operation::Create,
-            &old,
+            &old_schema,
             &json!({"id": 1, "note": "a"}),
         );
-        let mut row = key("more");
-        row.key = false;
-        let row_schema = RowSchema::new([new.columns()[..2].to_vec(), vec![row]].concat());
+        let mut new_column = key("more");
+        new_column.key = false;
+        let row_schema =
+            RowSchema::new([new_schema.columns()[..2].to_vec(), vec![new_column]].concat());
         let second = json!({"id": 2, "note": "b", "more": 5});
         let second = change(&schema, "t", Operation::Create, &row_schema, &second);
         assert_eq!(

@@ -70,8 +70,8 @@ async fn check_reports_problems_with_fix_statements() {
         )),
         "{fixes:?}"
     );
-    let found = factory(&config).discover().await.unwrap();
-    let table = found
+    let datasets = factory(&config).discover().await.unwrap();
+    let table = datasets
         .iter()
         .find(|dataset| dataset.schema == schema)
         .unwrap();

@@ -55,9 +55,9 @@ async fn yugabyte_sink_upserts_documents_and_rows() {
         server.sql("SELECT * FROM docs ORDER BY id"),
         "a|{\"n\": 2}\nb|{\"n\": 1}"
     );
-    let mut other = context(1);
-    other.sink = "rows".into();
-    let mut sink = config(json!({})).open(other).await.unwrap();
+    let mut rows_context = context(1);
+    rows_context.sink = "rows".into();
+    let mut sink = config(json!({})).open(rows_context).await.unwrap();
     let row = change(
         "shop",
         "t",

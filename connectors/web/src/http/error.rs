@@ -29,11 +29,11 @@ pub(crate) fn response_error(
     body: LimitedBody,
     credentials: &SecretRedactor,
 ) -> ConnectorError {
-    let limit = rate_limit_wait(headers, SystemTime::now());
-    let location = headers.get(LOCATION).and_then(|to| to.to_str().ok());
+    let rate_limit_reset = rate_limit_wait(headers, SystemTime::now());
+    let location = headers.get(LOCATION).and_then(|value| value.to_str().ok());
     let response = HttpSinkResponse {
         status,
-        retry_after: retry_after(headers, SystemTime::now()).or(limit),
+        retry_after: retry_after(headers, SystemTime::now()).or(rate_limit_reset),
         location: location.map(str::to_owned),
         body: body.bytes,
         truncated: body.truncated,
@@ -44,7 +44,7 @@ pub(crate) fn response_error(
     };
     let kind = match error.kind() {
         // Some services respond with 403 when a rate limit is reached.
-        ErrorKind::Auth if status == StatusCode::FORBIDDEN && limit.is_some() => {
+        ErrorKind::Auth if status == StatusCode::FORBIDDEN && rate_limit_reset.is_some() => {
             ErrorKind::Throttled
         }
         ErrorKind::Rejected => ErrorKind::Auth,
@@ -91,18 +91,24 @@ mod tests {
                 .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
             rate_limit_wait(&pairs.collect(), now).map(|wait| wait.as_secs())
         };
-        let none = ("x-ratelimit-remaining", "0");
-        assert_eq!(wait(&[none, ("x-ratelimit-reset", "2000000042")]), Some(42));
-        assert_eq!(wait(&[none, ("x-ratelimit-reset", "1")]), Some(1));
+        let exhausted = ("x-ratelimit-remaining", "0");
+        assert_eq!(
+            wait(&[exhausted, ("x-ratelimit-reset", "2000000042")]),
+            Some(42)
+        );
+        assert_eq!(wait(&[exhausted, ("x-ratelimit-reset", "1")]), Some(1));
         assert_eq!(
             wait(&[("ratelimit-remaining", "0"), ("ratelimit-reset", "7")]),
             Some(7)
         );
-        assert_eq!(wait(&[none, ("x-ratelimit-reset", "1999999999")]), Some(0));
+        assert_eq!(
+            wait(&[exhausted, ("x-ratelimit-reset", "1999999999")]),
+            Some(0)
+        );
         assert_eq!(
             wait(&[("x-ratelimit-remaining", "3"), ("x-ratelimit-reset", "9")]),
             None
         );
-        assert_eq!(wait(&[none]), None);
+        assert_eq!(wait(&[exhausted]), None);
     }
 }

@@ -59,10 +59,10 @@ impl HttpSinkResponse {
             message.push_str(&detail);
         }
         if kind == ErrorKind::Auth
-            && let Some(remedy) = remedy_for(self.status)
+            && let Some(hint) = hint_for(self.status)
         {
             message.push_str("; ");
-            message.push_str(remedy);
+            message.push_str(hint);
         }
         let kind_in_body = self.json().and_then(|body| kind_by_error_code(&body));
         let is_denied = is_denial(self.status) || kind_in_body == Some(ErrorKind::Auth);
@@ -209,8 +209,8 @@ pub(super) fn is_denial(status: StatusCode) -> bool {
     matches!(status.as_u16(), 401 | 403 | 407 | 419 | 440 | 498)
 }
 
-/// Returns a remedy for a status that affects every request.
-fn remedy_for(status: StatusCode) -> Option<&'static str> {
+/// Returns a hint on how to fix a status that affects every request.
+fn hint_for(status: StatusCode) -> Option<&'static str> {
     Some(match status.as_u16() {
         401 => "check the credentials in `headers`",
         402 => "the account with the service requires payment or renewal",

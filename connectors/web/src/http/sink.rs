@@ -74,9 +74,9 @@ pub struct HttpSink {
 fn trace_headers(message: &Message) -> HeaderMap {
     let mut headers = HeaderMap::new();
     for name in [TraceContext::HEADER, TraceContext::STATE] {
-        let mut all = message.headers().iter();
-        let found = all.find(|(existing, _)| existing.eq_ignore_ascii_case(name));
-        if let Some(value) = found.and_then(|(_, value)| HeaderValue::from_bytes(value).ok()) {
+        let mut message_headers = message.headers().iter();
+        let header = message_headers.find(|(existing, _)| existing.eq_ignore_ascii_case(name));
+        if let Some(value) = header.and_then(|(_, value)| HeaderValue::from_bytes(value).ok()) {
             headers.insert(HeaderName::from_static(name), value);
         }
     }
@@ -92,13 +92,13 @@ impl HttpSink {
             let message = &record.message;
             let body = self.format.body(message);
             let key = idempotency_key(&message.id);
-            let (content_type, is_own) = self.content_type_for(message);
-            let own = RequestTraits {
-                content_type: is_own && self.rejections.1 < CONSECUTIVE_REJECTIONS_MAX,
+            let (content_type, is_message_specific) = self.content_type_for(message);
+            let traits = RequestTraits {
+                content_type: is_message_specific && self.rejections.1 < CONSECUTIVE_REJECTIONS_MAX,
                 long_header: content_type.len() + key.len() > MESSAGE_HEADER_BYTES_TYPICAL,
                 in_flight: self.in_flight(&key),
             };
-            let sent = self
+            let result = self
                 .send(
                     (body, trace_headers(message)),
                     &key,
@@ -106,15 +106,15 @@ impl HttpSink {
                     RESPONSE_BYTES_MAX,
                 )
                 .await
-                .and_then(|response| self.parse_outcomes(&response, own, &[message]));
-            let error = match sent {
+                .and_then(|response| self.parse_outcomes(&response, traits, &[message]));
+            let error = match result {
                 Ok(SinkWriteResult::All) => {
                     self.rejections.1 = 0;
                     outcomes.push(RecordOutcome::Written);
                     continue;
                 }
-                Ok(SinkWriteResult::Each(own)) => {
-                    outcomes.extend(own);
+                Ok(SinkWriteResult::Each(traits)) => {
+                    outcomes.extend(traits);
                     break;
                 }
                 Err(error) => error,
@@ -175,8 +175,8 @@ impl HttpSink {
                 response_bytes_max,
             )
             .await?;
-        let written = self.parse_outcomes(&response, traits, &body.messages(batch))?;
-        Ok(body.merge(written))
+        let result = self.parse_outcomes(&response, traits, &body.messages(batch))?;
+        Ok(body.merge(result))
     }
 
     /// Determines the outcome of each message from the response (I3).
@@ -189,12 +189,12 @@ impl HttpSink {
         if let Some(error) = response.error(&self.describe_request(), traits) {
             return Err(self.redact(&error));
         }
-        let written = match &self.items {
+        let result = match &self.items {
             Some(items) => response.outcomes_at_pointer(items, sent),
             None => response.detect_outcomes(sent),
         };
-        written
-            .map(|written| self.redact_outcomes(written))
+        result
+            .map(|result| self.redact_outcomes(result))
             .map_err(|error| self.redact(&error))
     }
 
@@ -229,13 +229,13 @@ impl HttpSink {
         content_type: HeaderValue,
         response_bytes_max: usize,
     ) -> Result<HttpSinkResponse, ConnectorError> {
-        let failed = |error: reqwest::Error| {
-            let what = if error.is_timeout() {
+        let to_error = |error: reqwest::Error| {
+            let verb = if error.is_timeout() {
                 "timed out"
             } else {
                 "failed"
             };
-            let message = format!("{} {what}", self.describe_request());
+            let message = format!("{} {verb}", self.describe_request());
             ConnectorError::new(
                 hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
                 message,
@@ -252,13 +252,10 @@ impl HttpSink {
             .body(body)
             .send()
             .await
-            .map_err(failed)?;
+            .map_err(to_error)?;
         let status = response.status();
         let body = LimitedBody::read(&mut response, response_bytes_max).await;
-        let LimitedBody {
-            bytes,
-            truncated: cut,
-        } = body.map_err(failed)?;
+        let LimitedBody { bytes, truncated } = body.map_err(to_error)?;
         let header = |name| response.headers().get(name)?.to_str().ok();
         Ok(HttpSinkResponse {
             status,
@@ -267,7 +264,7 @@ impl HttpSink {
                 .filter(|_| status.is_redirection())
                 .map(str::to_owned),
             body: bytes,
-            truncated: cut,
+            truncated,
         })
     }
 
@@ -306,9 +303,9 @@ impl HttpSink {
         }
     }
 
-    fn redact_outcomes(&self, written: SinkWriteResult) -> SinkWriteResult {
-        let SinkWriteResult::Each(mut outcomes) = written else {
-            return written;
+    fn redact_outcomes(&self, result: SinkWriteResult) -> SinkWriteResult {
+        let SinkWriteResult::Each(mut outcomes) = result else {
+            return result;
         };
         for outcome in &mut outcomes {
             if let RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } =

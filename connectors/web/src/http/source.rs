@@ -52,8 +52,8 @@ impl Source for HttpPollingSource {
         self.0.read(limit).await
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.0.mark_each(each);
+    fn mark_each(&mut self, enabled: bool) {
+        self.0.mark_each(enabled);
     }
 
     /// Does nothing: the service keeps its records regardless of who has read them.
@@ -94,16 +94,16 @@ impl SourceConnector for HttpPollingSource {
     ) -> Result<Self, ConnectorError> {
         let resume_at = position.map(|position| position.decode()).transpose()?;
         let poller = HttpPoller::open(&config, resume_at.unwrap_or_default())?;
-        let is_short = |resume_at: &HttpPosition| resume_at.known.len() <= PER_MESSAGE_SEEN_MAX;
+        let is_small = |resume_at: &HttpPosition| resume_at.seen.len() <= PER_MESSAGE_SEEN_MAX;
         let run = |sender| poller.run(sender);
-        Ok(Self(SourceRelay::start(cx.generation, is_short, run)))
+        Ok(Self(SourceRelay::start(cx.generation, is_small, run)))
     }
 
     fn lookup(
         config: &Self::Config,
-        question: &LookupQuery,
+        query: &LookupQuery,
     ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
-        Ok(Arc::new(HttpLookup::new(config, question)?))
+        Ok(Arc::new(HttpLookup::new(config, query)?))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -55,12 +55,12 @@ impl ApiKey {
     /// Returns a [`PushRejection`] that explains how to send it.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), PushRejection> {
         let mut is_present = false;
-        let plain = headers
+        let header_keys = headers
             .get_all(HEADER)
             .iter()
             .map(http::HeaderValue::as_bytes);
         let bearers = headers.get_all(AUTHORIZATION).iter().filter_map(bearer);
-        for key in plain.chain(bearers) {
+        for key in header_keys.chain(bearers) {
             is_present = true;
             if self.matches(key) {
                 return Ok(());

@@ -158,8 +158,8 @@ mod tests {
         if let Some(content_type_header) = content_type_header {
             headers.insert(CONTENT_TYPE, content_type_header.parse().unwrap());
         }
-        let read = PushBody::decode(&headers, Bytes::copy_from_slice(body), 1 << 20)?;
-        Ok((read.bytes, read.content_type.map(Cow::into_owned)))
+        let decoded = PushBody::decode(&headers, Bytes::copy_from_slice(body), 1 << 20)?;
+        Ok((decoded.bytes, decoded.content_type.map(Cow::into_owned)))
     }
 
     fn utf16(text: &str, bom: &[u8]) -> Vec<u8> {

@@ -194,10 +194,10 @@ fn parse_operation(name: &str) -> Result<Operation, PushRejection> {
     if name.is_empty() {
         return Ok(Operation::Event);
     }
-    let found = Operation::ALL
+    let operation = Operation::ALL
         .into_iter()
         .find(|candidate| candidate.name() == name);
-    found.ok_or_else(|| {
+    operation.ok_or_else(|| {
         malformed("`operation` is not one of `create`, `update`, `delete`, `snapshot`, or empty")
     })
 }

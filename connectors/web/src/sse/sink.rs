@@ -82,28 +82,28 @@ impl SseSinkConfig {
     }
 
     /// Returns the settings under which the stream is served.
-    fn offer(&self) -> Result<BroadcastOptions, ConnectorError> {
-        let mut offer = BroadcastOptions::new(self.stream.as_str());
-        offer.messages_max = self.keep_messages;
-        offer.bytes_max = self.keep_bytes;
-        offer.origins.clone_from(&self.allowed_origins);
+    fn broadcast_options(&self) -> Result<BroadcastOptions, ConnectorError> {
+        let mut options = BroadcastOptions::new(self.stream.as_str());
+        options.messages_max = self.keep_messages;
+        options.bytes_max = self.keep_bytes;
+        options.origins.clone_from(&self.allowed_origins);
         if let Some(token) = &self.auth_token {
             let expected = ApiKey::open_with_name(
                 token,
                 &format!("`auth_token` of stream `{}`", self.stream),
             )?;
-            offer.admits = Arc::new(move |presented| {
+            options.admits = Arc::new(move |presented| {
                 presented.is_some_and(|presented| expected.matches(presented.as_bytes()))
             });
         }
-        Ok(offer)
+        Ok(options)
     }
 }
 
 /// Returns whether a string is an origin in the form that browsers send.
 fn is_origin(text: &str) -> bool {
-    let is_plain = |url: Url| url.origin().ascii_serialization() == text;
-    text == "*" || (!text.contains('*') && Url::parse(text).is_ok_and(is_plain))
+    let is_bare_origin = |url: Url| url.origin().ascii_serialization() == text;
+    text == "*" || (!text.contains('*') && Url::parse(text).is_ok_and(is_bare_origin))
 }
 
 impl ConnectorConfig for SseSinkConfig {
@@ -114,10 +114,10 @@ impl ConnectorConfig for SseSinkConfig {
                 "is empty; remove it to allow unauthenticated access",
             );
         }
-        for (at, origin) in self.allowed_origins.iter().enumerate() {
+        for (index, origin) in self.allowed_origins.iter().enumerate() {
             if !is_origin(origin) {
                 problems.add(
-                    format!("/allowed_origins/{at}"),
+                    format!("/allowed_origins/{index}"),
                     "is not a valid origin; specify only the scheme, host and port, as in \
                      `https://shop.example.com`",
                 );
@@ -144,7 +144,7 @@ pub struct SseSink {
 
 impl SseSink {
     /// Waits for a client if `wait_for_reader` is set.
-    async fn await_reader(&mut self) -> Result<(), ConnectorError> {
+    async fn wait_for_client(&mut self) -> Result<(), ConnectorError> {
         if !self.config.wait_for_reader || self.broadcast.has_reader() {
             self.reported_no_reader = false;
             return Ok(());
@@ -164,7 +164,7 @@ impl SseSink {
 #[async_trait]
 impl Sink for SseSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        self.await_reader().await?;
+        self.wait_for_client().await?;
         let mut events = Vec::with_capacity(batch.records.len());
         let mut outcomes = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
@@ -228,7 +228,7 @@ impl SinkConnector for SseSink {
         host: &SinkHost,
     ) -> Result<Self, ConnectorError> {
         Ok(Self {
-            broadcast: host.broadcasts.offer(config.offer()?, &cx)?,
+            broadcast: host.broadcasts.offer(config.broadcast_options()?, &cx)?,
             config,
             reported_no_reader: false,
         })
@@ -240,9 +240,9 @@ impl SinkConnector for SseSink {
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let is_open = config.auth_token.is_none();
+        let is_unauthenticated = config.auth_token.is_none();
         let text = "anyone who can reach a node can read the stream; set `auth_token`";
-        Ok(is_open
+        Ok(is_unauthenticated
             .then(|| PreflightFinding::new(FindingSeverity::Warning, text))
             .into_iter()
             .collect())

@@ -31,9 +31,9 @@ use parser::{ParsedSseEvent, SseEventParser};
 
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 /// Reconnection delay, unless the server specifies one.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum reconnection delay that the server can request.
-const RETRY_MAX: Duration = Duration::from_hours(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_hours(1);
 /// Maximum number of bytes read from an error response.
 const ERROR_BODY_BYTES_MAX: usize = 64 << 10;
 /// How long the response headers may take, beyond connecting, unless `idle_timeout_ms` is set.
@@ -41,7 +41,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a check or sample waits for events.
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Warning for a stream that cannot be resumed.
-const NO_IDS: &str = "the events have no IDs, so events sent while the connection is down or the workflow is stopped are lost";
+const NO_IDS_WARNING: &str = "the events have no IDs, so events sent while the connection is down or the workflow is stopped are lost";
 
 /// The position of an `sse` source.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ struct SseListener {
     /// ID prefix for events that have no ID, unique to this session.
     session_id: String,
     position: SsePosition,
-    retry: Duration,
+    retry_delay: Duration,
 }
 
 impl SseListener {
@@ -104,7 +104,7 @@ impl SseListener {
             url,
             config: config.clone(),
             position: stream_position,
-            retry: RETRY,
+            retry_delay: RETRY_DELAY,
         })
     }
 
@@ -186,12 +186,12 @@ impl SseListener {
             match self.listen(&sender).await {
                 Ok(SseConnectionEnd::Closed) => {
                     sender.set_phase("waiting to reconnect");
-                    sleep(self.retry).await;
+                    sleep(self.retry_delay).await;
                 }
                 Ok(SseConnectionEnd::Finished) => break Ok(()),
                 Ok(SseConnectionEnd::ReceiverDropped) => return,
                 Err(error) => {
-                    let wait = error.retry_after().unwrap_or(self.retry);
+                    let wait = error.retry_after().unwrap_or(self.retry_delay);
                     break Err(error.with_retry_after(wait));
                 }
             }
@@ -210,34 +210,34 @@ impl SseListener {
         sender.set_phase("listening");
         let mut parser =
             SseEventParser::new(self.position.last_id.clone(), self.config.event_bytes_max);
-        let idle = self.config.idle_timeout_ms.map(Duration::from_millis);
+        let idle_timeout = self.config.idle_timeout_ms.map(Duration::from_millis);
         loop {
-            let next = response.chunk();
-            let next = match idle {
-                Some(idle) => timeout(idle, next).await.unwrap_or(Ok(None)),
-                None => next.await,
+            let chunk = response.chunk();
+            let chunk = match idle_timeout {
+                Some(idle_timeout) => timeout(idle_timeout, chunk).await.unwrap_or(Ok(None)),
+                None => chunk.await,
             };
             // Servers close streams routinely. It is an outage only if reconnecting fails.
-            let Ok(Some(bytes)) = next else {
+            let Ok(Some(bytes)) = chunk else {
                 return Ok(SseConnectionEnd::Closed);
             };
             let events = parser.feed(&bytes);
             if let Some(retry) = parser.retry {
-                self.retry = retry.min(RETRY_MAX);
+                self.retry_delay = retry.min(RETRY_DELAY_MAX);
             }
-            let mut steps = PositionedMessages::with_capacity(events.len());
+            let mut messages = PositionedMessages::with_capacity(events.len());
             for event in events {
                 self.position.number += 1;
                 self.position.last_id.clone_from(&event.last_id);
                 if self.matches_filter(&event) {
-                    steps.push(self.message(event), self.position.clone());
+                    messages.push(self.message(event), self.position.clone());
                 }
             }
-            if !steps.is_empty() {
+            if !messages.is_empty() {
                 let has_ids = !self.position.last_id.is_empty();
-                sender.set_warning((!has_ids).then(|| NO_IDS.to_owned()));
+                sender.set_warning((!has_ids).then(|| NO_IDS_WARNING.to_owned()));
             }
-            if !sender.send(steps).await {
+            if !sender.send(messages).await {
                 return Ok(SseConnectionEnd::ReceiverDropped);
             }
         }
@@ -285,8 +285,8 @@ impl Source for SseSource {
         self.0.read(limit).await
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.0.mark_each(each);
+    fn mark_each(&mut self, enabled: bool) {
+        self.0.mark_each(enabled);
     }
 
     /// Does nothing: the protocol has no acknowledgments.
@@ -338,8 +338,8 @@ impl SourceConnector for SseSource {
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let found = sample_events(config, 1).await?;
-        let Some(event) = found.first() else {
+        let events = sample_events(config, 1).await?;
+        let Some(event) = events.first() else {
             let text = "no events arrived during the check";
             return Ok(vec![PreflightFinding::new(FindingSeverity::Note, text)]);
         };
@@ -352,7 +352,10 @@ impl SourceConnector for SseSource {
             ),
         )];
         if event.metadata.get("sse_id").is_none_or(|id| id.is_empty()) {
-            findings.push(PreflightFinding::new(FindingSeverity::Warning, NO_IDS));
+            findings.push(PreflightFinding::new(
+                FindingSeverity::Warning,
+                NO_IDS_WARNING,
+            ));
         }
         Ok(findings)
     }
@@ -378,21 +381,21 @@ async fn sample_events(
 ) -> Result<Vec<Message>, ConnectorError> {
     let listener = SseListener::open(config, SsePosition::default(), "sample")?;
     let mut relay = SourceRelay::start(0, |_| false, |sender| listener.run(sender));
-    let mut found = Vec::new();
-    let listening = async {
-        while found.len() < count {
+    let mut events = Vec::new();
+    let collect = async {
+        while events.len() < count {
             let limit = ReadLimit {
-                messages: count - found.len(),
+                messages: count - events.len(),
                 bytes: usize::MAX,
             };
             match relay.read(limit).await? {
-                ReadOutcome::Batch(batch) => found.extend(batch.messages),
+                ReadOutcome::Batch(batch) => events.extend(batch.messages),
                 ReadOutcome::End => break,
             }
         }
         Ok::<_, ConnectorError>(())
     };
-    timeout(SAMPLE_TIMEOUT, listening).await.unwrap_or(Ok(()))?;
+    timeout(SAMPLE_TIMEOUT, collect).await.unwrap_or(Ok(()))?;
     relay.close().await;
-    Ok(found)
+    Ok(events)
 }

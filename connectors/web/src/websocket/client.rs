@@ -124,16 +124,16 @@ impl WebSocketClientConnection {
 
     /// Sends a message and flushes it.
     pub(crate) async fn send(&mut self, message: Message) -> Result<(), ConnectorError> {
-        let sent = timeout(self.heartbeat, self.stream.send(message)).await;
-        let sent = sent.map_err(|_| self.timeout_error())?;
-        sent.map_err(|error| self.transport_error(error))
+        let result = timeout(self.heartbeat, self.stream.send(message)).await;
+        let result = result.map_err(|_| self.timeout_error())?;
+        result.map_err(|error| self.transport_error(error))
     }
 
     /// Queues a message to be flushed along with others.
     pub(crate) async fn feed(&mut self, message: Message) -> Result<(), ConnectorError> {
-        let fed = timeout(self.heartbeat, self.stream.feed(message)).await;
-        let fed = fed.map_err(|_| self.timeout_error())?;
-        fed.map_err(|error| self.transport_error(error))
+        let result = timeout(self.heartbeat, self.stream.feed(message)).await;
+        let result = result.map_err(|_| self.timeout_error())?;
+        result.map_err(|error| self.transport_error(error))
     }
 
     /// Waits until the peer has read everything sent so far, by sending a ping and waiting for its
@@ -195,12 +195,18 @@ fn handshake_error(endpoint: &str, error: Error, credentials: &SecretRedactor) -
     match error {
         Error::Http(response) => {
             let (head, body) = response.into_parts();
-            let read = LimitedBody {
+            let error_body = LimitedBody {
                 bytes: body.unwrap_or_default().into(),
                 truncated: false,
             };
             let request = format!("`{endpoint}`");
-            response_error(&request, head.status, &head.headers, read, credentials)
+            response_error(
+                &request,
+                head.status,
+                &head.headers,
+                error_body,
+                credentials,
+            )
         }
         Error::Protocol(ProtocolError::SecWebSocketSubProtocolError(error)) => {
             let problem = match error {

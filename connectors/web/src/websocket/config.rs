@@ -74,11 +74,11 @@ impl WebSocketAccess {
         check_url(&self.url, ["ws", "wss"], problems);
         self.web.check(&RESERVED_HEADERS, problems);
         let is_token = |name: &String| {
-            let fits = |byte| {
+            let is_token_byte = |byte| {
                 matches!(byte, b'!' | b'#'..=b'\'' | b'*' | b'+' | b'-' | b'.' | b'^'..=b'`' | b'|' | b'~')
                     || byte.is_ascii_alphanumeric()
             };
-            name.bytes().all(fits)
+            name.bytes().all(is_token_byte)
         };
         if !self.subprotocols.iter().all(is_token) {
             problems.add(

@@ -136,11 +136,11 @@ impl WebSocketSink {
 impl Sink for WebSocketSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         // Pings go unanswered while the connection is idle, so the server may have dropped it.
-        let is_fresh = |used: &Instant| used.elapsed() < self.options.access.heartbeat();
+        let is_fresh = |last_used: &Instant| last_used.elapsed() < self.options.access.heartbeat();
         // A canceled or failed call must not leave the connection behind: a reply in flight would
         // be mistaken for the next message's.
         let mut connection = match self.connection.take() {
-            Some((connection, used)) if is_fresh(&used) => connection,
+            Some((connection, last_used)) if is_fresh(&last_used) => connection,
             idle => {
                 if let Some((connection, _)) = idle {
                     connection.close().await;
@@ -148,13 +148,13 @@ impl Sink for WebSocketSink {
                 WebSocketClientConnection::open(&self.options.access).await?
             }
         };
-        let written = if self.options.require_ack {
+        let result = if self.options.require_ack {
             self.send_each(&mut connection, batch).await?
         } else {
             self.send_all(&mut connection, batch).await?
         };
         self.connection = Some((connection, Instant::now()));
-        Ok(written)
+        Ok(result)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

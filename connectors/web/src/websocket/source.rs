@@ -48,15 +48,15 @@ impl WebSocketConfig {
     }
 
     async fn connect(&self) -> Result<WebSocketClientConnection, ConnectorError> {
-        let mut link = WebSocketClientConnection::open(&self.access).await?;
+        let mut connection = WebSocketClientConnection::open(&self.access).await?;
         for message in &self.subscribe {
             let text = match message {
                 Value::String(text) => text.clone(),
                 document => document.to_string(),
             };
-            link.send(tungstenite::Message::text(text)).await?;
+            connection.send(tungstenite::Message::text(text)).await?;
         }
-        Ok(link)
+        Ok(connection)
     }
 }
 
@@ -96,7 +96,7 @@ impl TypedPosition for WebSocketPosition {
 pub struct WebSocketSource(SourceRelay<WebSocketPosition>);
 
 struct WebSocketReader {
-    link: WebSocketClientConnection,
+    connection: WebSocketClientConnection,
     position: WebSocketPosition,
     name: String,
     table: Text,
@@ -112,9 +112,9 @@ impl WebSocketReader {
                 permit = sender.reserve(), if !pending.is_empty() => match permit {
                     Some(permit) => permit.send(std::mem::take(&mut pending)),
                     // The receiver has been dropped.
-                    None => return self.link.close().await,
+                    None => return self.connection.close().await,
                 },
-                next = self.link.recv(), if pending.bytes() < PENDING_BYTES_MAX => match next {
+                next = self.connection.recv(), if pending.bytes() < PENDING_BYTES_MAX => match next {
                     Ok(message) => {
                         let message = self.convert_message(message);
                         pending.push(message, self.position);
@@ -125,7 +125,7 @@ impl WebSocketReader {
         };
         // I13: the protocol closes the connection on an unreadable message. A dead letter records
         // the loss.
-        if let Some(cause) = self.link.unreadable.take() {
+        if let Some(cause) = self.connection.unreadable.take() {
             let id = self.next_id();
             let reason = format!("message `{id}` cannot be read: {cause}");
             pending.push(
@@ -154,8 +154,8 @@ impl Source for WebSocketSource {
         self.0.read(limit).await
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.0.mark_each(each);
+    fn mark_each(&mut self, enabled: bool) {
+        self.0.mark_each(enabled);
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -195,25 +195,27 @@ impl SourceConnector for WebSocketSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let previous = position.map(|position| position.decode::<WebSocketPosition>());
-        let previous = previous.transpose()?.map_or(0, |place| place.since_us);
-        let listener = WebSocketReader {
-            link: config.connect().await?,
+        let previous_since_us = position.map(|position| position.decode::<WebSocketPosition>());
+        let previous_since_us = previous_since_us
+            .transpose()?
+            .map_or(0, |stored| stored.since_us);
+        let reader = WebSocketReader {
+            connection: config.connect().await?,
             position: WebSocketPosition {
                 // The clock may have moved backward.
-                since_us: Timestamp::now().as_microsecond().max(previous + 1),
+                since_us: Timestamp::now().as_microsecond().max(previous_since_us + 1),
                 number: 0,
             },
             name: format!("{}/{}", cx.workflow, cx.source),
             table: config.access.table(),
         };
-        let run = |sender| listener.run(sender);
+        let run = |sender| reader.run(sender);
         Ok(Self(SourceRelay::start(cx.generation, |_| true, run)))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = WebSocketClientConnection::open(&config.access).await?;
-        link.close().await;
+        let connection = WebSocketClientConnection::open(&config.access).await?;
+        connection.close().await;
         Ok(())
     }
 

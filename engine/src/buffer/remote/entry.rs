@@ -27,7 +27,7 @@ pub(super) enum RemoteBufferEntry {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum EntryDecodeError {
     #[error("a remote buffer entry has format {0}, but this version supports only format {FORMAT}")]
-    Newer(u8),
+    UnsupportedFormat(u8),
     #[error("the remote buffer contains an entry that Hermod did not write")]
     Foreign,
 }
@@ -70,13 +70,13 @@ impl RemoteBufferEntry {
             .first_chunk::<HEADER_BYTES>()
             .ok_or(EntryDecodeError::Foreign)?;
         if header[0] > FORMAT {
-            return Err(EntryDecodeError::Newer(header[0]));
+            return Err(EntryDecodeError::UnsupportedFormat(header[0]));
         }
-        let number = |at: usize| {
-            let bytes = header[at..at + 8].first_chunk::<8>().copied();
+        let read_u64 = |offset: usize| {
+            let bytes = header[offset..offset + 8].first_chunk::<8>().copied();
             u64::from_le_bytes(bytes.unwrap_or_default())
         };
-        let (segment, argument) = (number(2), number(10));
+        let (segment, argument) = (read_u64(2), read_u64(10));
         match header[1] {
             BEGIN => Ok(Self::Begin {
                 segment,
@@ -110,10 +110,10 @@ mod tests {
         for entry in [begin, write] {
             assert_eq!(RemoteBufferEntry::decode(&entry.encode()), Ok(entry));
         }
-        let newer = Bytes::from(vec![2; HEADER_BYTES]);
+        let newer_format = Bytes::from(vec![2; HEADER_BYTES]);
         assert_eq!(
-            RemoteBufferEntry::decode(&newer),
-            Err(EntryDecodeError::Newer(2))
+            RemoteBufferEntry::decode(&newer_format),
+            Err(EntryDecodeError::UnsupportedFormat(2))
         );
         let short = Bytes::from_static(b"\x01\x01");
         assert_eq!(

@@ -23,7 +23,7 @@ const ENTRIES_PER_READ: usize = 32;
 
 /// A remote buffer that this process owns, and its locally restored state.
 pub(super) struct RestoredRemoteBuffer {
-    pub(super) journal: Box<dyn RemoteLog>,
+    pub(super) remote_log: Box<dyn RemoteLog>,
     pub(super) index: RemoteSegmentIndex,
     /// Segments that exist only in the remote buffer.
     pub(super) remote_only: Range<u64>,
@@ -67,19 +67,19 @@ async fn restore_once(
     name: &RemoteLogName,
     dir: &Path,
 ) -> Result<RestoredRemoteBuffer, RemoteRestoreError> {
-    let mut journal = factory.journal(name).await?.ok_or_else(|| {
+    let mut remote_log = factory.journal(name).await?.ok_or_else(|| {
         let kind = factory.spec().kind;
         RemoteRestoreError::Local(format!(
             "a `{kind}` sink cannot serve as a remote buffer; use `nats` or `kafka`"
         ))
     })?;
     let mut files = SegmentFileRestorer::new(dir)?;
-    let remote_only = if let Some(reader) = journal.reader() {
-        let end = journal.end().await?;
+    let remote_only = if let Some(reader) = remote_log.reader() {
+        let end = remote_log.end().await?;
         files.restore_newest(reader, end).await?
     } else {
         loop {
-            let entries = journal.read().await?;
+            let entries = remote_log.read().await?;
             if entries.is_empty() {
                 break 0..0;
             }
@@ -91,7 +91,7 @@ async fn restore_once(
         "took over the remote buffer; remaining segments are fetched on demand"
     );
     Ok(RestoredRemoteBuffer {
-        journal,
+        remote_log,
         index: files.index,
         remote_only,
     })
@@ -100,7 +100,7 @@ async fn restore_once(
 /// Writes the log's local segment files.
 struct SegmentFileRestorer<'a> {
     dir: &'a Path,
-    restore: ReplicaRestorer,
+    restorer: ReplicaRestorer,
     index: RemoteSegmentIndex,
     bytes: usize,
     /// Capacity of the most recently created segment.
@@ -110,7 +110,7 @@ struct SegmentFileRestorer<'a> {
 impl<'a> SegmentFileRestorer<'a> {
     fn new(dir: &'a Path) -> Result<Self, RemoteRestoreError> {
         Ok(Self {
-            restore: ReplicaRestorer::begin(dir).map_err(|error| local_error(dir, &error))?,
+            restorer: ReplicaRestorer::begin(dir).map_err(|error| local_error(dir, &error))?,
             dir,
             index: RemoteSegmentIndex::default(),
             bytes: 0,
@@ -119,12 +119,12 @@ impl<'a> SegmentFileRestorer<'a> {
     }
 
     fn apply(&mut self, entries: &[(u64, Bytes)]) -> Result<(), RemoteRestoreError> {
-        for (number, entry) in entries {
-            let put = match RemoteBufferEntry::read(entry)? {
+        for (entry_offset, entry) in entries {
+            let result = match RemoteBufferEntry::read(entry)? {
                 RemoteBufferEntry::Begin { segment, capacity } => {
-                    self.index.record(segment, *number);
+                    self.index.record(segment, *entry_offset);
                     self.capacity = capacity;
-                    self.restore.segment(segment, capacity)
+                    self.restorer.segment(segment, capacity)
                 }
                 RemoteBufferEntry::Write {
                     segment,
@@ -132,10 +132,10 @@ impl<'a> SegmentFileRestorer<'a> {
                     bytes,
                 } => {
                     self.bytes += bytes.len();
-                    self.restore.write(segment, offset, &bytes)
+                    self.restorer.write(segment, offset, &bytes)
                 }
             };
-            put.map_err(|error| local_error(self.dir, &error))?;
+            result.map_err(|error| local_error(self.dir, &error))?;
         }
         Ok(())
     }
@@ -149,7 +149,7 @@ impl<'a> SegmentFileRestorer<'a> {
     ) -> Result<Range<u64>, RemoteRestoreError> {
         let reader = &mut *reader;
         let first = reader.read(0..end, 1).await?;
-        let Some((first_number, first)) = first.first() else {
+        let Some((first_offset, first)) = first.first() else {
             return Ok(0..0);
         };
         let oldest = match RemoteBufferEntry::read(first)? {
@@ -157,7 +157,7 @@ impl<'a> SegmentFileRestorer<'a> {
             // The start of this segment was trimmed, so its remaining entries are unusable.
             RemoteBufferEntry::Write { segment, .. } => segment + 1,
         };
-        let newest = last_segment(reader, *first_number..end).await?;
+        let newest = last_segment(reader, *first_offset..end).await?;
         self.index.record(newest + 1, end);
         let mut next = self.index.find(reader, newest).await?.start;
         while next < end {
@@ -167,8 +167,8 @@ impl<'a> SegmentFileRestorer<'a> {
         }
         let remote_only = oldest..newest.max(oldest);
         for segment in remote_only.clone() {
-            let absent = self.restore.absent(segment, self.capacity);
-            absent.map_err(|error| local_error(self.dir, &error))?;
+            let result = self.restorer.absent(segment, self.capacity);
+            result.map_err(|error| local_error(self.dir, &error))?;
         }
         Ok(remote_only)
     }
@@ -183,10 +183,10 @@ async fn last_segment(
     reader: &mut dyn RemoteLogReader,
     range: Range<u64>,
 ) -> Result<u64, ConnectorError> {
-    let (mut segment, mut back) = (0, 1);
+    let (mut segment, mut lookback) = (0, 1);
     loop {
         // The tail may consist of takeover markers, which are not entries, so search backward.
-        let from = range.end.saturating_sub(back).max(range.start);
+        let from = range.end.saturating_sub(lookback).max(range.start);
         let mut next = from;
         while let Some((last, entry)) = reader.read(next..range.end, ENTRIES_PER_READ).await?.last()
         {
@@ -196,6 +196,6 @@ async fn last_segment(
         if next > from || from == range.start {
             return Ok(segment);
         }
-        back *= 2;
+        lookback *= 2;
     }
 }

@@ -22,7 +22,7 @@ impl RemoteSegmentIndex {
     }
 
     /// Records the start of a segment: it has no entry before `number`, and no earlier segment has
-    /// one from there on.
+    /// an entry from there on.
     pub(super) fn record(&self, segment: u64, number: u64) {
         self.lock().insert(segment, number);
     }
@@ -47,13 +47,13 @@ impl RemoteSegmentIndex {
         reader: &mut dyn RemoteLogReader,
         segment: u64,
     ) -> Result<Range<u64>, ConnectorError> {
-        let (start, mut before, end) = {
+        let (start, mut low, end) = {
             let starts = self.lock();
-            let before = starts.range(..segment).next_back();
+            let low = starts.range(..segment).next_back();
             let end = starts.range(segment + 1..).next();
             (
                 starts.get(&segment).copied(),
-                before.map_or(0, |(_, start)| *start),
+                low.map_or(0, |(_, start)| *start),
                 end.map_or(u64::MAX, |(_, start)| *start),
             )
         };
@@ -61,11 +61,11 @@ impl RemoteSegmentIndex {
             return Ok(start..end);
         }
         let mut start = end;
-        while before < start {
-            let middle = before + (start - before) / 2;
+        while low < start {
+            let middle = low + (start - low) / 2;
             match reader.read(middle..start, 1).await?.first() {
                 Some((number, entry)) if RemoteBufferEntry::read(entry)?.segment() < segment => {
-                    before = number + 1;
+                    low = number + 1;
                 }
                 _ => start = middle,
             }

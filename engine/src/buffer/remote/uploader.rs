@@ -102,24 +102,25 @@ impl SegmentUploader {
         let (commands, commands_rx) = mpsc::unbounded_channel();
         let shared = Arc::new(UploaderShared::default());
         let (opened_tx, opened) = oneshot::channel();
-        let worker = shared.clone();
+        let worker_shared = shared.clone();
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build();
             match runtime {
                 Ok(runtime) => {
-                    let work = run_uploader(factory, name, &dir, commands_rx, &worker, opened_tx);
+                    let work =
+                        run_uploader(factory, name, &dir, commands_rx, &worker_shared, opened_tx);
                     // I13: log writers block on this thread, so they must be notified if it dies.
                     if let Err(panic) = crate::primitives::panics::catch(|| runtime.block_on(work))
                     {
-                        worker.fail(&format!("the remote buffer client {panic}"));
+                        worker_shared.fail(&format!("the remote buffer client {panic}"));
                     }
                 }
                 Err(error) => drop(opened_tx.send(Err(error.to_string()))),
             }
             // Wake anyone waiting for commands that will never complete.
-            worker.fail("the remote buffer uploader has stopped");
+            worker_shared.fail("the remote buffer uploader has stopped");
         };
         std::thread::Builder::new()
             .name("hermod-journal".to_owned())
@@ -127,13 +128,13 @@ impl SegmentUploader {
             .map_err(|error| error.to_string())?;
         let opened = opened.await;
         let opened = opened.map_err(|_| "the remote buffer uploader has stopped".to_owned())??;
-        let courier = Self {
+        let uploader = Self {
             commands,
             shared,
             entry_bytes_max: opened.entry_bytes_max,
             fetcher: opened.fetcher,
         };
-        Ok((courier, opened.guarantees, opened.remote_only))
+        Ok((uploader, opened.guarantees, opened.remote_only))
     }
 
     /// Returns whether segments can be fetched on demand.
@@ -173,13 +174,13 @@ impl SegmentReplica for SegmentUploader {
         let end = bytes
             .iter()
             .rposition(|byte| *byte != 0)
-            .map_or(0, |at| at + 1);
+            .map_or(0, |index| index + 1);
         let filled = {
             let mut state = self.shared.state();
             let filled = state.filled.entry(segment).or_insert(u64::MAX);
-            let before = *filled;
-            *filled = before.max(offset + end as u64);
-            before
+            let previous = *filled;
+            *filled = previous.max(offset + end as u64);
+            previous
         };
         // Skip trailing zeros, unless they overwrite earlier data.
         let bytes = if filled <= offset + end as u64 {
@@ -188,14 +189,14 @@ impl SegmentReplica for SegmentUploader {
             bytes
         };
         let chunk_bytes = self.entry_bytes_max - HEADER_BYTES;
-        for (part, offset) in bytes
+        for (chunk, offset) in bytes
             .chunks(chunk_bytes)
             .zip((offset..).step_by(chunk_bytes))
         {
             let write = RemoteBufferEntry::Write {
                 segment,
                 offset,
-                bytes: Bytes::copy_from_slice(part),
+                bytes: Bytes::copy_from_slice(chunk),
             };
             self.submit(UploadCommand::Write(write.encode()));
         }
@@ -246,7 +247,7 @@ async fn run_uploader(
         () = shared.cancel.cancelled() => return,
     };
     let RestoredRemoteBuffer {
-        mut journal,
+        mut remote_log,
         index,
         remote_only,
     } = match restored {
@@ -254,7 +255,7 @@ async fn run_uploader(
         Err(reason) => return drop(opened_tx.send(Err(reason))),
     };
     let (index, cancel) = (Arc::new(index), shared.cancel.clone());
-    let fetcher = journal.reader().map(|reader| {
+    let fetcher = remote_log.reader().map(|reader| {
         let workflow = name.workflow.clone();
         SegmentFetcher::start(reader, Arc::clone(&index), workflow, cancel)
     });
@@ -263,27 +264,27 @@ async fn run_uploader(
         Err(error) => return drop(opened_tx.send(Err(error.to_string()))),
     };
     let opened = OpenedRemoteBuffer {
-        guarantees: journal.promise(),
+        guarantees: remote_log.promise(),
         remote_only,
-        entry_bytes_max: journal.entry_bytes_max(),
+        entry_bytes_max: remote_log.entry_bytes_max(),
         fetcher,
     };
     if opened_tx.send(Ok(opened)).is_err() {
         return;
     }
     let mut upload = UploadLoop {
-        reader: journal.reader(),
-        journal: &mut *journal,
+        reader: remote_log.reader(),
+        remote_log: &mut *remote_log,
         index,
         workflow: &name.workflow,
         is_unreachable: false,
     };
     let uploading = upload.run(&mut commands, shared);
-    let ended = tokio::select! {
-        ended = uploading => ended,
+    let result = tokio::select! {
+        result = uploading => result,
         () = shared.cancel.cancelled() => return,
     };
-    if let Err(error) = ended {
+    if let Err(error) = result {
         tracing::error!(workflow = %name.workflow, error = error.report(), "the remote buffer no longer accepts writes");
         shared.fail(&error.report());
     }
@@ -291,7 +292,7 @@ async fn run_uploader(
 
 /// Applies commands to the remote buffer, retrying through outages.
 struct UploadLoop<'a> {
-    journal: &'a mut dyn RemoteLog,
+    remote_log: &'a mut dyn RemoteLog,
     /// Locates segments whose start is not in the index.
     reader: Option<Box<dyn RemoteLogReader>>,
     index: Arc<RemoteSegmentIndex>,
@@ -343,7 +344,7 @@ impl UploadLoop<'_> {
     async fn append(&mut self, entries: &mut Vec<Bytes>) -> Result<(), ConnectorError> {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         while !entries.is_empty() {
-            match self.journal.append(entries).await {
+            match self.remote_log.append(entries).await {
                 Ok(()) => {
                     self.mark_reachable();
                     entries.clear();
@@ -357,7 +358,7 @@ impl UploadLoop<'_> {
     async fn end(&mut self) -> Result<u64, ConnectorError> {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
-            match self.journal.end().await {
+            match self.remote_log.end().await {
                 Ok(end) => return Ok(end),
                 Err(error) => self.back_off(error, &mut backoff).await?,
             }
@@ -382,7 +383,7 @@ impl UploadLoop<'_> {
         if let Some(reader) = self.reader.as_deref_mut().filter(|_| segment > before) {
             start = self.index.find(reader, before).await?.start;
         }
-        self.journal.forget(start).await
+        self.remote_log.forget(start).await
     }
 
     fn mark_reachable(&mut self) {

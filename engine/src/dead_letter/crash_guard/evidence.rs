@@ -204,10 +204,10 @@ mod tests {
                 let delay = evidence.map_or(Duration::ZERO, CrashEvidence::delay);
                 evidence = match interval.checked_sub(delay) {
                     None => crash_during(evidence, RecordActivity::Waiting),
-                    Some(ran) if ran < IMMEDIATE_CRASH_WINDOW => {
+                    Some(elapsed) if elapsed < IMMEDIATE_CRASH_WINDOW => {
                         crash_during(evidence, RecordActivity::Executing)
                     }
-                    Some(ran) if ran < execution => {
+                    Some(elapsed) if elapsed < execution => {
                         crash_during(evidence, RecordActivity::ExecutingLong)
                     }
                     Some(_) => None,
@@ -228,7 +228,7 @@ mod tests {
         let file = [waiting.encode(), executing.encode()].concat();
         let crashes: Vec<_> = suspects_after_crash(&file)
             .iter()
-            .map(|one| one.crashes)
+            .map(|evidence| evidence.crashes)
             .collect();
         assert_eq!(crashes, [1, 1]);
         assert_eq!(suspects_after_crash(&waiting.encode()), []);

@@ -95,7 +95,7 @@ struct GraphEvaluator {
     // Only the dispatcher counts messages; a sink that is catching up sees them a second time.
     counts_messages: bool,
     out: EvaluationOutput,
-    counting: EvaluatorCounters,
+    counters: EvaluatorCounters,
     tap_sessions: Vec<TapChunkSession>,
     deferred_events: DeferredObserver,
 }
@@ -119,7 +119,9 @@ impl OutputMeter {
     fn is_full(&mut self, records: &[Vec<SinkRecord>]) -> bool {
         self.counted.resize(records.len(), 0);
         for (records, counted) in records.iter().zip(&mut self.counted) {
-            let sizes = records[*counted..].iter().map(|it| it.message.size());
+            let sizes = records[*counted..]
+                .iter()
+                .map(|record| record.message.size());
             self.bytes += sizes.sum::<usize>();
             *counted = records.len();
         }
@@ -207,7 +209,7 @@ impl GraphEvaluator {
             taps: cx.taps,
             counts_messages: is_dispatcher,
             out: EvaluationOutput::default(),
-            counting: EvaluatorCounters::default(),
+            counters: EvaluatorCounters::default(),
             tap_sessions: Vec::new(),
             deferred_events: DeferredObserver::default(),
         }
@@ -236,10 +238,12 @@ impl GraphEvaluator {
     ) -> Result<(EvaluatedChunk, Vec<FailedMessage>), StopReason> {
         let mut records = self.allocate_records(enabled_sinks, entries.len());
         let end = entries.last().map_or(0, |entry| entry.seq + 1);
-        let computes = self.versions.computes();
+        let has_steps = self.versions.computes();
         // Without steps the chunk cannot end early, so its position is known up front.
-        let positions = entries.iter().filter_map(|it| it.message.position.as_ref());
-        let mut position = source_position::after_all(positions.filter(|_| !computes));
+        let positions = entries
+            .iter()
+            .filter_map(|buffered| buffered.message.position.as_ref());
+        let mut position = source_position::after_all(positions.filter(|_| !has_steps));
         let (mut boundaries, mut meter) =
             (TransactionBoundaries::default(), OutputMeter::default());
         let mut failures = Vec::new();
@@ -248,21 +252,21 @@ impl GraphEvaluator {
         // together.
         let mut current: Option<Arc<GraphVersion>> = None;
         let (mut entries, mut next) = (entries.into_iter(), end);
-        while !(computes && meter.is_full(&records))
+        while !(has_steps && meter.is_full(&records))
             && let Some(entry) = entries.next()
         {
             next = entry.seq + 1;
             self.track_transaction(&entry, &mut boundaries);
-            if computes && let Some(later) = &entry.message.position {
-                source_position::merge(&mut position, later);
+            if has_steps && let Some(entry_position) = &entry.message.position {
+                source_position::merge(&mut position, entry_position);
             }
             let Some(version) = self.versions.for_seq(entry.seq) else {
                 continue;
             };
             let version = match current.take() {
                 Some(current) if Arc::ptr_eq(&current, version) => current,
-                before => {
-                    self.switch_version(before, version.clone(), enabled_sinks, end)
+                previous => {
+                    self.switch_version(previous, version.clone(), enabled_sinks, end)
                         .await?
                 }
             };
@@ -271,21 +275,21 @@ impl GraphEvaluator {
             {
                 prepare(decoder, &entry.message, self.outage_reporter()).await?;
             }
-            let mut into = ChunkOutput {
+            let mut output = ChunkOutput {
                 records: &mut records,
                 failures: &mut failures,
             };
             let (following, sinks) = (entries.as_slice(), enabled_sinks);
             if let Some(key) = self.crash_key(&entry) {
-                self.evaluate_guarded(entry, key, following, &version, sinks, &mut into)
+                self.evaluate_guarded(entry, key, following, &version, sinks, &mut output)
                     .await?;
             } else if version.has_lookups {
-                self.evaluate_with_lookups(entry, None, following, &version, sinks, &mut into)
+                self.evaluate_with_lookups(entry, None, following, &version, sinks, &mut output)
                     .await?;
             } else {
-                self.evaluate_one(entry, &version, enabled_sinks, &mut into);
+                self.evaluate_one(entry, &version, enabled_sinks, &mut output);
             }
-            if computes && slice_start.elapsed() > TURN {
+            if has_steps && slice_start.elapsed() > TURN {
                 // Yield to other tasks, however long a program takes per message.
                 tokio::task::yield_now().await;
                 slice_start = Instant::now();
@@ -293,9 +297,9 @@ impl GraphEvaluator {
             current = Some(version);
         }
         if let Some(version) = current.as_deref().filter(|_| next < end) {
-            self.counting.release(&version.counters, next..end);
+            self.counters.release(&version.counters, next..end);
         }
-        self.end(current.as_deref());
+        self.end_version(current.as_deref());
         self.out.lookups.clear();
         let chunk = EvaluatedChunk {
             records,
@@ -324,20 +328,20 @@ impl GraphEvaluator {
     /// Switches to another graph version for messages below `end`.
     async fn switch_version(
         &mut self,
-        before: Option<Arc<GraphVersion>>,
+        previous: Option<Arc<GraphVersion>>,
         version: Arc<GraphVersion>,
         enabled_sinks: SinkSet,
         end: u64,
     ) -> Result<Arc<GraphVersion>, StopReason> {
-        self.end(before.as_deref());
+        self.end_version(previous.as_deref());
         prepare_encoders(&version.graph, enabled_sinks, self.outage_reporter()).await?;
-        self.begin(&version, enabled_sinks, end);
+        self.begin_version(&version, enabled_sinks, end);
         Ok(version)
     }
 
     /// Records the entry's transaction membership, which sinks must preserve.
     fn track_transaction(&self, entry: &BufferEntry, boundaries: &mut TransactionBoundaries) {
-        if !self.transactions.any() {
+        if !self.transactions.has_any() {
             return;
         }
         // A replayed dead letter is never part of a transaction.
@@ -407,35 +411,40 @@ impl GraphEvaluator {
         let Some((is_raw, enabled_sinks)) = route else {
             return true;
         };
-        let (graph, out, counting) = (&version.graph, &mut self.out, &mut self.counting);
-        counting.seq = seq;
+        let (graph, out, counters) = (&version.graph, &mut self.out, &mut self.counters);
+        counters.seq = seq;
         if self.tap_sessions.is_empty() && !version.has_lookups {
-            if let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counting) {
+            if let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counters) {
                 if let Some(output) = output.records.get_mut(sink) {
                     output.push(SinkRecord { seq, message });
                 }
                 return true;
             }
-            graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, counting);
+            graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, counters);
         } else {
-            let entered = &message.clone();
-            let tapped = &mut TapObserver {
-                counters: counting,
+            let original = &message.clone();
+            let tap_observer = &mut TapObserver {
+                counters,
                 sessions: &mut self.tap_sessions,
-                entered,
+                original,
             };
             if version.has_lookups {
                 let (events, filtered) = (&mut self.deferred_events, out.filtered);
-                events.keeps_messages = !tapped.sessions.is_empty();
+                events.keeps_messages = !tap_observer.sessions.is_empty();
                 graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, events);
                 if out.lookups.has_missing() {
                     events.clear();
                     out.undo(filtered);
                     return false;
                 }
-                events.replay(entered, tapped);
+                events.replay(original, tap_observer);
             } else {
-                graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, tapped);
+                graph.enter(
+                    GraphInput { message, is_raw },
+                    enabled_sinks,
+                    out,
+                    tap_observer,
+                );
             }
         }
         for (messages, output) in self.out.by_sink.iter_mut().zip(output.records.iter_mut()) {
@@ -474,21 +483,22 @@ impl GraphEvaluator {
     }
 
     /// Starts evaluating messages of one version, all below `end`.
-    fn begin(&mut self, version: &GraphVersion, enabled_sinks: SinkSet, end: u64) {
+    fn begin_version(&mut self, version: &GraphVersion, enabled_sinks: SinkSet, end: u64) {
         let GraphVersion {
             graph,
-            counters: tally,
+            counters: graph_counters,
             ..
         } = version;
-        self.counting.begin(graph, tally, enabled_sinks, end);
+        self.counters
+            .begin(graph, graph_counters, enabled_sinks, end);
         self.tap_sessions = self.taps.begin_chunk(graph);
     }
 
     /// Publishes the counts and tap samples collected since `begin`.
-    fn end(&mut self, version: Option<&GraphVersion>) {
+    fn end_version(&mut self, version: Option<&GraphVersion>) {
         let Some(GraphVersion {
             graph,
-            counters: tally,
+            counters: graph_counters,
             ..
         }) = version
         else {
@@ -500,19 +510,20 @@ impl GraphEvaluator {
         }
         self.out.clear();
         let (metrics, workflow) = (&self.metrics, &*self.workflow);
-        self.counting.end(tally, |at, processed, errors| {
-            let node = &graph.steps()[at];
-            let labels = [workflow, &*node.id, node.kind];
-            metrics
-                .node_processed
-                .with_label_values(&labels)
-                .inc_by(processed);
-            if errors > 0 {
+        self.counters
+            .end(graph_counters, |step_index, processed, errors| {
+                let step = &graph.steps()[step_index];
+                let labels = [workflow, &*step.id, step.kind];
                 metrics
-                    .node_errors
+                    .node_processed
                     .with_label_values(&labels)
-                    .inc_by(errors);
-            }
-        });
+                    .inc_by(processed);
+                if errors > 0 {
+                    metrics
+                        .node_errors
+                        .with_label_values(&labels)
+                        .inc_by(errors);
+                }
+            });
     }
 }

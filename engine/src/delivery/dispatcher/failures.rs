@@ -42,14 +42,14 @@ pub(super) struct FailureRecorder {
     metrics: EngineMetrics,
     workflow: Text,
     errors: IntCounter,
-    error_lines: LogLimit,
-    warning_lines: LogLimit,
+    error_log_limit: LogLimit,
+    warning_log_limit: LogLimit,
 }
 
 /// Rate limiter for log lines.
 #[derive(Default)]
 struct LogLimit {
-    since: Option<Instant>,
+    window_start: Option<Instant>,
     logged: usize,
     suppressed: u64,
 }
@@ -57,8 +57,11 @@ struct LogLimit {
 impl LogLimit {
     /// Returns the number of suppressed lines if a line may be logged now, or `None` otherwise.
     fn admit(&mut self) -> Option<u64> {
-        if self.since.is_none_or(|since| since.elapsed() >= LOG_WINDOW) {
-            (self.since, self.logged) = (Some(Instant::now()), 0);
+        if self
+            .window_start
+            .is_none_or(|start| start.elapsed() >= LOG_WINDOW)
+        {
+            (self.window_start, self.logged) = (Some(Instant::now()), 0);
         }
         if self.logged == LOGGED_MAX {
             self.suppressed += 1;
@@ -71,7 +74,7 @@ impl LogLimit {
 
 impl FailureRecorder {
     pub(super) fn new(cx: &EvaluatorContext) -> Self {
-        let stage = [&*cx.workflow, &*cx.source, "transform"];
+        let stage_labels = [&*cx.workflow, &*cx.source, "transform"];
         Self {
             sinks: cx.sinks.clone(),
             dead_letters: cx.dead_letters.clone(),
@@ -79,9 +82,9 @@ impl FailureRecorder {
             status: cx.status.clone(),
             metrics: cx.metrics.clone(),
             workflow: cx.workflow.clone(),
-            errors: cx.metrics.errors.with_label_values(&stage),
-            error_lines: LogLimit::default(),
-            warning_lines: LogLimit::default(),
+            errors: cx.metrics.errors.with_label_values(&stage_labels),
+            error_log_limit: LogLimit::default(),
+            warning_log_limit: LogLimit::default(),
         }
     }
 
@@ -119,8 +122,8 @@ impl FailureRecorder {
             failure, replay_of, ..
         } = failed;
         let (kind, attempts) = match failure.cause {
-            FailureCause::Crashes(deaths) if failure.is_raw => (QUARANTINED, deaths),
-            FailureCause::Crashes(deaths) => (QUARANTINED_REPLAY, deaths),
+            FailureCause::Crashes(crashes) if failure.is_raw => (QUARANTINED, crashes),
+            FailureCause::Crashes(crashes) => (QUARANTINED_REPLAY, crashes),
             _ if failure.awaits_approval => (APPROVAL, 1),
             _ if failure.is_raw => (UNDECODED, 1),
             _ => ("transform", 1),
@@ -141,8 +144,8 @@ impl FailureRecorder {
 
     fn log(&mut self, entry: &dead_letter::DeadLetterEntry, cause: FailureCause) {
         let limit = match cause {
-            FailureCause::Step => &mut self.warning_lines,
-            FailureCause::Schema | FailureCause::Crashes(_) => &mut self.error_lines,
+            FailureCause::Step => &mut self.warning_log_limit,
+            FailureCause::Schema | FailureCause::Crashes(_) => &mut self.error_log_limit,
         };
         let Some(suppressed) = limit.admit() else {
             return;

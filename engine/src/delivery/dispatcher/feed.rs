@@ -57,9 +57,9 @@ impl SinkFeed {
 
     /// Rewinds to `cursor`, so that everything from there on is delivered again.
     pub(crate) fn restart(&mut self, cursor: u64) {
-        self.membership.lag(self.sink);
+        self.membership.mark_lagging(self.sink);
         self.start_detached(cursor);
-        self.try_join(cursor);
+        self.try_reattach(cursor);
     }
 
     /// Waits for the next unit of work. Returns `None` once the dispatcher has stopped and all work
@@ -81,10 +81,10 @@ impl SinkFeed {
         Ok(self.try_next())
     }
 
-    /// Returns more work if any arrives before `until`. A lagging sink always has work available.
+    /// Returns more work if any arrives before `deadline`. A lagging sink always has work available.
     pub(crate) async fn next_until(
         &mut self,
-        until: Option<Instant>,
+        deadline: Option<Instant>,
     ) -> Result<Option<SinkWork>, StopReason> {
         if self.catch_up_reader.is_some() {
             return self.catch_up().await.map(Some);
@@ -92,9 +92,11 @@ impl SinkFeed {
         if let Some(work) = self.try_next() {
             return Ok(Some(work));
         }
-        let Some(until) = until else { return Ok(None) };
+        let Some(deadline) = deadline else {
+            return Ok(None);
+        };
         // Receiving is cancel-safe, so a timeout loses nothing.
-        while let Ok(Some(work)) = tokio::time::timeout_at(until, self.queue.recv()).await {
+        while let Ok(Some(work)) = tokio::time::timeout_at(deadline, self.queue.recv()).await {
             if work.next > self.caught_up_to {
                 return Ok(Some(work));
             }
@@ -116,7 +118,7 @@ impl SinkFeed {
             Err(TryRecvError::Empty | TryRecvError::Disconnected) => {
                 let work = self.membership.take_overflow(self.sink)?;
                 self.catch_up_reader = Some((self.buffer.reader(work.next), work.next));
-                self.try_join(work.next);
+                self.try_reattach(work.next);
                 Some(work)
             }
         }
@@ -129,9 +131,9 @@ impl SinkFeed {
             return Err(StopReason::Cancelled);
         };
         // Never read past the dispatcher's claimed offset, or the sink could never rejoin.
-        let behind = self.membership.claimed().saturating_sub(*next) as usize;
+        let lag = self.membership.claimed().saturating_sub(*next) as usize;
         let limit = ChunkLimit {
-            messages: CHUNK_LIMIT.messages.min(behind.max(1)),
+            messages: CHUNK_LIMIT.messages.min(lag.max(1)),
             ..CHUNK_LIMIT
         };
         let work = match reader.read(limit).await? {
@@ -145,15 +147,15 @@ impl SinkFeed {
                 let mut work = chunk.into_work();
                 work.swap_remove(self.sink)
             }
-            BufferRead::Lost(hole) => SinkWork::lost(hole),
+            BufferRead::Lost(lost) => SinkWork::lost(lost),
         };
         *next = work.next;
-        self.try_join(work.next);
+        self.try_reattach(work.next);
         Ok(work)
     }
 
-    fn try_join(&mut self, next: u64) {
-        if self.membership.join(self.sink, next) {
+    fn try_reattach(&mut self, next: u64) {
+        if self.membership.try_attach(self.sink, next) {
             self.catch_up_reader = None;
             self.caught_up_to = next;
             self.status.set_lagging(self.sink, false);

@@ -8,9 +8,9 @@ use crate::graph::SinkSet;
 /// How a sink gets its work.
 enum SinkAttachment {
     /// The dispatcher feeds the sink.
-    Joined,
+    Attached,
     /// The sink has just started to lag. Holds the work that did not fit into its queue.
-    Detached(Box<SinkWork>),
+    Overflowed(Box<SinkWork>),
     /// The sink reads the buffer on its own.
     Lagging,
 }
@@ -33,7 +33,7 @@ impl DispatcherMembership {
             if *cursor < claimed {
                 SinkAttachment::Lagging
             } else {
-                SinkAttachment::Joined
+                SinkAttachment::Attached
             }
         };
         let sinks = cursors.iter().map(attachment).collect();
@@ -50,24 +50,24 @@ impl DispatcherMembership {
     pub(crate) fn claim(&self, next: u64) -> SinkSet {
         let mut state = self.lock();
         state.claimed = next;
-        let mut joined = SinkSet::default();
+        let mut attached = SinkSet::default();
         for (sink, attachment) in state.sinks.iter().enumerate() {
-            if matches!(attachment, SinkAttachment::Joined) {
-                joined.insert(sink);
+            if matches!(attachment, SinkAttachment::Attached) {
+                attached.insert(sink);
             }
         }
-        joined
+        attached
     }
 
     /// Marks a sink as lagging, keeping the work that did not fit into its queue.
     pub(crate) fn detach(&self, sink: usize, work: SinkWork) {
         if let Some(attachment) = self.lock().sinks.get_mut(sink) {
-            *attachment = SinkAttachment::Detached(Box::new(work));
+            *attachment = SinkAttachment::Overflowed(Box::new(work));
         }
     }
 
     /// Marks a sink as lagging, so that it reads the buffer on its own.
-    pub(crate) fn lag(&self, sink: usize) {
+    pub(crate) fn mark_lagging(&self, sink: usize) {
         if let Some(attachment) = self.lock().sinks.get_mut(sink) {
             *attachment = SinkAttachment::Lagging;
         }
@@ -77,21 +77,22 @@ impl DispatcherMembership {
     pub(crate) fn take_overflow(&self, sink: usize) -> Option<SinkWork> {
         let mut state = self.lock();
         let attachment = state.sinks.get_mut(sink)?;
-        if !matches!(attachment, SinkAttachment::Detached(_)) {
+        if !matches!(attachment, SinkAttachment::Overflowed(_)) {
             return None;
         }
         match std::mem::replace(attachment, SinkAttachment::Lagging) {
-            SinkAttachment::Detached(work) => Some(*work),
-            SinkAttachment::Joined | SinkAttachment::Lagging => None,
+            SinkAttachment::Overflowed(work) => Some(*work),
+            SinkAttachment::Attached | SinkAttachment::Lagging => None,
         }
     }
 
     /// Reattaches a sink that has caught up to `next`, unless the dispatcher has claimed more.
-    pub(crate) fn join(&self, sink: usize, next: u64) -> bool {
+    /// Returns whether the sink is now attached.
+    pub(crate) fn try_attach(&self, sink: usize, next: u64) -> bool {
         let mut state = self.lock();
         let caught_up = next == state.claimed;
         if let (true, Some(attachment)) = (caught_up, state.sinks.get_mut(sink)) {
-            *attachment = SinkAttachment::Joined;
+            *attachment = SinkAttachment::Attached;
         }
         caught_up
     }

@@ -41,7 +41,7 @@ impl ChunkPrefetcher {
         if !versions.may_take_long() {
             return Self::Direct(reader);
         }
-        let (sender, found) = mpsc::channel(1);
+        let (sender, chunks) = mpsc::channel(1);
         let tasks = TaskGroup::new();
         let cancelled = tasks.cancelled().clone();
         tasks.spawn("ahead", async move {
@@ -50,10 +50,7 @@ impl ChunkPrefetcher {
                 () = cancelled.cancelled() => {}
             }
         });
-        Self::Task(PrefetchTask {
-            chunks: found,
-            tasks,
-        })
+        Self::Task(PrefetchTask { chunks, tasks })
     }
 
     /// Returns the next chunk of the buffer.
@@ -64,7 +61,7 @@ impl ChunkPrefetcher {
         match self {
             Self::Direct(reader) => Ok(reader.read(CHUNK_LIMIT).await?),
             Self::Task(task) => match task.chunks.recv().await {
-                Some(found) => Ok(found?),
+                Some(chunk) => Ok(chunk?),
                 // This is never called after an error, so the task must have died.
                 None => Err(StopReason::failed(
                     "the buffer prefetch task died; see stderr for details",
@@ -82,17 +79,17 @@ async fn prefetch(
     sender: &mpsc::Sender<Result<BufferRead, BufferReadError>>,
 ) {
     loop {
-        let mut found = reader.read(CHUNK_LIMIT).await;
+        let mut chunk = reader.read(CHUNK_LIMIT).await;
         // Do not parse watched entries here: a crash could not be attributed to its record.
         let is_watched =
             |entry: &BufferEntry| crash_watch.is_some_and(|watch| watch.covers(entry.seq));
-        if let Ok(BufferRead::Entries(entries)) = &mut found
+        if let Ok(BufferRead::Entries(entries)) = &mut chunk
             && !entries.first().is_some_and(is_watched)
         {
             parse_payloads(entries, versions).await;
         }
-        let has_failed = found.is_err();
-        if sender.send(found).await.is_err() || has_failed {
+        let has_failed = chunk.is_err();
+        if sender.send(chunk).await.is_err() || has_failed {
             return;
         }
     }

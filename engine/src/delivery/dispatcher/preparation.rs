@@ -23,25 +23,25 @@ pub(super) struct OutageReporter<'a> {
 pub(super) async fn prepare(
     decoder: &dyn Decoder,
     message: &Message,
-    reporting: OutageReporter<'_>,
+    reporter: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     // I13: if this panics, decoding the message fails too, which makes it a dead letter.
-    let prepared = panics::catch_async(prepare_with_retry(
+    let preparation = panics::catch_async(prepare_with_retry(
         || decoder.prepare(message),
         "decoded",
-        reporting,
+        reporter,
     ));
-    prepared.await.unwrap_or(Ok(()))
+    preparation.await.unwrap_or(Ok(()))
 }
 
 /// Waits until the encoders of the given sinks are ready.
 pub(super) async fn prepare_encoders(
     graph: &CompiledGraph,
     sinks: SinkSet,
-    reporting: OutageReporter<'_>,
+    reporter: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     for encoder in graph.encoders(sinks) {
-        prepare_with_retry(|| encoder.prepare(), "encoded", reporting).await?;
+        prepare_with_retry(|| encoder.prepare(), "encoded", reporter).await?;
     }
     Ok(())
 }
@@ -50,10 +50,10 @@ pub(super) async fn prepare_encoders(
 async fn prepare_with_retry<'a>(
     prepare: impl Fn() -> Option<FormatPrepareFuture<'a>>,
     action: &str,
-    reporting: OutageReporter<'_>,
+    reporter: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     let context = format!("messages cannot be {action}");
-    let mut outage = DependencyOutage::new(&context, reporting);
+    let mut outage = DependencyOutage::new(&context, reporter);
     while let Some(preparing) = prepare() {
         let Err(error) = preparing.await else { break };
         // The format reports a permanent error itself when it processes the message.
@@ -70,17 +70,17 @@ async fn prepare_with_retry<'a>(
 /// status.
 pub(super) struct DependencyOutage<'a> {
     context: &'a str,
-    reporting: OutageReporter<'a>,
+    reporter: OutageReporter<'a>,
     backoff: Backoff,
     is_reported: bool,
 }
 
 impl<'a> DependencyOutage<'a> {
-    /// Creates an outage tracker. The first argument describes what is blocked in the meantime.
-    pub(super) fn new(context: &'a str, reporting: OutageReporter<'a>) -> Self {
+    /// Creates an outage tracker. `context` describes what is blocked in the meantime.
+    pub(super) fn new(context: &'a str, reporter: OutageReporter<'a>) -> Self {
         Self {
             context,
-            reporting,
+            reporter,
             backoff: Backoff::new(Duration::from_millis(100), Duration::from_secs(30)),
             is_reported: false,
         }
@@ -97,8 +97,8 @@ impl<'a> DependencyOutage<'a> {
         }
         let reason = format!("{context} yet: {report}");
         let kind = error.kind_name();
-        tracing::warn!(workflow = %self.reporting.workflow, kind, reason, "dependency unavailable; retrying");
-        self.reporting.status.set_reason(Some(reason));
+        tracing::warn!(workflow = %self.reporter.workflow, kind, reason, "dependency unavailable; retrying");
+        self.reporter.status.set_reason(Some(reason));
         self.is_reported = true;
         let retry_after = error.retry_after().unwrap_or_default();
         tokio::time::sleep(retry_after.max(self.backoff.next_delay())).await;
@@ -108,7 +108,7 @@ impl<'a> DependencyOutage<'a> {
     /// Clears the outage from the status.
     pub(super) fn end(&self) {
         if self.is_reported {
-            self.reporting.status.set_reason(None);
+            self.reporter.status.set_reason(None);
         }
     }
 }
@@ -134,9 +134,9 @@ mod tests {
         }
 
         fn prepare<'a>(&'a self, _: &'a Message) -> Option<FormatPrepareFuture<'a>> {
-            let at = self.attempts.fetch_add(1, SeqCst);
+            let attempt = self.attempts.fetch_add(1, SeqCst);
             Some(Box::pin(async move {
-                match self.errors.get(at) {
+                match self.errors.get(attempt) {
                     Some(kind) => Err(ConnectorError::new(*kind, "no schema")),
                     None => Ok(()),
                 }
@@ -158,12 +158,12 @@ mod tests {
                 attempts: AtomicUsize::new(0),
             };
             let message = Message::new("m", "");
-            let reporting = OutageReporter {
+            let reporter = OutageReporter {
                 status: &status,
                 workflow: &"w".into(),
             };
-            let prepared = prepare(&registry, &message, reporting).await;
-            assert_eq!(prepared.is_ok(), succeeds);
+            let result = prepare(&registry, &message, reporter).await;
+            assert_eq!(result.is_ok(), succeeds);
             assert_eq!(registry.attempts.load(SeqCst), attempts);
             assert_eq!(status.reason(), None);
         }

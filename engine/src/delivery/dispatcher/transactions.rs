@@ -15,7 +15,7 @@ const OPEN: u64 = u64::MAX;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransactionalSources {
     /// IDs of their source steps. `None` matches messages from a workflow with a single source.
-    nodes: Vec<Option<Text>>,
+    steps: Vec<Option<Text>>,
 }
 
 impl TransactionalSources {
@@ -25,34 +25,34 @@ impl TransactionalSources {
         };
         let members = source.members();
         if members.is_empty() {
-            let nodes = source.terms().transactions.then_some(None);
+            let step_ids = source.terms().transactions.then_some(None);
             return Self {
-                nodes: nodes.into_iter().collect(),
+                steps: step_ids.into_iter().collect(),
             };
         }
-        let mut nodes = Vec::new();
+        let mut step_ids = Vec::new();
         for (id, _) in members
             .iter()
             .filter(|(_, member)| member.terms().transactions)
         {
-            let mut steps = plan.graph.nodes.iter();
-            let node = steps.find(|node| node.kind == "source" && *node.ref_id == **id);
-            nodes.extend(node.map(|node| Some(Text::from(node.id.as_str()))));
+            let mut graph_steps = plan.graph.nodes.iter();
+            let step = graph_steps.find(|step| step.kind == "source" && *step.ref_id == **id);
+            step_ids.extend(step.map(|step| Some(Text::from(step.id.as_str()))));
             // Messages that it produced before other sources were added carry no step ID.
-            nodes.extend((*id == plan.source.id).then_some(None));
+            step_ids.extend((*id == plan.source.id).then_some(None));
         }
-        Self { nodes }
+        Self { steps: step_ids }
     }
 
     /// Returns whether any source is transactional.
-    pub(crate) fn any(&self) -> bool {
-        !self.nodes.is_empty()
+    pub(crate) fn has_any(&self) -> bool {
+        !self.steps.is_empty()
     }
 
     /// Returns whether a read or pushed message belongs to a transaction.
     pub(crate) fn includes(&self, message: &Message) -> bool {
-        let node = message.outlet().map(|outlet| &outlet.node);
-        self.nodes.iter().any(|step| step.as_ref() == node)
+        let step_id = message.outlet().map(|outlet| &outlet.node);
+        self.steps.iter().any(|step| step.as_ref() == step_id)
     }
 }
 
@@ -144,15 +144,17 @@ impl TransactionBoundaries {
 
     /// Returns whether unrelated messages are waiting for the open transaction to end.
     pub(crate) fn blocks_standalone_messages(&self) -> bool {
-        self.open_start()
-            .is_some_and(|first| self.last_standalone.is_some_and(|other| other > first))
+        self.open_start().is_some_and(|first| {
+            self.last_standalone
+                .is_some_and(|standalone| standalone > first)
+        })
     }
 
     /// Returns whether a transaction spans the boundary just before `next`.
     pub(crate) fn spans(&self, next: u64) -> bool {
-        let after = self.ranges.partition_point(|range| range.end <= next);
+        let index = self.ranges.partition_point(|range| range.end <= next);
         self.ranges
-            .get(after)
+            .get(index)
             .is_some_and(|range| range.start < next)
     }
 }
@@ -173,7 +175,7 @@ mod tests {
     }
 
     /// Returns the sequence numbers at which a new batch can start.
-    fn cuts(boundaries: &TransactionBoundaries, count: u64) -> Vec<u64> {
+    fn split_points(boundaries: &TransactionBoundaries, count: u64) -> Vec<u64> {
         (1..count).filter(|next| !boundaries.spans(*next)).collect()
     }
 
@@ -181,20 +183,27 @@ mod tests {
     fn boundaries_do_not_depend_on_chunking() {
         // `o` is a standalone message, `t` is part of a transaction, and `e` ends one.
         let log: Vec<_> = (0..).zip("oottoetteeoto".chars()).collect();
-        let whole = boundaries_for(log.clone());
-        assert_eq!(cuts(&whole, 13), [1, 2, 6, 9, 10, 11]);
+        let unchunked = boundaries_for(log.clone());
+        assert_eq!(split_points(&unchunked, 13), [1, 2, 6, 9, 10, 11]);
         assert_eq!(
-            (whole.open_start(), whole.blocks_standalone_messages()),
+            (
+                unchunked.open_start(),
+                unchunked.blocks_standalone_messages()
+            ),
             (Some(11), true)
         );
-        for at in 0..log.len() {
-            let (first, rest) = log.split_at(at);
+        for split in 0..log.len() {
+            let (first, rest) = log.split_at(split);
             let mut boundaries = boundaries_for(first.to_vec());
             boundaries.append(boundaries_for(rest.to_vec()));
-            assert_eq!(cuts(&boundaries, 13), cuts(&whole, 13), "{at}");
-            assert_eq!(boundaries.open_start(), Some(11), "{at}");
+            assert_eq!(
+                split_points(&boundaries, 13),
+                split_points(&unchunked, 13),
+                "{split}"
+            );
+            assert_eq!(boundaries.open_start(), Some(11), "{split}");
             boundaries.remove_before(9);
-            assert_eq!(cuts(&boundaries, 13)[8..], [9, 10, 11], "{at}");
+            assert_eq!(split_points(&boundaries, 13)[8..], [9, 10, 11], "{split}");
         }
     }
 }

@@ -28,13 +28,13 @@ impl GraphVersions {
     /// Creates the set from versions in ascending order of their first sequence number.
     pub(crate) fn new(versions: Vec<(u64, Arc<CompiledGraph>)>) -> Self {
         let version = |(from, graph): (u64, Arc<CompiledGraph>)| {
-            let tally = GraphCounters::new(&graph);
+            let counters = GraphCounters::new(&graph);
             let has_lookups = graph.has_lookups();
             Arc::new(GraphVersion {
                 from,
                 graph,
                 has_lookups,
-                counters: tally,
+                counters,
             })
         };
         Self(versions.into_iter().map(version).collect())
@@ -54,8 +54,8 @@ impl GraphVersions {
 
     /// Returns the version under which a message was accepted.
     pub(crate) fn for_seq(&self, seq: u64) -> Option<&Arc<GraphVersion>> {
-        let after = self.0.partition_point(|version| version.from <= seq);
-        self.0.get(after.saturating_sub(1))
+        let count = self.0.partition_point(|version| version.from <= seq);
+        self.0.get(count.saturating_sub(1))
     }
 
     /// Returns whether any version does more than route messages to sinks.
@@ -80,14 +80,14 @@ impl GraphVersions {
         let Some(current) = self.current() else {
             return GraphCounts::default();
         };
-        let node = |id| StepCount {
+        let step_count = |id| StepCount {
             id,
             ..StepCount::default()
         };
-        let nodes = current.graph.steps().iter();
+        let steps = current.graph.steps().iter();
         let edges = current.graph.edges().iter();
         let mut counts = GraphCounts {
-            nodes: nodes.map(|info| node(info.id.clone())).collect(),
+            nodes: steps.map(|info| step_count(info.id.clone())).collect(),
             edges: edges
                 .map(|id| EdgeCount {
                     id: id.clone(),

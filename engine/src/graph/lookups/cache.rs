@@ -154,7 +154,7 @@ mod tests {
             cache.put(&number.to_be_bytes(), found(number), large);
         }
         let generations = cache.lock();
-        let entry = generations.young.values().chain(generations.old.values());
-        assert!(entry.map(|entry| entry.size).sum::<usize>() <= BYTES_MAX);
+        let entries = generations.young.values().chain(generations.old.values());
+        assert!(entries.map(|entries| entries.size).sum::<usize>() <= BYTES_MAX);
     }
 }

@@ -15,7 +15,7 @@ impl StateEncoder {
         self
     }
 
-    /// Appends a timestamp in milliseconds, or any other integer.
+    /// Appends a timestamp in milliseconds, or any other integer, in an order-preserving encoding.
     pub(crate) fn time(mut self, ms: i64) -> Self {
         let ordered = ms.cast_unsigned() ^ (1 << 63);
         self.0.extend_from_slice(&ordered.to_be_bytes());

@@ -8,18 +8,18 @@ use super::OperatorStateStore;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OperatorTiming {
     /// Wall-clock time in milliseconds since the Unix epoch.
-    pub(crate) now: i64,
+    pub(crate) now_ms: i64,
     /// When the operator was opened.
-    pub(crate) opened: i64,
+    pub(crate) opened_ms: i64,
     /// Milliseconds without input, provided that there is no backlog and the source is healthy.
-    pub(crate) idle: Option<i64>,
+    pub(crate) idle_ms: Option<i64>,
 }
 
 /// State, time and outputs available to a running operator.
 pub(crate) struct OperatorContext<'a> {
     pub(crate) store: &'a mut OperatorStateStore,
     pub(crate) out: &'a mut Vec<Message>,
-    pub(crate) node: &'a Text,
+    pub(crate) step_id: &'a Text,
     /// Prefix of generated message IDs: the workflow and the step.
     pub(crate) id_prefix: &'a Text,
     /// Labels of the outgoing edges.
@@ -57,15 +57,15 @@ impl OperatorContext<'_> {
     }
 
     pub(crate) fn now_ms(&self) -> i64 {
-        self.timing.now
+        self.timing.now_ms
     }
 
     pub(crate) fn opened_ms(&self) -> i64 {
-        self.timing.opened
+        self.timing.opened_ms
     }
 
     pub(crate) fn idle_ms(&self) -> Option<i64> {
-        self.timing.idle
+        self.timing.idle_ms
     }
 
     /// Returns the maximum size of a message that the operator builds from several inputs.
@@ -87,7 +87,7 @@ impl OperatorContext<'_> {
     pub(crate) fn emit(&mut self, branch: &str, mut message: Message) {
         // Clear the position: it was already accounted for when the operator consumed the input.
         message.position = None;
-        message.set_outlet(Some(StepOutput::new(self.node.clone(), branch)));
+        message.set_outlet(Some(StepOutput::new(self.step_id.clone(), branch)));
         self.out.push(message);
     }
 }

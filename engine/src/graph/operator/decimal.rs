@@ -30,9 +30,9 @@ impl ExactDecimal {
             Some((number, exponent)) => (number, exponent.parse::<i32>().ok()?),
             None => (text, 0),
         };
-        let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
-        let is_negative = whole.starts_with('-');
-        let digits = whole.trim_start_matches(['-', '+']).bytes();
+        let (integer, decimals) = number.split_once('.').unwrap_or((number, ""));
+        let is_negative = integer.starts_with('-');
+        let digits = integer.trim_start_matches(['-', '+']).bytes();
         let mut units = 0_i128;
         for digit in digits.chain(decimals.bytes()) {
             let digit = i128::from(digit.checked_sub(b'0').filter(|digit| *digit < 10)?);
@@ -116,8 +116,8 @@ impl ExactDecimal {
             return format!("{sign}{digits}");
         }
         let digits = format!("{digits:0>width$}", width = scale + 1);
-        let (whole, decimals) = digits.split_at(digits.len() - scale);
-        format!("{sign}{whole}.{decimals}")
+        let (integer, decimals) = digits.split_at(digits.len() - scale);
+        format!("{sign}{integer}.{decimals}")
     }
 }
 

@@ -18,13 +18,13 @@ impl<'a> OperatorSimulator<'a> {
     pub(crate) fn new(operator: &'a StatefulStep, now_ms: i64) -> Self {
         Self {
             operator,
-            name: operator.node.clone(),
+            name: operator.step_id.clone(),
             store: OperatorStateStore::new(0),
             out: Vec::new(),
             timing: OperatorTiming {
-                now: now_ms,
-                opened: now_ms,
-                idle: None,
+                now_ms,
+                opened_ms: now_ms,
+                idle_ms: None,
             },
         }
     }
@@ -33,7 +33,7 @@ impl<'a> OperatorSimulator<'a> {
         action(&mut OperatorContext {
             store: &mut self.store,
             out: &mut self.out,
-            node: &self.operator.node,
+            step_id: &self.operator.step_id,
             id_prefix: &self.name,
             output_labels: &self.operator.output_labels,
             write_bytes_max: usize::MAX,
@@ -62,14 +62,14 @@ impl<'a> OperatorSimulator<'a> {
 
     /// Processes one of several messages derived from the same input message.
     pub(crate) fn process_part(&mut self, message: Message) -> Result<(), TransformError> {
-        let (logic, out) = (self.operator.logic.clone(), self.out.len());
+        let (logic, output_len) = (self.operator.logic.clone(), self.out.len());
         self.store.begin_transaction();
         let result = self.with_context(|cx| logic.process(message, cx));
         if result.is_ok() {
             self.store.commit();
         } else {
             self.store.rollback();
-            self.out.truncate(out);
+            self.out.truncate(output_len);
         }
         result
     }
@@ -92,7 +92,7 @@ impl<'a> OperatorSimulator<'a> {
     pub(crate) fn finish(&mut self) -> Vec<Message> {
         let logic = self.operator.logic.clone();
         while self.with_context(|cx| logic.finish(cx)) {}
-        self.timing.now = i64::MAX / 4;
+        self.timing.now_ms = i64::MAX / 4;
         self.advance_time()
     }
 }

@@ -60,13 +60,13 @@ struct StateSlot {
 pub(crate) struct OperatorStateStore {
     entries: BTreeMap<StateKey, StateSlot>,
     bytes: usize,
-    changed: Vec<StateKey>,
+    changed_keys: Vec<StateKey>,
     /// Size of the changed keys and values.
     changed_bytes: usize,
     /// Bytes of changes not yet offset by a range snapshot.
     snapshot_debt: usize,
     /// First key of the next range snapshot.
-    from: StateKey,
+    next_range_start: StateKey,
     /// Number of times that range snapshots have restarted from the first key.
     round: u64,
     /// Live range snapshots, oldest first.
@@ -79,8 +79,8 @@ pub(crate) struct OperatorStateStore {
 #[derive(Debug)]
 struct StateUndoLog {
     /// Previous slot of each changed key, in order of change.
-    before: Vec<(StateKey, Option<StateSlot>)>,
-    changed: usize,
+    previous: Vec<(StateKey, Option<StateSlot>)>,
+    changed_len: usize,
     changed_bytes: usize,
     bytes: usize,
 }
@@ -139,8 +139,8 @@ impl OperatorStateStore {
     /// [`rollback`](Self::rollback).
     pub(crate) fn begin_transaction(&mut self) {
         self.undo = Some(StateUndoLog {
-            before: Vec::new(),
-            changed: self.changed.len(),
+            previous: Vec::new(),
+            changed_len: self.changed_keys.len(),
             changed_bytes: self.changed_bytes,
             bytes: self.bytes,
         });
@@ -154,19 +154,19 @@ impl OperatorStateStore {
         let Some(undo) = self.undo.take() else {
             return;
         };
-        for (key, slot) in undo.before.into_iter().rev() {
+        for (key, slot) in undo.previous.into_iter().rev() {
             match slot {
                 Some(slot) => drop(self.entries.insert(key, slot)),
                 None => drop(self.entries.remove(&key)),
             }
         }
-        self.changed.truncate(undo.changed);
+        self.changed_keys.truncate(undo.changed_len);
         (self.changed_bytes, self.bytes) = (undo.changed_bytes, undo.bytes);
     }
 
     fn record_undo(&mut self, key: &[u8], slot: Option<StateSlot>) {
         if let Some(undo) = &mut self.undo {
-            undo.before.push((key.into(), slot));
+            undo.previous.push((key.into(), slot));
         }
     }
 
@@ -211,7 +211,7 @@ impl OperatorStateStore {
 
     fn record_change(&mut self, key: StateKey) {
         self.changed_bytes += key.len() + CHANGE_OVERHEAD_BYTES;
-        self.changed.push(key);
+        self.changed_keys.push(key);
     }
 
     /// Returns the approximate size of the next delta.
@@ -226,7 +226,7 @@ impl OperatorStateStore {
 
     /// Returns whether anything has changed since the last delta.
     pub(crate) fn is_changed(&self) -> bool {
-        !self.changed.is_empty()
+        !self.changed_keys.is_empty()
     }
 
     /// Encodes the pending changes as a record, which must be written before the next call. The
@@ -234,7 +234,7 @@ impl OperatorStateStore {
     pub(crate) fn take_delta(&mut self, budget: usize) -> StateDelta {
         let mut record = vec![FORMAT];
         self.changed_bytes = 0;
-        for key in std::mem::take(&mut self.changed) {
+        for key in std::mem::take(&mut self.changed_keys) {
             if let Some(slot) = self.entries.get_mut(&key) {
                 slot.is_changed = false;
                 record.push(PUT);
@@ -262,7 +262,7 @@ impl OperatorStateStore {
     ) -> Option<(bool, Option<StateKey>)> {
         let mut entries = Vec::new();
         let (mut count, mut to) = (0_u32, None);
-        let from = (Bound::Included(&*self.from), Bound::Unbounded);
+        let from = (Bound::Included(&*self.next_range_start), Bound::Unbounded);
         for (key, slot) in self.entries.range::<[u8], _>(from) {
             let has_enough = entries.len() >= self.snapshot_debt.min(RANGE_SNAPSHOT_BYTES_MAX);
             let entry_bytes = key.len() + slot.value.len() + CHANGE_OVERHEAD_BYTES;
@@ -278,7 +278,7 @@ impl OperatorStateStore {
             return None;
         }
         record.push(RANGE_SNAPSHOT);
-        put_bytes(record, &self.from);
+        put_bytes(record, &self.next_range_start);
         record.push(u8::from(to.is_some()));
         put_bytes(record, to.as_deref().unwrap_or_default());
         record.extend_from_slice(&count.to_le_bytes());
@@ -288,12 +288,12 @@ impl OperatorStateStore {
             // The whole key space has been rewritten.
             self.snapshot_debt = 0;
         }
-        Some((self.from.is_empty(), to))
+        Some((self.next_range_start.is_empty(), to))
     }
 
     /// Records that a delta has been written to the log.
-    pub(crate) fn mark_written(&mut self, step: StateDelta, seq: u64) {
-        if let Some((is_first, to)) = step.range {
+    pub(crate) fn mark_written(&mut self, delta: StateDelta, seq: u64) {
+        if let Some((is_first, to)) = delta.range {
             self.record_range(is_first, to, seq);
         }
     }
@@ -312,7 +312,7 @@ impl OperatorStateStore {
         while self.ranges.front().is_some_and(is_covered) {
             self.ranges.pop_front();
         }
-        self.from = to.clone().unwrap_or_default();
+        self.next_range_start = to.clone().unwrap_or_default();
         self.ranges.push_back(RangeSnapshot { to, round, seq });
     }
 
@@ -357,7 +357,7 @@ impl OperatorStateStore {
             });
         }
         while !fields.is_empty() {
-            let at = fields.offset();
+            let offset = fields.offset();
             match fields.u8()? {
                 PUT => {
                     let key = fields.bytes()?;
@@ -369,13 +369,13 @@ impl OperatorStateStore {
                     return Err(WireError::Unknown {
                         what: "change",
                         value: u64::from(other),
-                        at,
+                        at: offset,
                     });
                 }
             }
         }
         self.changed_bytes = 0;
-        for key in std::mem::take(&mut self.changed) {
+        for key in std::mem::take(&mut self.changed_keys) {
             if let Some(slot) = self.entries.get_mut(&key) {
                 slot.is_changed = false;
             }
@@ -464,7 +464,7 @@ mod tests {
                 prop_assert_eq!(contents(&again), contents(&store));
                 prop_assert_eq!(again.bytes(), store.bytes());
                 prop_assert!(!again.is_changed());
-                prop_assert_eq!(&again.from, &store.from);
+                prop_assert_eq!(&again.next_range_start, &store.next_range_start);
             }
         }
     }
@@ -523,9 +523,9 @@ mod tests {
                 let key = (round * 7919 + key * 104_729) % 20_000;
                 store.put(&key.to_be_bytes(), &[round as u8; 50]);
             }
-            let step = store.take_delta(BUDGET);
-            stream.push_back(step.record.len());
-            store.mark_written(step, round);
+            let delta = store.take_delta(BUDGET);
+            stream.push_back(delta.record.len());
+            store.mark_written(delta, round);
             let needed = store.first_needed();
             while first < needed {
                 stream.pop_front();

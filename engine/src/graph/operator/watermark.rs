@@ -28,7 +28,7 @@ const ACTIVITY_RESOLUTION_MS: i64 = 1000;
 pub(crate) struct EventTimeClock {
     /// Path of the timestamp in the payload. If unset, the message's event time is used, or else
     /// its ingest time.
-    pub(crate) time: Option<String>,
+    pub(crate) time_path: Option<String>,
     /// How long a partition can be idle before it stops holding back the watermark. 0 waits
     /// forever.
     pub(crate) idle_ms: i64,
@@ -40,7 +40,7 @@ impl EventTimeClock {
     /// # Errors
     /// Fails if the field is missing or is not a timestamp.
     pub(crate) fn event_time(&self, message: &mut Message) -> Result<i64, TransformError> {
-        let Some(path) = &self.time else {
+        let Some(path) = &self.time_path else {
             return Ok(message.event_time_ms.unwrap_or(message.ingest_time_ms));
         };
         let root = message.payload.value();
@@ -56,23 +56,26 @@ impl EventTimeClock {
     }
 
     /// Records an event time for the message's partition.
-    pub(crate) fn observe(message: &Message, at_ms: i64, cx: &mut OperatorContext<'_>) {
-        let position = message.position.as_ref().filter(|at| !at.is_whole());
-        let part = position.and_then(|at| at.parts().next());
+    pub(crate) fn observe(message: &Message, time_ms: i64, cx: &mut OperatorContext<'_>) {
+        let position = message
+            .position
+            .as_ref()
+            .filter(|candidate| !candidate.is_whole());
+        let partition = position.and_then(|candidate| candidate.parts().next());
         let source_step = message.outlet().map_or("", |outlet| &outlet.node);
         let key = StateEncoder::key(PARTITION)
             .text(source_step.as_bytes())
-            .text(part.map_or(&[][..], |part| part.as_bytes()))
+            .text(partition.map_or(&[][..], |partition| partition.as_bytes()))
             .into_bytes();
         let now = cx.now_ms();
         let (newest, last_seen) = cx.get(&key).map_or((i64::MIN, i64::MIN), decode_partition);
-        let at_ms = if at_ms > now + CLOCK_SKEW_MAX_MS {
+        let time_ms = if time_ms > now + CLOCK_SKEW_MAX_MS {
             newest
         } else {
-            at_ms.max(newest)
+            time_ms.max(newest)
         };
-        if at_ms > newest || now > last_seen.saturating_add(ACTIVITY_RESOLUTION_MS) {
-            let value = StateEncoder::default().time(at_ms).time(now).into_bytes();
+        if time_ms > newest || now > last_seen.saturating_add(ACTIVITY_RESOLUTION_MS) {
+            let value = StateEncoder::default().time(time_ms).time(now).into_bytes();
             cx.put(&key, &value);
         }
     }
@@ -80,8 +83,8 @@ impl EventTimeClock {
     /// Records the time just before an upcoming message.
     pub(crate) fn observe_upcoming(&self, message: &Message, cx: &mut OperatorContext<'_>) {
         let mut next = message.clone();
-        if let Ok(at_ms) = self.event_time(&mut next) {
-            Self::observe(&next, at_ms.saturating_sub(1), cx);
+        if let Ok(time_ms) = self.event_time(&mut next) {
+            Self::observe(&next, time_ms.saturating_sub(1), cx);
         }
     }
 
@@ -95,29 +98,29 @@ impl EventTimeClock {
     pub(crate) fn advance(&self, cx: &mut OperatorContext<'_>) -> i64 {
         let (now, opened) = (cx.now_ms(), cx.opened_ms());
         let is_active = |seen: i64| self.idle_ms == 0 || now - seen.max(opened) < self.idle_ms;
-        let parts = cx
+        let partitions = cx
             .with_prefix(&[PARTITION])
             .map(|(_, value)| decode_partition(value));
-        let seen = parts.filter(|(newest, seen)| *newest > i64::MIN && is_active(*seen));
+        let seen = partitions.filter(|(newest, seen)| *newest > i64::MIN && is_active(*seen));
         let by_events = seen.map(|(newest, _)| newest).min();
-        let quiet = cx.idle_ms().filter(|quiet| *quiet >= self.idle_ms);
-        let by_clock = quiet
+        let idle_ms = cx.idle_ms().filter(|idle_ms| *idle_ms >= self.idle_ms);
+        let by_clock = idle_ms
             .filter(|_| self.idle_ms > 0)
             .map(|_| now - self.idle_ms);
-        let before = Self::watermark(cx);
-        let watermark = before.max(by_events.max(by_clock).unwrap_or(i64::MIN));
-        Self::set(watermark, before, cx);
+        let previous = Self::watermark(cx);
+        let watermark = previous.max(by_events.max(by_clock).unwrap_or(i64::MIN));
+        Self::set(watermark, previous, cx);
         watermark
     }
 
-    /// Raises the watermark to `at_ms`, closing everything before it.
-    pub(crate) fn close_until(at_ms: i64, cx: &mut OperatorContext<'_>) {
-        let before = Self::watermark(cx);
-        Self::set(before.max(at_ms), before, cx);
+    /// Raises the watermark to `time_ms`, closing everything before it.
+    pub(crate) fn close_until(time_ms: i64, cx: &mut OperatorContext<'_>) {
+        let previous = Self::watermark(cx);
+        Self::set(previous.max(time_ms), previous, cx);
     }
 
-    fn set(watermark: i64, before: i64, cx: &mut OperatorContext<'_>) {
-        if watermark > before {
+    fn set(watermark: i64, previous: i64, cx: &mut OperatorContext<'_>) {
+        if watermark > previous {
             let value = StateEncoder::default().time(watermark).into_bytes();
             cx.put(&[WATERMARK], &value);
         }

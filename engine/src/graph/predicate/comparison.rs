@@ -102,22 +102,20 @@ impl FieldComparison {
     pub(super) fn read(
         section: &mut DocumentSection<'_>,
         field: Option<&ConditionField>,
-        mark: Option<DecimalMark>,
+        decimal_mark: Option<DecimalMark>,
         report: &mut ValidationReport,
     ) -> Option<(Self, &'static str, Option<Value>)> {
         let value = section.raw_value("value");
-        let given = section.required("operator", report)?;
-        let known = OPERATORS.iter().copied();
-        let Some(operator) = known
-            .clone()
-            .find(|known| known.eq_ignore_ascii_case(given))
-        else {
-            let suggestion = nearest(given, OPERATORS)
-                .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
-            let known = OPERATORS.join("`, `");
+        let name = section.required("operator", report)?;
+        let valid = OPERATORS.iter().copied();
+        let Some(operator) = valid.clone().find(|valid| valid.eq_ignore_ascii_case(name)) else {
+            let suggestion = nearest(name, OPERATORS).map_or_else(String::new, |closest| {
+                format!(" (did you mean `{closest}`?)")
+            });
+            let valid = OPERATORS.join("`, `");
             let message =
-                format!("unknown operator `{given}`{suggestion}; valid operators are `{known}`");
-            report.error(section.at("operator"), message);
+                format!("unknown operator `{name}`{suggestion}; valid operators are `{valid}`");
+            report.error(section.pointer_to("operator"), message);
             return None;
         };
         let (negated, test) = match operator {
@@ -126,13 +124,13 @@ impl FieldComparison {
             _ => {
                 let Some(value) = value else {
                     let message = format!("`value` is missing; operator `{operator}` requires one");
-                    report.error(section.at("value"), message);
+                    report.error(section.pointer_to("value"), message);
                     return None;
                 };
-                let at = section.at("value");
+                let pointer = section.pointer_to("value");
                 (
                     operator.starts_with(['!', 'n']),
-                    build_test(operator, value, mark, field, &at, report)?,
+                    build_test(operator, value, decimal_mark, field, &pointer, report)?,
                 )
             }
         };
@@ -140,20 +138,22 @@ impl FieldComparison {
         Some((Self { test, negated }, operator, value.cloned()))
     }
 
-    /// Returns whether a field value, or a missing field, satisfies the comparison. `mark` is the
+    /// Returns whether a field value, or a missing field, satisfies the comparison. `decimal_mark` is the
     /// decimal separator of its numbers.
     pub(super) fn matches(
         &self,
         actual: Option<FieldValueRef<'_>>,
-        mark: Option<DecimalMark>,
+        decimal_mark: Option<DecimalMark>,
     ) -> Result<bool, AmbiguousNumber> {
         let Some(actual) = actual else {
             return Ok(self.negated);
         };
         let satisfied = match &self.test {
-            ComparisonTest::Equal(operand) => equal(actual, operand, mark)?,
-            ComparisonTest::Order(accepts, operand) => order(actual, operand, mark, *accepts)?,
-            ComparisonTest::Contains(operand) => contains(actual, operand, mark)?,
+            ComparisonTest::Equal(operand) => equal(actual, operand, decimal_mark)?,
+            ComparisonTest::Order(accepts, operand) => {
+                order(actual, operand, decimal_mark, *accepts)?
+            }
+            ComparisonTest::Contains(operand) => contains(actual, operand, decimal_mark)?,
             ComparisonTest::Matches(regex) => text(actual).is_some_and(|text| regex.is_match(text)),
             ComparisonTest::Exists => true,
         };
@@ -164,34 +164,39 @@ impl FieldComparison {
 fn build_test(
     operator: &str,
     value: &Value,
-    mark: Option<DecimalMark>,
+    decimal_mark: Option<DecimalMark>,
     field: Option<&ConditionField>,
-    at: &str,
+    pointer: &str,
     report: &mut ValidationReport,
 ) -> Option<ComparisonTest> {
-    let Some(operand) = ComparisonOperand::new(value, mark) else {
-        report.error(at, "must be a string, number, boolean or null");
+    let Some(operand) = ComparisonOperand::new(value, decimal_mark) else {
+        report.error(pointer, "must be a string, number, boolean or null");
         return None;
     };
     match operator {
         "=" | "!=" => {
             if matches!(field, Some(ConditionField::Operation))
-                && !Operation::ALL.iter().any(|one| one.name() == operand.text)
+                && !Operation::ALL
+                    .iter()
+                    .any(|operation| operation.name() == operand.text)
             {
-                let known = Operation::ALL.map(Operation::name).join("`, `");
+                let valid = Operation::ALL.map(Operation::name).join("`, `");
                 let message = format!(
-                    "unknown operation `{}`; valid operations are `{known}`",
+                    "unknown operation `{}`; valid operations are `{valid}`",
                     operand.text
                 );
-                report.error(at, message);
+                report.error(pointer, message);
                 return None;
             }
             Some(ComparisonTest::Equal(operand))
         }
         "contains" | "not_contains" => Some(ComparisonTest::Contains(operand)),
-        "regex" | "not_regex" => regex(&operand.text, at, report).map(ComparisonTest::Matches),
+        "regex" | "not_regex" => regex(&operand.text, pointer, report).map(ComparisonTest::Matches),
         _ if matches!(value, Value::Bool(_) | Value::Null) => {
-            report.error(at, format!("`{operator}` requires a number or a string"));
+            report.error(
+                pointer,
+                format!("`{operator}` requires a number or a string"),
+            );
             None
         }
         ">" => Some(ComparisonTest::Order(Ordering::is_gt, operand)),
@@ -201,7 +206,7 @@ fn build_test(
     }
 }
 
-fn regex(pattern: &str, at: &str, report: &mut ValidationReport) -> Option<Regex> {
+fn regex(pattern: &str, pointer: &str, report: &mut ValidationReport) -> Option<Regex> {
     let mut builder = RegexBuilder::new(pattern);
     builder
         .size_limit(REGEX_BYTES_MAX)
@@ -213,25 +218,28 @@ fn regex(pattern: &str, at: &str, report: &mut ValidationReport) -> Option<Regex
             let error = error.to_string();
             let reason = error.lines().last().unwrap_or_default();
             let reason = reason.trim().trim_start_matches("error: ");
-            report.error(at, format!("is not a valid regular expression: {reason}"));
+            report.error(
+                pointer,
+                format!("is not a valid regular expression: {reason}"),
+            );
             None
         }
     }
 }
 
 impl ComparisonOperand {
-    fn new(value: &Value, mark: Option<DecimalMark>) -> Option<Self> {
+    fn new(value: &Value, decimal_mark: Option<DecimalMark>) -> Option<Self> {
         let text = match value {
             Value::String(text) => text.clone(),
             Value::Number(number) => number.as_str().to_owned(),
             Value::Bool(_) | Value::Null => value.to_string(),
             Value::Array(_) | Value::Object(_) => return None,
         };
-        let numeral = match value {
+        let numeric_text = match value {
             Value::Number(_) => Some(NumericText::Unambiguous(Cow::Borrowed(&*text))),
-            _ => NumericText::parse(&text, mark),
+            _ => NumericText::parse(&text, decimal_mark),
         };
-        let numbers = numeral.iter().flat_map(NumericText::candidates);
+        let numbers = numeric_text.iter().flat_map(NumericText::candidates);
         let numbers = numbers.filter(|number| Decimal::parse(number).is_some());
         Some(Self {
             is_number: value.is_number(),
@@ -264,10 +272,10 @@ impl ComparisonOperand {
     fn compare_numeric_text(
         &self,
         text: &str,
-        mark: Option<DecimalMark>,
+        decimal_mark: Option<DecimalMark>,
         accepts: fn(Ordering) -> bool,
     ) -> Result<bool, AmbiguousNumber> {
-        match NumericText::parse(text, mark) {
+        match NumericText::parse(text, decimal_mark) {
             Some(number) => self.compare_number(&number, accepts),
             None => Ok(false),
         }
@@ -277,7 +285,7 @@ impl ComparisonOperand {
 fn equal(
     actual: FieldValueRef<'_>,
     operand: &ComparisonOperand,
-    mark: Option<DecimalMark>,
+    decimal_mark: Option<DecimalMark>,
 ) -> Result<bool, AmbiguousNumber> {
     Ok(match actual {
         FieldValueRef::Number(number) => {
@@ -287,7 +295,7 @@ fn equal(
             );
         }
         FieldValueRef::Text(text) if operand.is_number => {
-            return operand.compare_numeric_text(text, mark, Ordering::is_eq);
+            return operand.compare_numeric_text(text, decimal_mark, Ordering::is_eq);
         }
         // Spreadsheets write `TRUE`.
         FieldValueRef::Text(text) if operand.is_bool => {
@@ -304,7 +312,7 @@ fn equal(
 fn order(
     actual: FieldValueRef<'_>,
     operand: &ComparisonOperand,
-    mark: Option<DecimalMark>,
+    decimal_mark: Option<DecimalMark>,
     accepts: fn(Ordering) -> bool,
 ) -> Result<bool, AmbiguousNumber> {
     match actual {
@@ -314,7 +322,7 @@ fn order(
         FieldValueRef::Text(text) if operand.numbers.is_empty() => {
             Ok(accepts(text.cmp(&operand.text)))
         }
-        FieldValueRef::Text(text) => operand.compare_numeric_text(text, mark, accepts),
+        FieldValueRef::Text(text) => operand.compare_numeric_text(text, decimal_mark, accepts),
         _ => Ok(false),
     }
 }
@@ -322,20 +330,20 @@ fn order(
 fn contains(
     actual: FieldValueRef<'_>,
     operand: &ComparisonOperand,
-    mark: Option<DecimalMark>,
+    decimal_mark: Option<DecimalMark>,
 ) -> Result<bool, AmbiguousNumber> {
     match actual {
         FieldValueRef::Number(text) | FieldValueRef::Text(text) => Ok(text.contains(&operand.text)),
         FieldValueRef::List(items) => {
-            let mut found = Ok(false);
+            let mut result = Ok(false);
             for item in items {
-                match equal(item.into(), operand, mark) {
+                match equal(item.into(), operand, decimal_mark) {
                     Ok(true) => return Ok(true),
                     Ok(false) => {}
-                    ambiguous => found = ambiguous,
+                    ambiguous => result = ambiguous,
                 }
             }
-            found
+            result
         }
         FieldValueRef::Object(fields) => Ok(fields.contains_key(&operand.text)),
         FieldValueRef::Bool(_) | FieldValueRef::Null => Ok(false),

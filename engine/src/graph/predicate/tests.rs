@@ -7,9 +7,9 @@ fn parse_predicate(config: &Value) -> Result<MessagePredicate, String> {
     let mut report = ValidationReport::default();
     let map = config.as_object().unwrap();
     let mut section = DocumentSection::from_map(map, "");
-    let read = MessagePredicate::read(&mut section, &mut report);
+    let parsed = MessagePredicate::read(&mut section, &mut report);
     section.check_unread_keys(&UnparsedKeys::NONE, &mut report);
-    match read {
+    match parsed {
         Some((predicate, _)) if report.problems.is_empty() => Ok(predicate),
         _ => Err(report.problems.to_string()),
     }
@@ -87,8 +87,8 @@ fn operators_match_comparison_table() {
         ("list.9", "exists", json!(null), false),
         ("word.x", "exists", json!(null), false),
     ] {
-        let found = is_match(&message, field, operator, &value);
-        assert_eq!(found, expected, "{field} {operator} {value}");
+        let actual = is_match(&message, field, operator, &value);
+        assert_eq!(actual, expected, "{field} {operator} {value}");
     }
 }
 
@@ -235,15 +235,20 @@ fn envelope_fields_are_read_without_parsing_payload() {
 
 #[test]
 fn go_path_prefix_is_stripped_unless_payload_has_that_key() {
-    let plain = Message::new("m", r#"{"total": 5}"#);
+    let flat = Message::new("m", r#"{"total": 5}"#);
     for field in ["total", "after.total", "payload.total", "source.total"] {
-        assert!(is_match(&plain, field, "=", &json!("5")), "{field}");
+        assert!(is_match(&flat, field, "=", &json!("5")), "{field}");
     }
     let nested = Message::new("m", r#"{"total": 5, "after": {"id": 1}}"#);
     assert!(is_match(&nested, "after.id", "=", &json!("1")));
     assert!(!is_match(&nested, "after.total", "exists", &json!(null)));
-    let own = Message::new("m", r#"{"@id": "own"}"#);
-    assert!(is_match(&own, "payload.@id", "=", &json!("own")));
+    let envelope_like_key = Message::new("m", r#"{"@id": "own"}"#);
+    assert!(is_match(
+        &envelope_like_key,
+        "payload.@id",
+        "=",
+        &json!("own")
+    ));
 }
 
 #[test]

@@ -109,9 +109,9 @@ impl ConnectorConfig for AggregateConfig {
                 ),
             );
         }
-        for (at, measure) in self.compute.iter().enumerate() {
-            if measure.field.is_none() && measure.function != AggregateFunction::Count {
-                problems.add(format!("/compute/{at}/field"), "is missing");
+        for (index, aggregation) in self.compute.iter().enumerate() {
+            if aggregation.field.is_none() && aggregation.function != AggregateFunction::Count {
+                problems.add(format!("/compute/{index}/field"), "is missing");
             }
         }
     }
@@ -129,12 +129,12 @@ impl ConnectorConfig for AggregateConfig {
 
 pub(super) struct AggregateOperator {
     grouping: GroupByFields,
-    measures: Vec<(AggregationSpec, FieldPath)>,
+    aggregations: Vec<(AggregationSpec, FieldPath)>,
     /// Identifies each aggregation in the operator state.
     names: Vec<String>,
     windowing: WindowStrategy,
     clock: EventTimeClock,
-    wait: i64,
+    allowed_lateness_ms: i64,
 }
 
 /// The windowing strategy.
@@ -186,14 +186,14 @@ impl TypedOperator for AggregateOperator {
         let Some(function) = config.shift_remove("type") else {
             return;
         };
-        let mut measure = Map::new();
-        measure.insert("function".to_owned(), function);
+        let mut aggregation = Map::new();
+        aggregation.insert("function".to_owned(), function);
         if let Some(field) = config.shift_remove("field") {
-            measure.insert("field".to_owned(), field);
+            aggregation.insert("field".to_owned(), field);
         }
         let to = config.shift_remove("targetField");
-        measure.insert("to".to_owned(), to.unwrap_or_else(|| "value".into()));
-        config.insert("compute".to_owned(), json!([measure]));
+        aggregation.insert("to".to_owned(), to.unwrap_or_else(|| "value".into()));
+        config.insert("compute".to_owned(), json!([aggregation]));
         if let Some(by) = config.shift_remove("groupBy") {
             let by = if by.is_string() { json!([by]) } else { by };
             config.insert("by".to_owned(), by);
@@ -221,20 +221,20 @@ impl TypedOperator for AggregateOperator {
             },
         };
         let names = config.compute.iter().map(AggregationSpec::name).collect();
-        let measures = config.compute.into_iter().map(|measure| {
-            let to = FieldPath::new(&measure.to);
-            (measure, to)
+        let aggregations = config.compute.into_iter().map(|aggregation| {
+            let to = FieldPath::new(&aggregation.to);
+            (aggregation, to)
         });
         Self {
             grouping: GroupByFields::new(config.by),
-            measures: measures.collect(),
+            aggregations: aggregations.collect(),
             names,
             windowing,
             clock: EventTimeClock {
-                time: config.time,
+                time_path: config.time,
                 idle_ms: config.idle as i64,
             },
-            wait: config.wait as i64,
+            allowed_lateness_ms: config.wait as i64,
         }
     }
 
@@ -250,16 +250,18 @@ impl AggregateOperator {
         let mut reader = StateDecoder::new(entry.unwrap_or_default());
         let mut existing = Vec::new();
         while !reader.is_empty() {
-            let measure = reader.text();
-            existing.push((measure, AggregateAccumulator::read(&mut reader)));
+            let aggregation = reader.text();
+            existing.push((aggregation, AggregateAccumulator::read(&mut reader)));
         }
-        let measures = self.names.iter().map(|name| {
-            let at = existing
+        let aggregations = self.names.iter().map(|name| {
+            let index = existing
                 .iter()
                 .position(|(existing, _)| *existing == name.as_bytes());
-            at.map_or(AggregateAccumulator::EMPTY, |at| existing.swap_remove(at).1)
+            index.map_or(AggregateAccumulator::EMPTY, |index| {
+                existing.swap_remove(index).1
+            })
         });
-        measures.collect()
+        aggregations.collect()
     }
 
     /// Merges accumulators into a window's state entry and returns the new entry.
@@ -270,26 +272,26 @@ impl AggregateOperator {
     ) -> Result<Vec<u8>, TransformError> {
         let mut writer = StateEncoder::default();
         let existing = self.decode_accumulators(existing).into_iter().zip(delta);
-        let measures = self.measures.iter().zip(&self.names);
-        for (((measure, _), name), (mut accumulator, delta)) in measures.zip(existing) {
-            accumulator.merge(delta.clone(), measure)?;
+        let aggregations = self.aggregations.iter().zip(&self.names);
+        for (((aggregation, _), name), (mut accumulator, delta)) in aggregations.zip(existing) {
+            accumulator.merge(delta.clone(), aggregation)?;
             writer = accumulator.write(writer.text(name.as_bytes()));
         }
         Ok(writer.into_bytes())
     }
 
     fn is_closed(&self, end: i64, watermark: i64) -> bool {
-        end.saturating_add(self.wait) <= watermark
+        end.saturating_add(self.allowed_lateness_ms) <= watermark
     }
 
     /// Returns the windows that a message belongs to.
-    fn windows(&self, at_ms: i64, group: &MessageGroupKey) -> Vec<GroupWindow> {
+    fn windows(&self, time_ms: i64, group: &MessageGroupKey) -> Vec<GroupWindow> {
         let WindowStrategy::Fixed { size, step } = self.windowing else {
             return Vec::new();
         };
-        let last = at_ms - at_ms.rem_euclid(step);
-        let starts = (0..).map(|back| last - back * step);
-        let starts = starts.take_while(|start| start + size > at_ms);
+        let last = time_ms - time_ms.rem_euclid(step);
+        let starts = (0..).map(|steps_back| last - steps_back * step);
+        let starts = starts.take_while(|start| start + size > time_ms);
         let windows = starts.map(|start| GroupWindow {
             start,
             end: start + size,
@@ -301,61 +303,61 @@ impl AggregateOperator {
     /// Adds a message to its group's session, merging any sessions that it bridges.
     fn extend_session(
         &self,
-        at_ms: i64,
+        time_ms: i64,
         gap: i64,
         group: &MessageGroupKey,
         accumulators: &[AggregateAccumulator],
-        ctx: &mut OperatorContext<'_>,
+        cx: &mut OperatorContext<'_>,
     ) -> Result<bool, TransformError> {
         let key = StateEncoder::key(SESSIONS).text(&group.0).into_bytes();
-        let mut existing = sessions(ctx.get(&key), group);
+        let mut existing = sessions(cx.get(&key), group);
         let mut merged = GroupWindow {
-            start: at_ms,
-            end: at_ms + gap,
+            start: time_ms,
+            end: time_ms + gap,
             group: group.clone(),
         };
-        let mut joined = Vec::new();
+        let mut overlapping = Vec::new();
         existing.retain(|session| {
-            let joins = session.start <= merged.end && merged.start <= session.end;
-            if joins {
+            let overlaps = session.start <= merged.end && merged.start <= session.end;
+            if overlaps {
                 merged.start = merged.start.min(session.start);
                 merged.end = merged.end.max(session.end);
-                joined.push(session.clone());
+                overlapping.push(session.clone());
             }
-            !joins
+            !overlaps
         });
-        if joined.is_empty() && self.is_closed(merged.end, EventTimeClock::watermark(ctx)) {
+        if overlapping.is_empty() && self.is_closed(merged.end, EventTimeClock::watermark(cx)) {
             return Ok(false);
         }
         let mut value = self.merge_entry(None, accumulators)?;
-        for session in &joined {
-            let Some(entry) = ctx.get(&session.key()) else {
+        for session in &overlapping {
+            let Some(entry) = cx.get(&session.key()) else {
                 continue;
             };
             let delta = self.decode_accumulators(Some(&value));
             value = self.merge_entry(Some(entry), &delta)?;
         }
-        for session in &joined {
-            ctx.remove(&session.key());
+        for session in &overlapping {
+            cx.remove(&session.key());
         }
-        ctx.put(&merged.key(), &value);
+        cx.put(&merged.key(), &value);
         existing.push(merged);
-        put_sessions(&key, &existing, ctx);
+        put_sessions(&key, &existing, cx);
         Ok(true)
     }
 
     /// Emits a window and removes its state.
-    fn close(&self, key: &[u8], ctx: &mut OperatorContext<'_>) {
+    fn close(&self, key: &[u8], cx: &mut OperatorContext<'_>) {
         let window = GroupWindow::from_key(key);
-        let value = ctx.get(key).unwrap_or_default().to_vec();
-        ctx.remove(key);
+        let value = cx.get(key).unwrap_or_default().to_vec();
+        cx.remove(key);
         let key = StateEncoder::key(SESSIONS)
             .text(&window.group.0)
             .into_bytes();
-        if let Some(entry) = ctx.get(&key) {
+        if let Some(entry) = cx.get(&key) {
             let mut existing = sessions(Some(entry), &window.group);
             existing.retain(|session| *session != window);
-            put_sessions(&key, &existing, ctx);
+            put_sessions(&key, &existing, cx);
         }
         let mut root = Value::Object(Map::new());
         window.group.write(&mut root);
@@ -366,50 +368,50 @@ impl AggregateOperator {
             fields.insert("window_start".to_owned(), time(window.start));
             fields.insert("window_end".to_owned(), time(window.end));
         }
-        for ((measure, to), accumulator) in self
-            .measures
+        for ((aggregation, to), accumulator) in self
+            .aggregations
             .iter()
             .zip(self.decode_accumulators(Some(&value)))
         {
-            let result = measure.result(accumulator);
+            let result = aggregation.result(accumulator);
             // A result whose path conflicts with a grouping field is omitted.
             drop(to.set(&mut root, result));
         }
-        let id = format!("{}/{}/{}", ctx.id_prefix(), window.group.id(), window.start);
+        let id = format!("{}/{}/{}", cx.id_prefix(), window.group.id(), window.start);
         let mut message = Message::new(id, Payload::from(root));
         message.operation = Operation::Event;
         message.event_time_ms = Some(window.end);
-        message.ingest_time_ms = ctx.now_ms();
+        message.ingest_time_ms = cx.now_ms();
         if !self.grouping.is_empty() {
             message.key = Some(window.group.0.into());
         }
-        ctx.emit("", message);
+        cx.emit("", message);
     }
 }
 
 fn sessions(entry: Option<&[u8]>, group: &MessageGroupKey) -> Vec<GroupWindow> {
     let mut reader = StateDecoder::new(entry.unwrap_or_default());
-    let mut found = Vec::new();
+    let mut windows = Vec::new();
     while !reader.is_empty() {
-        found.push(GroupWindow {
+        windows.push(GroupWindow {
             start: reader.time(),
             end: reader.time(),
             group: group.clone(),
         });
     }
-    found
+    windows
 }
 
-fn put_sessions(key: &[u8], sessions: &[GroupWindow], ctx: &mut OperatorContext<'_>) {
+fn put_sessions(key: &[u8], sessions: &[GroupWindow], cx: &mut OperatorContext<'_>) {
     if sessions.is_empty() {
-        return ctx.remove(key);
+        return cx.remove(key);
     }
     let writer = sessions
         .iter()
         .fold(StateEncoder::default(), |writer, session| {
             writer.time(session.start).time(session.end)
         });
-    ctx.put(key, &writer.into_bytes());
+    cx.put(key, &writer.into_bytes());
 }
 
 impl StatefulOperator for AggregateOperator {
@@ -420,82 +422,84 @@ impl StatefulOperator for AggregateOperator {
     fn process(
         &self,
         mut message: Message,
-        ctx: &mut OperatorContext<'_>,
+        cx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
         images::expose_deleted_row(&mut message);
-        let at_ms = self.clock.event_time(&mut message)?;
+        let time_ms = self.clock.event_time(&mut message)?;
         let group = self.grouping.key_for(&mut message)?;
         let root = message.payload.value();
         let root = root.map_err(|error| TransformError::new(error.to_string()))?;
         let accumulators = self
-            .measures
+            .aggregations
             .iter()
-            .map(|(measure, _)| measure.accumulate(root, at_ms));
+            .map(|(aggregation, _)| aggregation.accumulate(root, time_ms));
         let accumulators = accumulators.collect::<Result<Vec<_>, _>>()?;
         let is_on_time = match self.windowing {
             WindowStrategy::Sessions { gap } => {
-                self.extend_session(at_ms, gap, &group, &accumulators, ctx)?
+                self.extend_session(time_ms, gap, &group, &accumulators, cx)?
             }
             WindowStrategy::Fixed { .. } => {
-                let watermark = EventTimeClock::watermark(ctx);
-                let mut windows = self.windows(at_ms, &group);
+                let watermark = EventTimeClock::watermark(cx);
+                let mut windows = self.windows(time_ms, &group);
                 // A message that falls between two windows is not late.
                 let is_between = windows.is_empty();
                 windows.retain(|window| !self.is_closed(window.end, watermark));
                 // Update all windows or none: a sum overflow is detected before any state changes.
                 let keys = windows.iter().map(GroupWindow::key);
                 let entries = keys.map(|key| {
-                    let value = self.merge_entry(ctx.get(&key), &accumulators)?;
+                    let value = self.merge_entry(cx.get(&key), &accumulators)?;
                     Ok((key, value))
                 });
                 let entries = entries.collect::<Result<Vec<_>, TransformError>>()?;
                 for (key, value) in &entries {
-                    ctx.put(key, value);
+                    cx.put(key, value);
                 }
                 is_between || !entries.is_empty()
             }
         };
         if is_on_time {
-            EventTimeClock::observe(&message, at_ms, ctx);
+            EventTimeClock::observe(&message, time_ms, cx);
             return Ok(());
         }
-        if ctx.has_output(LATE) {
-            ctx.emit(LATE, message);
+        if cx.has_output(LATE) {
+            cx.emit(LATE, message);
             return Ok(());
         }
-        let time = Timestamp::from_millisecond(at_ms)
-            .map_or_else(|_| at_ms.to_string(), |time| time.to_string());
+        let time = Timestamp::from_millisecond(time_ms)
+            .map_or_else(|_| time_ms.to_string(), |time| time.to_string());
         Err(TransformError::new(format!(
             "the event time {time} is in a window that has already closed; increase `wait` or \
              connect the `late` branch"
         )))
     }
 
-    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
-        self.clock.observe_upcoming(message, ctx);
+    fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {
+        self.clock.observe_upcoming(message, cx);
     }
 
-    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
-        let watermark = self.clock.advance(ctx);
+    fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let watermark = self.clock.advance(cx);
         for _ in 0..EMIT_BATCH {
-            let due = ctx.first_of(WINDOW).map(|(key, _)| key.to_vec());
+            let due = cx.first_of(WINDOW).map(|(key, _)| key.to_vec());
             let due =
                 due.filter(|key| self.is_closed(StateDecoder::for_key(key).time(), watermark));
             let Some(key) = due else { return false };
-            self.close(&key, ctx);
+            self.close(&key, cx);
         }
         true
     }
 
-    fn finish(&self, ctx: &mut OperatorContext<'_>) -> bool {
+    fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
         for _ in 0..EMIT_BATCH {
-            let first = ctx.first_of(WINDOW).map(|(key, _)| key.to_vec());
+            let first = cx.first_of(WINDOW).map(|(key, _)| key.to_vec());
             let Some(key) = first else { return false };
             EventTimeClock::close_until(
-                StateDecoder::for_key(&key).time().saturating_add(self.wait),
-                ctx,
+                StateDecoder::for_key(&key)
+                    .time()
+                    .saturating_add(self.allowed_lateness_ms),
+                cx,
             );
-            self.close(&key, ctx);
+            self.close(&key, cx);
         }
         true
     }

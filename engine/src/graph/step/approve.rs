@@ -47,7 +47,7 @@ pub(super) const TYPE: StepType = StepType {
         };
         Some(ConfiguredStep {
             action: StepAction::Approve(reason),
-            branches: OutputBranches::one(),
+            branches: OutputBranches::single(),
             reads_payload: false,
             normalized: normal,
         })

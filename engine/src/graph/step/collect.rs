@@ -110,12 +110,12 @@ impl TypedOperator for CollectOperator {
     fn from_config(config: CollectConfig) -> Self {
         let is_batched = !config.by.is_empty() || config.size.is_some() || config.within.is_some();
         let size = config.size.unwrap_or(ITEMS_MAX);
-        let span = is_batched.then(|| (size, config.within.unwrap_or(10_000) as i64));
+        let batching = is_batched.then(|| (size, config.within.unwrap_or(10_000) as i64));
         let to = config.to.as_ref().or(config.field.as_ref());
         Self {
             to: to.map(|path| FieldPath::new(path)),
             grouping: GroupByFields::new(config.by),
-            batching: span,
+            batching,
             field: config.field.map(|path| {
                 let field = FieldPath::new(&path);
                 (path, field)
@@ -137,10 +137,10 @@ struct CollectedSize {
 }
 
 impl CollectedSize {
-    fn load(group: &[u8], ctx: &OperatorContext<'_>) -> Option<(i64, Self)> {
-        let (until, mut entry) = expiry::get(group, ctx)?;
+    fn load(group: &[u8], cx: &OperatorContext<'_>) -> Option<(i64, Self)> {
+        let (expires_at, mut entry) = expiry::get(group, cx)?;
         let (count, bytes) = (entry.time() as u64, entry.time() as u64);
-        Some((until, Self { count, bytes }))
+        Some((expires_at, Self { count, bytes }))
     }
 }
 
@@ -162,17 +162,17 @@ impl CollectOperator {
             ));
         }
         if let Some(to) = &self.to {
-            let set = to.set(root, Value::Null);
-            set.map_err(|error| TransformError::new(error.to_string()))?;
+            let result = to.set(root, Value::Null);
+            result.map_err(|error| TransformError::new(error.to_string()))?;
         }
         Ok(value)
     }
 
     /// Emits a group as one message.
-    fn emit_group(&self, group: &[u8], branch: &str, ctx: &mut OperatorContext<'_>) {
+    fn emit_group(&self, group: &[u8], branch: &str, cx: &mut OperatorContext<'_>) {
         let prefix = StateEncoder::key(ITEM).text(group).into_bytes();
         let (mut keys, mut ids, mut values, mut first) = (Vec::new(), Vec::new(), Vec::new(), None);
-        for (key, entry) in ctx.with_prefix(&prefix) {
+        for (key, entry) in cx.with_prefix(&prefix) {
             let mut reader = StateDecoder::new(entry);
             keys.push(key.to_vec());
             ids.push(String::from_utf8_lossy(reader.text()).into_owned());
@@ -180,9 +180,9 @@ impl CollectOperator {
             first = first.or_else(|| decode_message(&Bytes::copy_from_slice(reader.text())));
         }
         for key in &keys {
-            ctx.remove(key);
+            cx.remove(key);
         }
-        expiry::remove(group, ctx);
+        expiry::remove(group, cx);
         let Some(mut message) = first else { return };
         if self.batching.is_none() {
             values = sort_by_element_index(&ids, values);
@@ -208,29 +208,29 @@ impl CollectOperator {
         if self.batching.is_some() {
             message.operation = Operation::Event;
             message.key = (!self.grouping.is_empty()).then(|| group.to_vec().into());
-            message.id = format!("{}/{}", ctx.id_prefix(), message.id).into();
+            message.id = format!("{}/{}", cx.id_prefix(), message.id).into();
         } else if message.operation == Operation::Delete {
             message.before = Some(message.payload.bytes());
             message.payload = Payload::absent();
         }
-        ctx.emit(branch, message);
+        cx.emit(branch, message);
     }
 
     /// Emits a group that has timed out.
-    fn emit_expired(&self, group: &[u8], ctx: &mut OperatorContext<'_>) {
+    fn emit_expired(&self, group: &[u8], cx: &mut OperatorContext<'_>) {
         let is_incomplete =
-            ctx.has_output(INCOMPLETE) && self.batching.is_some_and(|(size, _)| size < ITEMS_MAX);
-        self.emit_group(group, if is_incomplete { INCOMPLETE } else { "" }, ctx);
+            cx.has_output(INCOMPLETE) && self.batching.is_some_and(|(size, _)| size < ITEMS_MAX);
+        self.emit_group(group, if is_incomplete { INCOMPLETE } else { "" }, cx);
     }
 }
 
 /// Sorts the elements of one message into array order, using the indexes that `foreach` appended to
 /// their IDs.
 fn sort_by_element_index(ids: &[String], values: Vec<Value>) -> Vec<Value> {
-    let list = ids.first().and_then(|id| id.rsplit_once('/'));
+    let first_id = ids.first().and_then(|id| id.rsplit_once('/'));
     let indexes = ids.iter().map(|id| {
         let (parent, index) = id.rsplit_once('/')?;
-        let has_same_parent = list.is_some_and(|(list, _)| list == parent);
+        let has_same_parent = first_id.is_some_and(|(first_id, _)| first_id == parent);
         index.parse::<u64>().ok().filter(|_| has_same_parent)
     });
     let Some(indexes) = indexes.collect::<Option<Vec<_>>>() else {
@@ -241,17 +241,17 @@ fn sort_by_element_index(ids: &[String], values: Vec<Value>) -> Vec<Value> {
     elements.into_iter().map(|(_, value)| value).collect()
 }
 
-fn merge(into: &mut Value, from: Value) {
-    match (into, from) {
-        (Value::Object(into), Value::Object(from)) => {
-            for (name, value) in from {
-                match into.get_mut(&name) {
+fn merge(target: &mut Value, source: Value) {
+    match (target, source) {
+        (Value::Object(target), Value::Object(source)) => {
+            for (name, value) in source {
+                match target.get_mut(&name) {
                     Some(existing) => merge(existing, value),
-                    None => drop(into.insert(name, value)),
+                    None => drop(target.insert(name, value)),
                 }
             }
         }
-        (into, from) => *into = from,
+        (target, source) => *target = source,
     }
 }
 
@@ -259,7 +259,7 @@ impl StatefulOperator for CollectOperator {
     fn process(
         &self,
         mut message: Message,
-        ctx: &mut OperatorContext<'_>,
+        cx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
         images::expose_deleted_row(&mut message);
         message.before = None;
@@ -269,10 +269,10 @@ impl StatefulOperator for CollectOperator {
         };
         let value = self.extract_value(&mut message)?.to_string();
         let (size, within) = self.batching.unwrap_or((ITEMS_MAX + 1, 0));
-        let at_ms = message.ingest_time_ms;
+        let time_ms = message.ingest_time_ms;
         let bytes = (value.len() + message.id.len()) as u64;
-        let bytes_max = BYTES_MAX.min(ctx.size_max() as u64);
-        let mut existing = CollectedSize::load(&group, ctx);
+        let bytes_max = BYTES_MAX.min(cx.size_max() as u64);
+        let mut existing = CollectedSize::load(&group, cx);
         if existing.is_some_and(|(_, existing)| {
             existing.count == ITEMS_MAX || existing.bytes + bytes > bytes_max
         }) {
@@ -283,11 +283,11 @@ impl StatefulOperator for CollectOperator {
                 );
                 return Err(TransformError::new(reason));
             }
-            self.emit_group(&group, "", ctx);
+            self.emit_group(&group, "", cx);
             existing = None;
         }
-        let (until, mut totals) =
-            existing.unwrap_or((at_ms.saturating_add(within), CollectedSize::default()));
+        let (expires_at, mut totals) =
+            existing.unwrap_or((time_ms.saturating_add(within), CollectedSize::default()));
         let key = StateEncoder::key(ITEM)
             .text(&group)
             .time(totals.count as i64);
@@ -298,40 +298,40 @@ impl StatefulOperator for CollectOperator {
             message.position = None;
             entry = entry.text(&encode_message(&message));
         }
-        ctx.put(&key.into_bytes(), &entry.into_bytes());
+        cx.put(&key.into_bytes(), &entry.into_bytes());
         totals.count += 1;
         totals.bytes += bytes;
         let write_value =
             |entry: StateEncoder| entry.time(totals.count as i64).time(totals.bytes as i64);
-        expiry::put(&group, at_ms, until, write_value, ctx);
+        expiry::put(&group, time_ms, expires_at, write_value, cx);
         if totals.count >= size {
-            self.emit_group(&group, "", ctx);
+            self.emit_group(&group, "", cx);
         }
         Ok(())
     }
 
-    fn end_input_message(&self, ctx: &mut OperatorContext<'_>) {
+    fn end_input_message(&self, cx: &mut OperatorContext<'_>) {
         if self.batching.is_none() {
-            self.emit_group(ONE_MESSAGE, "", ctx);
+            self.emit_group(ONE_MESSAGE, "", cx);
         }
     }
 
-    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
-        expiry::observe(message.ingest_time_ms, ctx);
+    fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {
+        expiry::observe(message.ingest_time_ms, cx);
     }
 
-    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
-        let expired = expiry::first_expired(ctx);
+    fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let expired = expiry::first_expired(cx);
         if let Some(group) = &expired {
-            self.emit_expired(group, ctx);
+            self.emit_expired(group, cx);
         }
         expired.is_some()
     }
 
-    fn finish(&self, ctx: &mut OperatorContext<'_>) -> bool {
-        let first = expiry::first(ctx);
+    fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let first = expiry::first(cx);
         if let Some(group) = &first {
-            self.emit_expired(group, ctx);
+            self.emit_expired(group, cx);
         }
         first.is_some()
     }
@@ -346,43 +346,44 @@ mod tests {
         String::from_utf8(message.payload.bytes().to_vec()).unwrap()
     }
 
-    fn node(config: &Value) -> OperatorFixture {
+    fn collect_fixture(config: &Value) -> OperatorFixture {
         OperatorFixture::new("collect", config, &[])
     }
 
     #[test]
     fn recombines_foreach_output_in_array_order() {
-        let table = node(&json!({"field": "items"}));
-        let mut node = table.start(0);
+        let fixture = collect_fixture(&json!({"field": "items"}));
+        let mut simulator = fixture.start(0);
         for (index, price) in [(10, "1.10"), (2, "2.0"), (0, "3")] {
             let part = format!(r#"{{"id":7,"items":{{"price":{price}}},"note":"x"}}"#);
-            node.process_part(message(&format!("order-7/{index}"), &part))
+            simulator
+                .process_part(message(&format!("order-7/{index}"), &part))
                 .unwrap();
         }
-        let out = node.end_input_message();
+        let out = simulator.end_input_message();
         assert_eq!(&*out[0].id, "order-7/10");
         assert_eq!(
             text(&out[0]),
             r#"{"id":7,"note":"x","items":[{"price":3},{"price":2.0},{"price":1.10}]}"#
         );
-        assert!(node.end_input_message().is_empty());
-        assert_eq!(node.entries(), 1);
+        assert!(simulator.end_input_message().is_empty());
+        assert_eq!(simulator.entries(), 1);
     }
 
     #[test]
     fn merges_branches_of_one_message() {
-        let table = node(&json!({"merge": true}));
-        let mut node = table.start(0);
+        let fixture = collect_fixture(&json!({"merge": true}));
+        let mut simulator = fixture.start(0);
         for part in [
             r#"{"a":1,"o":{"x":1}}"#,
             r#"{"o":{"y":2.50}}"#,
             r#"{"a":3}"#,
         ] {
-            node.process_part(message("m", part)).unwrap();
+            simulator.process_part(message("m", part)).unwrap();
         }
-        let out = node.end_input_message();
+        let out = simulator.end_input_message();
         assert_eq!(text(&out[0]), r#"{"a":3,"o":{"x":1,"y":2.50}}"#);
-        let error = node.process_part(message("m", "[1]")).unwrap_err();
+        let error = simulator.process_part(message("m", "[1]")).unwrap_err();
         assert!(
             error.reason.contains("cannot be merged"),
             "{}",
@@ -393,10 +394,10 @@ mod tests {
     #[test]
     fn emits_full_batches_and_flushes_rest_on_timeout() {
         let config = json!({"by": ["c"], "size": 2, "within": "1s", "to": "all"});
-        let table = OperatorFixture::new("collect", &config, &["incomplete"]);
-        let mut node = table.start(0);
+        let fixture = OperatorFixture::new("collect", &config, &["incomplete"]);
+        let mut simulator = fixture.start(0);
         let mut out = Vec::new();
-        for (n, c, at_ms) in [
+        for (n, c, time_ms) in [
             (1, "a", 0),
             (2, "b", 10),
             (3, "a", 20),
@@ -404,17 +405,17 @@ mod tests {
             (5, "c", 1010),
         ] {
             let mut message = message(&n.to_string(), &format!(r#"{{"c":"{c}","n":{n}}}"#));
-            message.ingest_time_ms = at_ms;
-            out.extend(node.process(message).unwrap());
+            message.ingest_time_ms = time_ms;
+            out.extend(simulator.process(message).unwrap());
         }
-        out.extend(node.finish());
-        let found: Vec<_> = out
+        out.extend(simulator.finish());
+        let actual: Vec<_> = out
             .iter()
             .map(|message| (&*message.outlet().unwrap().branch, text(message)))
             .map(|(branch, text)| format!("{branch} {text}"))
             .collect();
         assert_eq!(
-            found,
+            actual,
             [
                 r#" {"all":[{"c":"a","n":1},{"c":"a","n":3}]}"#,
                 r#"incomplete {"all":[{"c":"b","n":2}]}"#,
@@ -423,21 +424,21 @@ mod tests {
             ]
         );
         // Only the time of the newest message remains.
-        assert_eq!(node.entries(), 1);
+        assert_eq!(simulator.entries(), 1);
     }
 
     #[test]
     fn recombines_deleted_row_as_delete() {
-        let table = node(&json!({"to": "items"}));
-        let mut node = table.start(0);
+        let fixture = collect_fixture(&json!({"to": "items"}));
+        let mut simulator = fixture.start(0);
         for index in 0..2 {
             let mut part = message(&format!("k/{index}"), "");
             part.payload = Payload::absent();
             part.operation = Operation::Delete;
             part.before = Some(index.to_string().into());
-            node.process_part(part).unwrap();
+            simulator.process_part(part).unwrap();
         }
-        let out = node.end_input_message();
+        let out = simulator.end_input_message();
         assert!(out[0].payload.is_absent());
         assert_eq!(out[0].before.as_deref(), Some(&br#"{"items":[0,1]}"#[..]));
     }

@@ -134,28 +134,28 @@ impl Transform for ConvertStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        let mark = DecimalMark::from_message(&message);
+        let decimal_mark = DecimalMark::from_message(&message);
         images::change(&mut message, |image, _| {
             for (path, field) in &self.fields {
-                let mut failed = None;
+                let mut failed_type = None;
                 field.change(image, &mut |value| {
                     if value.is_null() {
                         return;
                     }
-                    match (self.convert(value, mark), self.on_failure) {
+                    match (self.convert(value, decimal_mark), self.on_failure) {
                         (Some(converted), _) => *value = converted,
                         (None, ConversionFailurePolicy::Null) => *value = Value::Null,
                         (None, ConversionFailurePolicy::Keep) => {}
                         (None, ConversionFailurePolicy::Fail) => {
-                            failed.get_or_insert_with(|| describe_type(value));
+                            failed_type.get_or_insert_with(|| describe_type(value));
                         }
                     }
                 });
-                if let Some(found) = failed {
+                if let Some(actual_type) = failed_type {
                     let target_type = serde_json::to_value(self.to).unwrap_or_default();
                     let target_type = target_type.as_str().unwrap_or_default().to_owned();
                     return Err(TransformError::new(format!(
-                        "`{path}` is {found} that cannot be converted to {target_type}"
+                        "`{path}` is {actual_type} that cannot be converted to {target_type}"
                     )));
                 }
             }
@@ -178,18 +178,18 @@ fn describe_type(value: &Value) -> &'static str {
 }
 
 impl ConvertStep {
-    fn convert(&self, value: &Value, mark: Option<DecimalMark>) -> Option<Value> {
+    fn convert(&self, value: &Value, decimal_mark: Option<DecimalMark>) -> Option<Value> {
         match self.to {
             ConversionTarget::Text => Some(match value {
                 Value::String(_) => value.clone(),
                 other => Value::String(other.to_string()),
             }),
-            ConversionTarget::Number => number(value, mark),
+            ConversionTarget::Number => number(value, decimal_mark),
             ConversionTarget::Integer => {
-                let number = number(value, mark)?;
+                let number = number(value, decimal_mark)?;
                 let number = number.as_number()?;
-                let whole = hermod_sdk::Decimal::parse(number.as_str())?.unscaled(0)?;
-                Some(Value::Number(parse_number(&whole)?))
+                let integer = hermod_sdk::Decimal::parse(number.as_str())?.unscaled(0)?;
+                Some(Value::Number(parse_number(&integer)?))
             }
             ConversionTarget::Boolean => match value {
                 Value::Bool(_) => Some(value.clone()),
@@ -216,7 +216,7 @@ impl ConvertStep {
             if let Ok(time) = parsed.to_timestamp() {
                 return Some(time);
             }
-            let day = || {
+            let midnight = || {
                 Some(
                     parsed
                         .to_date()
@@ -224,7 +224,7 @@ impl ConvertStep {
                         .to_datetime(jiff::civil::Time::midnight()),
                 )
             };
-            let local = parsed.to_datetime().ok().or_else(day)?;
+            let local = parsed.to_datetime().ok().or_else(midnight)?;
             return self.local_to_timestamp(local);
         }
         parse_timestamp(text, &self.zone)
@@ -235,14 +235,14 @@ impl ConvertStep {
     }
 }
 
-fn number(value: &Value, mark: Option<DecimalMark>) -> Option<Value> {
+fn number(value: &Value, decimal_mark: Option<DecimalMark>) -> Option<Value> {
     let text = match value {
         Value::Number(_) => return Some(value.clone()),
         Value::Bool(flag) => return Some(Value::from(u8::from(*flag))),
         Value::String(text) => text,
         _ => return None,
     };
-    let NumericText::Unambiguous(text) = NumericText::parse(text, mark)? else {
+    let NumericText::Unambiguous(text) = NumericText::parse(text, decimal_mark)? else {
         // The string is ambiguous.
         return None;
     };
@@ -278,45 +278,45 @@ mod tests {
         for (key, value) in options.as_object().unwrap() {
             config[key] = value.clone();
         }
-        let node = ConvertStep::from_config(serde_json::from_value(config).unwrap());
-        let node = node.unwrap_or_else(|(key, message)| panic!("{key}: {message}"));
+        let step = ConvertStep::from_config(serde_json::from_value(config).unwrap());
+        let step = step.unwrap_or_else(|(key, message)| panic!("{key}: {message}"));
         let message = Message::new("m", json!({"a": value}).to_string());
         let mut outputs = TransformOutputs::default();
-        let applied = node.apply(message, &mut outputs);
-        applied.map_err(|error| error.to_string())?;
+        let result = step.apply(message, &mut outputs);
+        result.map_err(|error| error.to_string())?;
         let (_, mut message) = outputs.drain().next().unwrap();
         Ok(message.payload.value().unwrap()["a"].clone())
     }
 
     #[test]
     fn converts_localized_and_machine_formats() {
-        let none = json!({});
+        let no_options = json!({});
         let berlin = json!({"format": "%d.%m.%Y %H:%M", "time_zone": "Europe/Berlin"});
         let day = json!({"format": "%d.%m.%Y"});
         for (to, options, value, expected) in [
-            ("number", &none, json!("1.234,56"), "1234.56"),
-            ("number", &none, json!("€ 5"), "5"),
-            ("number", &none, json!("007"), "7"),
+            ("number", &no_options, json!("1.234,56"), "1234.56"),
+            ("number", &no_options, json!("€ 5"), "5"),
+            ("number", &no_options, json!("007"), "7"),
             (
                 "number",
-                &none,
+                &no_options,
                 json!("12345678901234567890.10"),
                 "12345678901234567890.10",
             ),
-            ("integer", &none, json!("1,000,000"), "1000000"),
-            ("integer", &none, json!("12.00"), "12"),
-            ("text", &none, json!(12.5), "\"12.5\""),
-            ("boolean", &none, json!("Yes"), "true"),
-            ("boolean", &none, json!(0), "false"),
+            ("integer", &no_options, json!("1,000,000"), "1000000"),
+            ("integer", &no_options, json!("12.00"), "12"),
+            ("text", &no_options, json!(12.5), "\"12.5\""),
+            ("boolean", &no_options, json!("Yes"), "true"),
+            ("boolean", &no_options, json!(0), "false"),
             (
                 "time",
-                &none,
+                &no_options,
                 json!(1_700_000_000),
                 "\"2023-11-14T22:13:20Z\"",
             ),
             (
                 "time",
-                &none,
+                &no_options,
                 json!("2023-11-14T23:13:20+01:00"),
                 "\"2023-11-14T22:13:20Z\"",
             ),
@@ -332,8 +332,8 @@ mod tests {
                 json!("01.07.2026"),
                 "\"2026-07-01T00:00:00Z\"",
             ),
-            ("json", &none, json!("{\"b\":1.50}"), "{\"b\":1.50}"),
-            ("number", &none, json!(null), "null"),
+            ("json", &no_options, json!("{\"b\":1.50}"), "{\"b\":1.50}"),
+            ("number", &no_options, json!(null), "null"),
         ] {
             let converted = converted(to, options, &value);
             assert_eq!(

@@ -78,7 +78,7 @@ impl TypedOperator for CountOperator {
     }
 
     fn branches() -> OutputBranches {
-        OutputBranches::one()
+        OutputBranches::single()
     }
 }
 
@@ -107,16 +107,16 @@ impl StatefulOperator for CountOperator {
     fn process(
         &self,
         mut message: Message,
-        ctx: &mut OperatorContext<'_>,
+        cx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
         let mut view = message.clone();
         images::expose_deleted_row(&mut view);
         let group = self.grouping.key_for(&mut view)?;
         let increment = self.increment(&mut view)?;
-        let stored = expiry::get(&group.0, ctx)
-            .map(|(until, mut sum)| (until, ExactDecimal::new(sum.amount(), sum.byte())));
+        let stored = expiry::get(&group.0, cx)
+            .map(|(expires_at, mut sum)| (expires_at, ExactDecimal::new(sum.amount(), sum.byte())));
         let now = message.ingest_time_ms;
-        let unexpired = stored.filter(|(until, _)| now < *until);
+        let unexpired = stored.filter(|(expires_at, _)| now < *expires_at);
         let sum = unexpired
             .map_or(ExactDecimal::ZERO, |(_, sum)| sum)
             .checked_add(increment);
@@ -124,27 +124,27 @@ impl StatefulOperator for CountOperator {
         if !message.payload.is_empty() {
             let root = images::parse_mut(&mut message.payload, "payload")?;
             let value = parse_number(&sum.to_text()).map_or(Value::Null, Value::Number);
-            let set = self.to.set(root, value);
-            set.map_err(|error| TransformError::new(error.to_string()))?;
+            let result = self.to.set(root, value);
+            result.map_err(|error| TransformError::new(error.to_string()))?;
         }
         // Extend the expiry in coarse increments, so that not every message has to move it.
-        let until = match stored {
-            Some((until, _)) if until > now + self.forget_after => until,
+        let expires_at = match stored {
+            Some((expires_at, _)) if expires_at > now + self.forget_after => expires_at,
             _ => now + self.forget_after + self.forget_after / 8,
         };
         let (units, scale) = sum.parts();
         let sum = |entry: StateEncoder| entry.amount(units).byte(scale);
-        expiry::put(&group.0, now, until, sum, ctx);
-        ctx.emit("", message);
+        expiry::put(&group.0, now, expires_at, sum, cx);
+        cx.emit("", message);
         Ok(())
     }
 
-    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
-        expiry::observe(message.ingest_time_ms, ctx);
+    fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {
+        expiry::observe(message.ingest_time_ms, cx);
     }
 
-    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
-        expiry::remove_expired(ctx)
+    fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
+        expiry::remove_expired(cx)
     }
 }
 
@@ -155,10 +155,10 @@ mod tests {
 
     #[test]
     fn counts_per_group_and_sums_exactly() {
-        let table = OperatorFixture::new("count", &json!({"by": ["c"], "to": "n"}), &[]);
-        let mut node = table.start(0);
+        let fixture = OperatorFixture::new("count", &json!({"by": ["c"], "to": "n"}), &[]);
+        let mut simulator = fixture.start(0);
         let payloads = ["a", "b", "a", "a"].map(|group| {
-            let out = node.process(message("m", &format!(r#"{{"z":1.0,"c":"{group}"}}"#)));
+            let out = simulator.process(message("m", &format!(r#"{{"z":1.0,"c":"{group}"}}"#)));
             String::from_utf8(out.unwrap()[0].payload.bytes().to_vec()).unwrap()
         });
         let expected = [("a", 1), ("b", 1), ("a", 2), ("a", 3)];
@@ -167,23 +167,23 @@ mod tests {
             expected.map(|(group, n)| format!(r#"{{"z":1.0,"c":"{group}","n":{n}}}"#))
         );
 
-        let table = OperatorFixture::new("count", &json!({"field": "v", "to": "sum"}), &[]);
-        let mut node = table.start(0);
-        node.process(message("1", r#"{"v":0.1}"#)).unwrap();
-        let out = node.process(message("2", r#"{"v":"0.2"}"#)).unwrap();
+        let fixture = OperatorFixture::new("count", &json!({"field": "v", "to": "sum"}), &[]);
+        let mut simulator = fixture.start(0);
+        simulator.process(message("1", r#"{"v":0.1}"#)).unwrap();
+        let out = simulator.process(message("2", r#"{"v":"0.2"}"#)).unwrap();
         assert_eq!(&*out[0].payload.bytes(), br#"{"v":"0.2","sum":0.3}"#);
     }
 
     #[test]
     fn i9_groups_expire_while_messages_flow() {
         let config = json!({"by": ["c"], "to": "n", "forget_after": "1s"});
-        let table = OperatorFixture::new("count", &config, &[]);
-        let mut node = table.start(0);
+        let fixture = OperatorFixture::new("count", &config, &[]);
+        let mut simulator = fixture.start(0);
         for group in 0..1000 {
             let mut message = message("m", &format!(r#"{{"c":{group}}}"#));
             message.ingest_time_ms = group * 1000;
-            node.process(message).unwrap();
-            assert!(node.entries() < 10, "{}", node.entries());
+            simulator.process(message).unwrap();
+            assert!(simulator.entries() < 10, "{}", simulator.entries());
         }
     }
 }

@@ -20,7 +20,7 @@ use crate::graph::{
 const DUPLICATE: &str = "duplicate";
 
 /// Maximum length of a key that is stored unhashed, in bytes.
-const VALUE_BYTES: usize = 32;
+const KEY_BYTES_MAX: usize = 32;
 
 /// Configuration for the `deduplicate` step.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -81,39 +81,39 @@ impl StatefulOperator for DeduplicateOperator {
     fn process(
         &self,
         message: Message,
-        ctx: &mut OperatorContext<'_>,
+        cx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
-        let value = if self.grouping.is_empty() {
+        let key = if self.grouping.is_empty() {
             message.id.as_bytes().to_vec()
         } else {
             let mut view = message.clone();
             images::expose_deleted_row(&mut view);
             self.grouping.key_for(&mut view)?.0
         };
-        let value = if value.len() > VALUE_BYTES {
-            digest(&value).into_bytes()
+        let key = if key.len() > KEY_BYTES_MAX {
+            digest(&key).into_bytes()
         } else {
-            value
+            key
         };
-        let at_ms = message.ingest_time_ms;
-        let until = expiry::get(&value, ctx).map(|(until, _)| until);
-        if until.is_some_and(|until| at_ms < until) {
-            if ctx.has_output(DUPLICATE) {
-                ctx.emit(DUPLICATE, message);
+        let time_ms = message.ingest_time_ms;
+        let expires_at = expiry::get(&key, cx).map(|(expires_at, _)| expires_at);
+        if expires_at.is_some_and(|expires_at| time_ms < expires_at) {
+            if cx.has_output(DUPLICATE) {
+                cx.emit(DUPLICATE, message);
             }
             return Ok(());
         }
-        expiry::put(&value, at_ms, at_ms + self.within, |entry| entry, ctx);
-        ctx.emit("", message);
+        expiry::put(&key, time_ms, time_ms + self.within, |entry| entry, cx);
+        cx.emit("", message);
         Ok(())
     }
 
-    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
-        expiry::observe(message.ingest_time_ms, ctx);
+    fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {
+        expiry::observe(message.ingest_time_ms, cx);
     }
 
-    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
-        expiry::remove_expired(ctx)
+    fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
+        expiry::remove_expired(cx)
     }
 }
 
@@ -122,17 +122,17 @@ mod tests {
     use super::super::testing::{OperatorFixture, message};
     use super::*;
 
-    fn order(id: &str, number: u32, at_ms: i64) -> Message {
+    fn order(id: &str, number: u32, time_ms: i64) -> Message {
         let mut message = message(id, &format!(r#"{{"order":{number}}}"#));
-        message.ingest_time_ms = at_ms;
+        message.ingest_time_ms = time_ms;
         message
     }
 
     #[test]
     fn passes_first_message_per_key_until_it_expires() {
         let config = json!({"by": ["order"], "within": "1m"});
-        let table = OperatorFixture::new("deduplicate", &config, &["duplicate"]);
-        let mut node = table.start(0);
+        let fixture = OperatorFixture::new("deduplicate", &config, &["duplicate"]);
+        let mut simulator = fixture.start(0);
         let mut branches = Vec::new();
         for (id, number, at_s) in [
             ("a", 7, 0),
@@ -141,7 +141,7 @@ mod tests {
             ("d", 7, 60),
             ("e", 7, 61),
         ] {
-            let out = node.process(order(id, number, at_s * 1000)).unwrap();
+            let out = simulator.process(order(id, number, at_s * 1000)).unwrap();
             branches.push(out[0].outlet().unwrap().branch.to_string());
         }
         assert_eq!(branches, ["", "duplicate", "", "", "duplicate"]);
@@ -149,11 +149,11 @@ mod tests {
 
     #[test]
     fn deduplicates_by_id_by_default() {
-        let table = OperatorFixture::new("deduplicate", &json!({}), &[]);
-        let mut node = table.start(0);
+        let fixture = OperatorFixture::new("deduplicate", &json!({}), &[]);
+        let mut simulator = fixture.start(0);
         let long = "x".repeat(500);
         let counts =
-            [&*long, "b", &long, "b"].map(|id| node.process(order(id, 1, 5)).unwrap().len());
+            [&*long, "b", &long, "b"].map(|id| simulator.process(order(id, 1, 5)).unwrap().len());
         assert_eq!(counts, [1, 1, 0, 0]);
     }
 }

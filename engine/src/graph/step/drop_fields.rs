@@ -69,18 +69,18 @@ impl Transform for DropFieldsStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::change(&mut message, |image, what| {
+        images::change(&mut message, |image, image_name| {
             match self {
                 Self::Remove(paths) => paths.iter().for_each(|path| {
                     path.remove(image);
                 }),
                 Self::KeepOnly(paths) => {
-                    images::ensure_object(image, what)?;
+                    images::ensure_object(image, image_name)?;
                     let mut kept = Value::Object(Map::new());
                     for path in paths {
                         if let Some(value) = get_path(image, path) {
-                            let set = set_path(&mut kept, path, value.clone());
-                            set.map_err(|error| TransformError::new(error.to_string()))?;
+                            let result = set_path(&mut kept, path, value.clone());
+                            result.map_err(|error| TransformError::new(error.to_string()))?;
                         }
                     }
                     *image = kept;

@@ -14,72 +14,72 @@ const NEWEST: u8 = 18;
 const EXPIRE_BATCH: usize = 1024;
 
 /// Returns an entry's expiry time and contents.
-pub(super) fn get<'a>(
-    name: &[u8],
-    ctx: &'a OperatorContext<'_>,
-) -> Option<(i64, StateDecoder<'a>)> {
-    let mut entry = StateDecoder::new(ctx.get(&entry_key(name))?);
+pub(super) fn get<'a>(name: &[u8], cx: &'a OperatorContext<'_>) -> Option<(i64, StateDecoder<'a>)> {
+    let mut entry = StateDecoder::new(cx.get(&entry_key(name))?);
     Some((entry.time(), entry))
 }
 
-/// Stores an entry that expires at `until`, for a message ingested at `at_ms`.
+/// Stores an entry that expires at `expires_at`, for a message ingested at `time_ms`.
 pub(super) fn put(
     name: &[u8],
-    at_ms: i64,
-    until: i64,
+    time_ms: i64,
+    expires_at: i64,
     write_value: impl FnOnce(StateEncoder) -> StateEncoder,
-    ctx: &mut OperatorContext<'_>,
+    cx: &mut OperatorContext<'_>,
 ) {
-    observe(at_ms, ctx);
-    let previous = get(name, ctx).map(|(previous, _)| previous);
-    if previous != Some(until) {
+    observe(time_ms, cx);
+    let previous = get(name, cx).map(|(previous, _)| previous);
+    if previous != Some(expires_at) {
         if let Some(previous) = previous {
-            ctx.remove(&due_key(previous, name));
+            cx.remove(&due_key(previous, name));
         }
-        ctx.put(&due_key(until, name), &[]);
+        cx.put(&due_key(expires_at, name), &[]);
     }
-    let value = write_value(StateEncoder::default().time(until)).into_bytes();
-    ctx.put(&entry_key(name), &value);
+    let value = write_value(StateEncoder::default().time(expires_at)).into_bytes();
+    cx.put(&entry_key(name), &value);
 }
 
 /// Records a message's ingest time.
-pub(super) fn observe(at_ms: i64, ctx: &mut OperatorContext<'_>) {
-    if at_ms > newest(ctx) {
-        ctx.put(&[NEWEST], &StateEncoder::default().time(at_ms).into_bytes());
+pub(super) fn observe(time_ms: i64, cx: &mut OperatorContext<'_>) {
+    if time_ms > newest(cx) {
+        cx.put(
+            &[NEWEST],
+            &StateEncoder::default().time(time_ms).into_bytes(),
+        );
     }
 }
 
 /// Returns the name of the entry that expires first.
-pub(super) fn first(ctx: &OperatorContext<'_>) -> Option<Vec<u8>> {
-    let (key, _) = ctx.first_of(DUE)?;
+pub(super) fn first(cx: &OperatorContext<'_>) -> Option<Vec<u8>> {
+    let (key, _) = cx.first_of(DUE)?;
     Some(parse_due_key(key).1.to_vec())
 }
 
 /// Returns the name of the first expired entry, if any.
-pub(super) fn first_expired(ctx: &OperatorContext<'_>) -> Option<Vec<u8>> {
-    let now = match ctx.idle_ms() {
-        Some(_) => ctx.now_ms(),
-        None => newest(ctx),
+pub(super) fn first_expired(cx: &OperatorContext<'_>) -> Option<Vec<u8>> {
+    let now = match cx.idle_ms() {
+        Some(_) => cx.now_ms(),
+        None => newest(cx),
     };
-    let (until, name) = parse_due_key(ctx.first_of(DUE)?.0);
-    (until <= now).then(|| name.to_vec())
+    let (expires_at, name) = parse_due_key(cx.first_of(DUE)?.0);
+    (expires_at <= now).then(|| name.to_vec())
 }
 
 /// Removes an entry.
-pub(super) fn remove(name: &[u8], ctx: &mut OperatorContext<'_>) {
-    if let Some((until, _)) = get(name, ctx) {
-        ctx.remove(&due_key(until, name));
-        ctx.remove(&entry_key(name));
+pub(super) fn remove(name: &[u8], cx: &mut OperatorContext<'_>) {
+    if let Some((expires_at, _)) = get(name, cx) {
+        cx.remove(&due_key(expires_at, name));
+        cx.remove(&entry_key(name));
     }
 }
 
 /// Removes a batch of expired entries and returns whether more may remain.
-pub(super) fn remove_expired(ctx: &mut OperatorContext<'_>) -> bool {
+pub(super) fn remove_expired(cx: &mut OperatorContext<'_>) -> bool {
     for _ in 0..EXPIRE_BATCH {
-        let Some(name) = first_expired(ctx) else {
+        let Some(name) = first_expired(cx) else {
             return false;
         };
-        remove(&name, ctx);
+        remove(&name, cx);
     }
     true
 }
@@ -93,11 +93,14 @@ fn entry_key(name: &[u8]) -> Vec<u8> {
     StateEncoder::key(ENTRY).text(name).into_bytes()
 }
 
-fn due_key(until: i64, name: &[u8]) -> Vec<u8> {
-    StateEncoder::key(DUE).time(until).text(name).into_bytes()
+fn due_key(expires_at: i64, name: &[u8]) -> Vec<u8> {
+    StateEncoder::key(DUE)
+        .time(expires_at)
+        .text(name)
+        .into_bytes()
 }
 
-fn newest(ctx: &OperatorContext<'_>) -> i64 {
-    let newest = ctx.get(&[NEWEST]);
+fn newest(cx: &OperatorContext<'_>) -> i64 {
+    let newest = cx.get(&[NEWEST]);
     newest.map_or(i64::MIN, |newest| StateDecoder::new(newest).time())
 }

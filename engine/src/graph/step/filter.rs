@@ -14,7 +14,7 @@ pub(super) const TYPE: StepType = StepType {
         let (judge, normal) = MessageMatcher::read(section, report)?;
         Some(ConfiguredStep {
             reads_payload: judge.reads_payload(),
-            branches: OutputBranches::one(),
+            branches: OutputBranches::single(),
             action: StepAction::Transform(Box::new(FilterStep(judge))),
             normalized: normal,
         })

@@ -110,7 +110,7 @@ impl Transform for ForeachStep {
         }
         let origin = message.payload.derived(Value::Null);
         let mut bytes = 0;
-        for (at, item) in items.into_iter().enumerate() {
+        for (index, item) in items.into_iter().enumerate() {
             let payload = match &rest {
                 Some(rest) => {
                     let mut document = rest.clone();
@@ -130,7 +130,7 @@ impl Transform for ForeachStep {
                 (payload, None)
             };
             let element = Message {
-                id: format!("{}/{at}", message.id).into(),
+                id: format!("{}/{index}", message.id).into(),
                 payload,
                 before,
                 ..message.clone()

@@ -49,9 +49,9 @@ impl GroupByFields {
             return Ok(MessageGroupKey(Vec::new()));
         }
         let values = self.values(message)?.into_iter().cloned();
-        let named: Map<String, Value> = self.0.iter().cloned().zip(values).collect();
+        let by_path: Map<String, Value> = self.0.iter().cloned().zip(values).collect();
         Ok(MessageGroupKey(
-            Value::Object(named).to_string().into_bytes(),
+            Value::Object(by_path).to_string().into_bytes(),
         ))
     }
 }

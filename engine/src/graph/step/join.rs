@@ -138,7 +138,7 @@ pub(super) struct JoinOperator {
     groupings: [GroupByFields; 2],
     to: FieldPath,
     within: i64,
-    wait: i64,
+    allowed_lateness_ms: i64,
     kind: JoinKind,
     clock: EventTimeClock,
     /// Distinguishes the state from that of other join fields.
@@ -148,7 +148,7 @@ pub(super) struct JoinOperator {
 /// A message that is waiting for matches.
 struct JoinRow {
     message: Message,
-    at_ms: i64,
+    time_ms: i64,
     is_matched: bool,
 }
 
@@ -156,19 +156,19 @@ impl JoinRow {
     fn write(&self) -> Vec<u8> {
         let writer = StateEncoder::default().byte(u8::from(self.is_matched));
         writer
-            .time(self.at_ms)
+            .time(self.time_ms)
             .text(&encode_message(&self.message))
             .into_bytes()
     }
 
     fn read(entry: &[u8]) -> Option<Self> {
         let mut reader = StateDecoder::new(entry);
-        let (has_partner, at_ms) = (reader.byte() != 0, reader.time());
+        let (is_matched, time_ms) = (reader.byte() != 0, reader.time());
         let message = decode_message(&Bytes::copy_from_slice(reader.text()))?;
         Some(Self {
             message,
-            at_ms,
-            is_matched: has_partner,
+            time_ms,
+            is_matched,
         })
     }
 }
@@ -198,10 +198,10 @@ impl TypedOperator for JoinOperator {
             groupings: [GroupByFields::new(config.on), GroupByFields::new(right)],
             to: FieldPath::new(&config.to),
             within: config.within as i64,
-            wait: config.wait as i64,
+            allowed_lateness_ms: config.wait as i64,
             kind: config.kind,
             clock: EventTimeClock {
-                time: config.time,
+                time_path: config.time,
                 idle_ms: config.idle as i64,
             },
         }
@@ -273,7 +273,7 @@ impl JoinOperator {
         }
     }
 
-    fn expire(&self, key: &[u8], ctx: &mut OperatorContext<'_>) {
+    fn expire(&self, key: &[u8], cx: &mut OperatorContext<'_>) {
         let mut reader = StateDecoder::for_key(key);
         reader.time();
         let row = reader.text().to_vec();
@@ -282,12 +282,12 @@ impl JoinOperator {
         } else {
             JoinSide::Right
         };
-        let stored = ctx.get(&row).and_then(JoinRow::read);
-        ctx.remove(&row);
-        ctx.remove(key);
+        let stored = cx.get(&row).and_then(JoinRow::read);
+        cx.remove(&row);
+        cx.remove(key);
         let unmatched = stored.filter(|row| !row.is_matched);
         if let Some(message) = unmatched.and_then(|row| self.unmatched_output(side, row.message)) {
-            ctx.emit("", message);
+            cx.emit("", message);
         }
     }
 }
@@ -300,16 +300,16 @@ impl StatefulOperator for JoinOperator {
     fn process(
         &self,
         mut message: Message,
-        ctx: &mut OperatorContext<'_>,
+        cx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
         let side = self.side(&message)?;
         images::expose_deleted_row(&mut message);
-        let at_ms = self.clock.event_time(&mut message)?;
+        let time_ms = self.clock.event_time(&mut message)?;
         let group = self.groupings[side as usize].value_key(&mut message)?;
-        let end = at_ms.saturating_add(self.within);
-        if end.saturating_add(self.wait) <= EventTimeClock::watermark(ctx) {
-            if ctx.has_output(LATE) {
-                ctx.emit(LATE, message);
+        let end = time_ms.saturating_add(self.within);
+        if end.saturating_add(self.allowed_lateness_ms) <= EventTimeClock::watermark(cx) {
+            if cx.has_output(LATE) {
+                cx.emit(LATE, message);
                 return Ok(());
             }
             let reason = "the message arrived after its join window had closed; increase `wait` or connect the `late` branch";
@@ -317,10 +317,10 @@ impl StatefulOperator for JoinOperator {
         }
         let prefix = self.row_prefix(side.other(), &group).into_bytes();
         let mut matches = Vec::new();
-        for (key, entry) in ctx.with_prefix(&prefix) {
+        for (key, entry) in cx.with_prefix(&prefix) {
             let mut reader = StateDecoder::new(entry);
             reader.byte();
-            if (reader.time() - at_ms).abs() > self.within {
+            if (reader.time() - time_ms).abs() > self.within {
                 continue;
             }
             if matches.len() == MATCHES_MAX {
@@ -334,63 +334,68 @@ impl StatefulOperator for JoinOperator {
             JoinSide::Right => self.pair(&matched.message, &message),
         });
         let pairs = pairs.collect::<Result<Vec<_>, _>>()?;
-        EventTimeClock::observe(&message, at_ms, ctx);
+        EventTimeClock::observe(&message, time_ms, cx);
         for (key, mut matched) in matches {
             if !std::mem::replace(&mut matched.is_matched, true) {
-                ctx.put(&key, &matched.write());
+                cx.put(&key, &matched.write());
             }
         }
         let row = JoinRow {
-            at_ms,
+            time_ms,
             is_matched: !pairs.is_empty(),
             message,
         };
         for pair in pairs {
-            ctx.emit("", pair);
+            cx.emit("", pair);
         }
         let id = row.message.id.clone();
         let mut key = self
             .row_prefix(side, &group)
-            .time(at_ms)
+            .time(time_ms)
             .text(id.as_bytes())
             .into_bytes();
-        while ctx.get(&key).is_some() {
+        while cx.get(&key).is_some() {
             key.push(0);
         }
-        ctx.put(&key, &row.write());
+        cx.put(&key, &row.write());
         let due = StateEncoder::key(DUE).time(end).text(&key).into_bytes();
-        ctx.put(&due, &[]);
+        cx.put(&due, &[]);
         Ok(())
     }
 
-    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
-        self.clock.observe_upcoming(message, ctx);
+    fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {
+        self.clock.observe_upcoming(message, cx);
     }
 
-    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
-        let watermark = self.clock.advance(ctx);
+    fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let watermark = self.clock.advance(cx);
         for _ in 0..EXPIRE_BATCH {
-            let first = ctx.first_of(DUE).map(|(key, _)| key.to_vec());
+            let first = cx.first_of(DUE).map(|(key, _)| key.to_vec());
             let is_due = |key: &Vec<u8>| {
-                StateDecoder::for_key(key).time().saturating_add(self.wait) <= watermark
+                StateDecoder::for_key(key)
+                    .time()
+                    .saturating_add(self.allowed_lateness_ms)
+                    <= watermark
             };
             let Some(key) = first.filter(is_due) else {
                 return false;
             };
-            self.expire(&key, ctx);
+            self.expire(&key, cx);
         }
         true
     }
 
-    fn finish(&self, ctx: &mut OperatorContext<'_>) -> bool {
+    fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
         for _ in 0..EXPIRE_BATCH {
-            let first = ctx.first_of(DUE).map(|(key, _)| key.to_vec());
+            let first = cx.first_of(DUE).map(|(key, _)| key.to_vec());
             let Some(key) = first else { return false };
             EventTimeClock::close_until(
-                StateDecoder::for_key(&key).time().saturating_add(self.wait),
-                ctx,
+                StateDecoder::for_key(&key)
+                    .time()
+                    .saturating_add(self.allowed_lateness_ms),
+                cx,
             );
-            self.expire(&key, ctx);
+            self.expire(&key, cx);
         }
         true
     }
@@ -414,8 +419,8 @@ mod tests {
     }
 
     fn row(from: &str, id: u32, second: i64) -> Message {
-        let at = NOON + second * 1000;
-        let payload = format!(r#"{{"id":{id},"at":{at}}}"#);
+        let time_ms = NOON + second * 1000;
+        let payload = format!(r#"{{"id":{id},"at":{time_ms}}}"#);
         let mut message = message(&format!("{from}-{id}"), &payload);
         message.set_outlet(Some(StepOutput::new(from, "")));
         message
@@ -428,31 +433,31 @@ mod tests {
     #[test]
     fn match_within_window_yields_one_row_in_either_order() {
         for order in [["orders", "payments"], ["payments", "orders"]] {
-            let table = OperatorFixture::new("join", &config("outer"), &[]);
-            let mut node = table.start(NOON);
-            assert!(node.process(row(order[0], 1, 0)).unwrap().is_empty());
-            let out = node.process(row(order[1], 1, 60)).unwrap();
+            let fixture = OperatorFixture::new("join", &config("outer"), &[]);
+            let mut simulator = fixture.start(NOON);
+            assert!(simulator.process(row(order[0], 1, 0)).unwrap().is_empty());
+            let out = simulator.process(row(order[1], 1, 60)).unwrap();
             assert_eq!(ids(&out), ["orders-1/payments-1"]);
             let mut payload = out[0].payload.clone();
             assert_eq!(payload.value().unwrap()["payment"]["id"], json!(1));
-            assert!(node.finish().is_empty(), "no unmatched row is emitted");
+            assert!(simulator.finish().is_empty(), "no unmatched row is emitted");
         }
     }
 
     #[test]
     fn emits_unmatched_rows_after_window_closes() {
         for (kind, unmatched) in [("inner", 0), ("left", 1), ("outer", 2)] {
-            let table = OperatorFixture::new("join", &config(kind), &[]);
-            let mut node = table.start(NOON);
-            let mut out = node.process(row("orders", 1, 0)).unwrap();
+            let fixture = OperatorFixture::new("join", &config(kind), &[]);
+            let mut simulator = fixture.start(NOON);
+            let mut out = simulator.process(row("orders", 1, 0)).unwrap();
             // One is outside the window, and the other has a different key.
-            out.extend(node.process(row("payments", 1, 61)).unwrap());
-            out.extend(node.process(row("payments", 2, 61)).unwrap());
+            out.extend(simulator.process(row("payments", 1, 61)).unwrap());
+            out.extend(simulator.process(row("payments", 2, 61)).unwrap());
             assert!(out.is_empty());
-            out.extend(node.process(row("payments", 3, 200)).unwrap());
+            out.extend(simulator.process(row("payments", 3, 200)).unwrap());
             // The orders side holds back the watermark until it advances or goes idle.
             assert!(out.is_empty());
-            out.extend(node.process(row("orders", 4, 140)).unwrap());
+            out.extend(simulator.process(row("orders", 4, 140)).unwrap());
             let expected = ["orders-1", "payments-1", "payments-2"];
             let expected = match unmatched {
                 0 => &[][..],
@@ -465,21 +470,21 @@ mod tests {
 
     #[test]
     fn emits_unmodifiable_unmatched_row_unchanged() {
-        let table = OperatorFixture::new("join", &config("left"), &[]);
-        let mut node = table.start(NOON);
+        let fixture = OperatorFixture::new("join", &config("left"), &[]);
+        let mut simulator = fixture.start(NOON);
         let mut row = row("orders", 1, 0);
         let text = format!(r#"{{"id":1,"a":1,"a":2,"at":{NOON}}}"#);
         row.payload = text.clone().into();
-        assert!(node.process(row).unwrap().is_empty());
-        let out = node.finish();
+        assert!(simulator.process(row).unwrap().is_empty());
+        let out = simulator.finish();
         assert_eq!(out.len(), 1);
         assert_eq!(out[0].payload.bytes(), text);
     }
 
     #[test]
     fn rejects_message_from_unknown_input() {
-        let table = OperatorFixture::new("join", &config("inner"), &[]);
-        let error = table.start(NOON).process(row("users", 1, 0)).unwrap_err();
+        let fixture = OperatorFixture::new("join", &config("inner"), &[]);
+        let error = fixture.start(NOON).process(row("users", 1, 0)).unwrap_err();
         assert!(error.reason.contains("step `users`"), "{}", error.reason);
     }
 }

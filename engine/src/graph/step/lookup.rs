@@ -53,8 +53,8 @@ pub(super) const TYPE: StepType = StepType {
 
 /// Returns the source ID and query of a lookup step, or `None` for other steps and invalid
 /// configurations.
-pub(crate) fn lookup_query(node: &StepDocument) -> Option<(String, LookupQuery)> {
-    let config = (node.kind == KIND).then(|| LookupStepConfig::from_stored(&node.config))??;
+pub(crate) fn lookup_query(step: &StepDocument) -> Option<(String, LookupQuery)> {
+    let config = (step.kind == KIND).then(|| LookupStepConfig::from_stored(&step.config))??;
     let query = config.to_query();
     Some((config.source, query))
 }
@@ -107,9 +107,9 @@ impl LookupStep {
 
     /// Resolves the step's source among the lookup sources. No connection is opened yet.
     pub(in crate::graph) fn connect(&self, sources: &[SinkPlan]) {
-        let found = sources.iter().find(|plan| plan.id == self.source);
-        let found = found.map(|plan| plan.factory.lookup(&self.query));
-        let client = match found {
+        let lookup = sources.iter().find(|plan| plan.id == self.source);
+        let lookup = lookup.map(|plan| plan.factory.lookup(&self.query));
+        let client = match lookup {
             Some(Ok(client)) => Ok(client),
             Some(Err(problems)) => Err(problems.to_string()),
             None => Err(
@@ -137,21 +137,21 @@ impl LookupStep {
     /// Stores the fetched result for a key.
     pub(crate) fn store_result(
         &self,
-        node: usize,
+        step: usize,
         key: MissingLookupKey,
-        fact: LookupResult,
+        result: LookupResult,
         results: &mut LookupResults,
     ) {
-        results.insert_fetched(node, key, self.project(fact), &self.cache);
+        results.insert_fetched(step, key, self.project(result), &self.cache);
     }
 
     /// Applies the step's projection to a fetched result.
-    pub(crate) fn project(&self, fact: LookupResult) -> KeyLookupOutcome {
-        match fact {
+    pub(crate) fn project(&self, result: LookupResult) -> KeyLookupOutcome {
+        match result {
             LookupResult::Found(record) => {
-                KeyLookupOutcome::from_fact(LookupResult::Found(self.projection.apply(record)))
+                KeyLookupOutcome::from_result(LookupResult::Found(self.projection.apply(record)))
             }
-            other => KeyLookupOutcome::from_fact(other),
+            other => KeyLookupOutcome::from_result(other),
         }
     }
 
@@ -159,7 +159,7 @@ impl LookupStep {
     /// determines the branch.
     pub(in crate::graph) fn apply(
         &self,
-        node: usize,
+        step: usize,
         mut message: Message,
         has_miss_edge: bool,
         outputs: &mut TransformOutputs,
@@ -172,7 +172,7 @@ impl LookupStep {
             .map(Payload::from);
         let mut is_pending = false;
         let mut resolve = |image: &mut Payload| -> Result<KeyLookupOutcome, TransformError> {
-            let result = self.resolve(node, image, results)?;
+            let result = self.resolve(step, image, results)?;
             is_pending |= result.is_none();
             Ok(result.unwrap_or(KeyLookupOutcome::NotFound))
         };
@@ -202,7 +202,8 @@ impl LookupStep {
         if let Some(value) = after_result.and_then(|result| self.value(&result)) {
             self.write(&mut message.payload, "payload", value)?;
         }
-        if let Some((mut image, value)) = before.zip(before_result.and_then(|one| self.value(&one)))
+        if let Some((mut image, value)) =
+            before.zip(before_result.and_then(|outcome| self.value(&outcome)))
         {
             self.write(&mut image, "before image", value)?;
             message.before = Some(image.bytes());
@@ -214,7 +215,7 @@ impl LookupStep {
     /// Returns the result for an image's key, or `None` if it must be fetched first.
     fn resolve(
         &self,
-        node: usize,
+        step: usize,
         image: &mut Payload,
         results: &mut LookupResults,
     ) -> Result<Option<KeyLookupOutcome>, TransformError> {
@@ -235,7 +236,7 @@ impl LookupStep {
                 Some(value) => values.push(value),
             }
         }
-        results.get(node, &values, &self.cache)
+        results.get(step, &values, &self.cache)
     }
 
     /// Returns the value to write for a result, if any.
@@ -251,9 +252,14 @@ impl LookupStep {
         }
     }
 
-    fn write(&self, image: &mut Payload, what: &str, value: Value) -> Result<(), TransformError> {
-        let root = images::parse_mut(image, what)?;
-        let set = self.to.set(root, value);
-        set.map_err(|error| TransformError::new(error.to_string()))
+    fn write(
+        &self,
+        image: &mut Payload,
+        image_name: &str,
+        value: Value,
+    ) -> Result<(), TransformError> {
+        let root = images::parse_mut(image, image_name)?;
+        let result = self.to.set(root, value);
+        result.map_err(|error| TransformError::new(error.to_string()))
     }
 }

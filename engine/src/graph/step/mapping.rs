@@ -106,14 +106,14 @@ fn read_program(
         .map(|(key, _)| *key);
     if let Some(key) = conflicting.or(section.value("fields").map(|_| "fields")) {
         report.error(
-            section.at(key),
+            section.pointer_to(key),
             "cannot be combined with `vrl`; set the field in the program, or remove `vrl`",
         );
         return None;
     }
     let (program, normalized) = script::read(section, ProgramPurpose::Change, report)?;
     Some(ConfiguredStep {
-        branches: OutputBranches::one(),
+        branches: OutputBranches::single(),
         action: StepAction::Transform(Box::new(VrlMappingStep(program))),
         reads_payload: true,
         normalized,
@@ -128,30 +128,30 @@ fn read(
         return read_program(section, report);
     }
     let mut entries: Vec<(String, &str, &Value)> = Vec::new();
-    let at = section.at("fields");
+    let pointer = section.pointer_to("fields");
     match section.value("fields") {
         None => {}
         Some(Value::Object(fields)) => {
-            let each = fields.iter();
-            entries.extend(
-                each.map(|(path, value)| (format!("{at}/{}", escape(path)), path.as_str(), value)),
-            );
+            let field_entries = fields.iter();
+            entries.extend(field_entries.map(|(path, value)| {
+                (format!("{pointer}/{}", escape(path)), path.as_str(), value)
+            }));
         }
-        Some(_) => report.error(at, "must be an object that maps paths to values"),
+        Some(_) => report.error(pointer, "must be an object that maps paths to values"),
     }
     for (key, value) in section.starting_with("column.") {
-        entries.push((section.at(key), &key["column.".len()..], value));
+        entries.push((section.pointer_to(key), &key["column.".len()..], value));
     }
     if entries.is_empty() && report.problems.is_empty() {
         let message = "at least one field is required: `fields: {PATH: VALUE}`";
-        report.error(section.at("fields"), message);
+        report.error(section.pointer_to("fields"), message);
     }
     check_overlaps(&entries, report);
     let mut assignments = Vec::new();
     let mut fields = Map::new();
     let mut has_errors = entries.is_empty();
-    for (at, path, value) in entries {
-        match FieldAssignment::read(path, value, &at, report) {
+    for (pointer, path, value) in entries {
+        match FieldAssignment::read(path, value, &pointer, report) {
             Some(assignment) => assignments.push(assignment),
             None => has_errors = true,
         }
@@ -160,11 +160,11 @@ fn read(
     if has_errors {
         return None;
     }
-    assignments.sort_by_key(|one| !one.path.has_wildcard());
+    assignments.sort_by_key(|entry| !entry.path.has_wildcard());
     let mut normalized = Map::new();
     normalized.insert("fields".to_owned(), Value::Object(fields));
     Some(ConfiguredStep {
-        branches: OutputBranches::one(),
+        branches: OutputBranches::single(),
         action: StepAction::Transform(Box::new(MappingStep(assignments))),
         reads_payload: true,
         normalized,
@@ -173,15 +173,15 @@ fn read(
 
 /// Rejects a path that is nested in another, because the result would depend on their order.
 fn check_overlaps(entries: &[(String, &str, &Value)], report: &mut ValidationReport) {
-    let named = entries.iter().enumerate();
-    let mut sorted: Vec<_> = named
-        .map(|(nth, (_, path, _))| (segments(path), nth))
+    let indexed = entries.iter().enumerate();
+    let mut sorted: Vec<_> = indexed
+        .map(|(index, (_, path, _))| (segments(path), index))
         .collect();
     sorted.sort();
     for pair in sorted.windows(2) {
         if pair[1].0.starts_with(&pair[0].0) {
-            let (outer, (at, inner, _)) = (entries[pair[0].1].1, &entries[pair[1].1]);
-            report.error(at, format!("`{inner}` is also set by `{outer}`"));
+            let (outer, (pointer, inner, _)) = (entries[pair[0].1].1, &entries[pair[1].1]);
+            report.error(pointer, format!("`{inner}` is also set by `{outer}`"));
         }
     }
 }
@@ -200,14 +200,19 @@ fn segments(path: &str) -> Vec<String> {
 }
 
 impl FieldAssignment {
-    fn read(path: &str, value: &Value, at: &str, report: &mut ValidationReport) -> Option<Self> {
+    fn read(
+        path: &str,
+        value: &Value,
+        pointer: &str,
+        report: &mut ValidationReport,
+    ) -> Option<Self> {
         let (parts, is_exact) = (segments(path), path.starts_with('/'));
         if parts.len() > DEPTH_MAX || (!is_exact && parts.iter().any(String::is_empty)) {
             let message = format!(
                 "`{path}` is not a valid path; use up to {DEPTH_MAX} dot-separated names, or a \
                  JSON pointer such as `/labels/owner.mail`"
             );
-            report.error(at, message);
+            report.error(pointer, message);
             return None;
         }
         if let Some((prefix, field)) = path_prefix(path) {
@@ -215,7 +220,7 @@ impl FieldAssignment {
                 "sets the top-level `{field}` if it exists, and otherwise `{field}` inside a \
                  field named `{prefix}`; to always set the top-level field, write `{field}`"
             );
-            report.warn(at, message);
+            report.warn(pointer, message);
         }
         let copied = value.as_str().and_then(|text| text.strip_prefix("source."));
         if let Some(function) = value.as_str().and_then(called_function) {
@@ -223,7 +228,7 @@ impl FieldAssignment {
                 "function `{function}` requires a `vrl` program; only a literal or \
                  `source.PATH` is allowed here"
             );
-            report.error(at, message);
+            report.error(pointer, message);
             return None;
         }
         Some(Self {
@@ -251,30 +256,36 @@ impl Transform for MappingStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::change(&mut message, |image, what| self.map(image, what))?;
+        images::change(&mut message, |image, image_name| {
+            self.map(image, image_name)
+        })?;
         outputs.push(message);
         Ok(())
     }
 }
 
 impl MappingStep {
-    fn map(&self, root: &mut Value, what: &str) -> Result<(), TransformError> {
-        let found = match root {
+    fn map(&self, root: &mut Value, image_name: &str) -> Result<(), TransformError> {
+        let actual = match root {
             Value::Object(_) => None,
-            Value::Array(_) if self.0.iter().all(|one| one.path.has_wildcard()) => None,
+            Value::Array(_) if self.0.iter().all(|entry| entry.path.has_wildcard()) => None,
             Value::Array(_) => Some("an array"),
             _ => Some("a scalar"),
         };
-        if let Some(found) = found {
+        if let Some(actual) = actual {
             return Err(TransformError::new(format!(
-                "{what} is {found}, not a JSON object, so no field can be set"
+                "{image_name} is {actual}, not a JSON object, so no field can be set"
             )));
         }
         // Read all values before writing any, so that fields can be swapped.
-        let values: Vec<Value> = self.0.iter().map(|one| one.value.resolve(root)).collect();
+        let values: Vec<Value> = self
+            .0
+            .iter()
+            .map(|entry| entry.value.resolve(root))
+            .collect();
         for (assignment, value) in self.0.iter().zip(values) {
-            let set = assignment.path.set(root, value);
-            set.map_err(|error| set_error(root, &error))?;
+            let result = assignment.path.set(root, value);
+            result.map_err(|error| set_error(root, &error))?;
         }
         Ok(())
     }

@@ -127,8 +127,8 @@ fn hash_key(strategy: MaskStrategy, key: Option<&Secret>) -> Result<Option<Hmac<
         return Err(message.to_owned());
     }
     let key = key.resolve().map_err(|error| error.to_string())?;
-    let hash = Hmac::new_from_slice(key.as_bytes());
-    hash.map(Some).map_err(|error| error.to_string())
+    let mac = Hmac::new_from_slice(key.as_bytes());
+    mac.map(Some).map_err(|error| error.to_string())
 }
 
 impl Transform for MaskStep {
@@ -199,9 +199,9 @@ impl MaskStep {
             }
             MaskStrategy::Personal => mask_pii(text),
             MaskStrategy::Hash => self.key.as_ref().map_or_else(String::new, |key| {
-                let mut hash = key.clone();
-                hash.update(text.as_bytes());
-                let bytes = hash.finalize().into_bytes();
+                let mut mac = key.clone();
+                mac.update(text.as_bytes());
+                let bytes = mac.finalize().into_bytes();
                 let digest = u128::from_be_bytes(*bytes.first_chunk().unwrap_or(&[0; 16]));
                 format!("{digest:032x}")
             }),
@@ -266,13 +266,13 @@ fn mask_pii(text: &str) -> String {
     let Some(pattern) = &*PII_PATTERN else {
         return "***".to_owned();
     };
-    let hide = |found: &Captures<'_>| {
-        let found = &found[0];
-        if found.contains('@') {
-            return mask_email(found);
+    let hide = |matched: &Captures<'_>| {
+        let matched = &matched[0];
+        if matched.contains('@') {
+            return mask_email(matched);
         }
-        let count = found.chars().filter(char::is_ascii_digit).count();
-        mask_digits(found, if count >= 12 { 4 } else { 3 })
+        let digit_count = matched.chars().filter(char::is_ascii_digit).count();
+        mask_digits(matched, if digit_count >= 12 { 4 } else { 3 })
     };
     pattern.replace_all(text, hide).into_owned()
 }
@@ -334,8 +334,8 @@ mod tests {
                 key: key.map(Secret::new),
                 ..MaskConfig::default()
             };
-            let (at, error) = MaskStep::from_config(config).err().unwrap();
-            assert!(at == "key" && error.contains(message), "{error}");
+            let (invalid_key, error) = MaskStep::from_config(config).err().unwrap();
+            assert!(invalid_key == "key" && error.contains(message), "{error}");
         }
     }
 }

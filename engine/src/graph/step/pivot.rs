@@ -18,18 +18,18 @@ pub(super) struct PivotConfig {
     #[schemars(extend("format" = "field"))]
     field: String,
     /// The field that holds the name in each array element.
-    #[serde(default = "name")]
+    #[serde(default = "default_name")]
     name: String,
     /// The field that holds the value in each array element.
-    #[serde(default = "value")]
+    #[serde(default = "default_value")]
     value: String,
 }
 
-fn name() -> String {
+fn default_name() -> String {
     "name".to_owned()
 }
 
-fn value() -> String {
+fn default_value() -> String {
     "value".to_owned()
 }
 
@@ -65,15 +65,15 @@ impl Transform for PivotStep {
                 return Err("is not an array".to_owned());
             };
             let mut fields = Map::new();
-            for (at, mut item) in items.into_iter().enumerate() {
+            for (index, mut item) in items.into_iter().enumerate() {
                 let name = match item.get(&self.0.name) {
                     Some(Value::String(name)) => name.clone(),
                     Some(Value::Number(name)) => name.to_string(),
-                    _ => return Err(format!("has no `{}` in element {at}", self.0.name)),
+                    _ => return Err(format!("has no `{}` in element {index}", self.0.name)),
                 };
                 let value = item.get_mut(&self.0.value).map_or(Value::Null, Value::take);
                 if fields.insert(name, value).is_some() {
-                    return Err(format!("has a duplicate name in element {at}"));
+                    return Err(format!("has a duplicate name in element {index}"));
                 }
             }
             Ok(Value::Object(fields))
@@ -130,8 +130,8 @@ fn replace(
         };
         let converted = convert(value.clone())
             .map_err(|reason| TransformError::new(format!("`{}` {reason}", config.field)))?;
-        let set = set_path(image, &config.field, converted);
-        set.map_err(|error| TransformError::new(error.to_string()))
+        let result = set_path(image, &config.field, converted);
+        result.map_err(|error| TransformError::new(error.to_string()))
     })?;
     outputs.push(message);
     Ok(())

@@ -49,18 +49,18 @@ impl Transform for RenameStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::change(&mut message, |image, what| {
-            images::ensure_object(image, what)?;
+        images::change(&mut message, |image, image_name| {
+            images::ensure_object(image, image_name)?;
             // Remove all fields before inserting any, so that names can be swapped.
-            let taken: Vec<_> = self
+            let values: Vec<_> = self
                 .0
                 .iter()
                 .map(|(from, _)| take_field(image, from))
                 .collect();
-            for ((_, to), value) in self.0.iter().zip(taken) {
+            for ((_, to), value) in self.0.iter().zip(values) {
                 if let Some(value) = value {
-                    let set = set_path(image, to, value);
-                    set.map_err(|error| TransformError::new(error.to_string()))?;
+                    let result = set_path(image, to, value);
+                    result.map_err(|error| TransformError::new(error.to_string()))?;
                 }
             }
             Ok(())

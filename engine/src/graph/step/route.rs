@@ -108,7 +108,7 @@ fn switch_field(
     }
     if field != "" {
         report.unknown_keys.push(ConfigProblem {
-            pointer: section.at("field"),
+            pointer: section.pointer_to("field"),
             message: "unknown key `field`; set it in each of the `rules`, or use a `switch`"
                 .to_owned(),
         });
@@ -133,7 +133,7 @@ fn read(
     key: &'static str,
     report: &mut ValidationReport,
 ) -> Option<ConfiguredStep> {
-    let before = report.problems.len();
+    let problem_count = report.problems.len();
     let field = switch_field(section, key, report);
     let program = if key == "cases" && section.value(script::KEY).is_some() {
         Some(script::read(section, ProgramPurpose::Value, report)?)
@@ -148,7 +148,7 @@ fn read(
     }
     let entries = section.sections(key, report)?;
     if let Err(message) = check_rule_count(entries.len()) {
-        report.error(section.at(key), message);
+        report.error(section.pointer_to(key), message);
         return None;
     }
     let (mut labels, mut rules, mut values) = (Vec::new(), Vec::new(), Vec::new());
@@ -159,11 +159,11 @@ fn read(
         };
         if labels.contains(&label) || label == DEFAULT || label == branch::ERROR {
             report.error(
-                rule.at("label"),
+                rule.pointer_to("label"),
                 format!("the label `{label}` is reserved or already in use"),
             );
         }
-        let mut own = Map::from_iter([("label".to_owned(), Value::from(label.as_str()))]);
+        let mut stored_rule = Map::from_iter([("label".to_owned(), Value::from(label.as_str()))]);
         if program.is_some() {
             let value = rule.value("value").cloned().unwrap_or(Value::Null);
             values.push(
@@ -171,17 +171,17 @@ fn read(
                     .as_str()
                     .map_or_else(|| value.to_string(), str::to_owned),
             );
-            own.insert("value".to_owned(), value);
+            stored_rule.insert("value".to_owned(), value);
         } else if let Some((matcher, normalized)) = read_matcher(&mut rule, field.as_ref(), report)
         {
             rules.push(matcher);
-            own.extend(normalized);
+            stored_rule.extend(normalized);
         }
         rule.check_unread_keys(&UnparsedKeys::NONE, report);
         labels.push(label);
-        stored_rules.push(Value::Object(own));
+        stored_rules.push(Value::Object(stored_rule));
     }
-    if report.problems.len() > before {
+    if report.problems.len() > problem_count {
         return None;
     }
     normalized.insert(key.to_owned(), Value::Array(stored_rules));
@@ -208,9 +208,9 @@ fn read_matcher(
     field: Option<&Value>,
     report: &mut ValidationReport,
 ) -> Option<(MessageMatcher, Map<String, Value>)> {
-    let own = ["conditions", "field", script::KEY];
-    let has_own = own.iter().any(|key| rule.value(key).is_some());
-    let (Some(field), false) = (field, has_own) else {
+    let condition_keys = ["conditions", "field", script::KEY];
+    let has_own_condition = condition_keys.iter().any(|key| rule.value(key).is_some());
+    let (Some(field), false) = (field, has_own_condition) else {
         return MessageMatcher::read(rule, report);
     };
     let mut condition = Map::from_iter([("field".to_owned(), field.clone())]);
@@ -234,19 +234,19 @@ impl Transform for RouteStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        let mut found = None;
+        let mut matched = None;
         if let Some((program, values)) = &self.value {
             let value = program.text(&mut message).map_err(script::runtime_error)?;
-            found = value.and_then(|value| values.iter().position(|case| *case == value));
-            found = found.or(Some(values.len()));
+            matched = value.and_then(|value| values.iter().position(|case| *case == value));
+            matched = matched.or(Some(values.len()));
         }
-        for (at, rule) in self.rules.iter().enumerate() {
+        for (index, rule) in self.rules.iter().enumerate() {
             if rule.matches(&mut message)? {
-                found = Some(at);
+                matched = Some(index);
                 break;
             }
         }
-        let branch_key = branch::named_key(found.unwrap_or(self.rules.len()));
+        let branch_key = branch::named_key(matched.unwrap_or(self.rules.len()));
         outputs.push_to(branch_key.unwrap_or_default(), message);
         Ok(())
     }

@@ -44,8 +44,8 @@ impl OperatorFixture {
     }
 
     /// Switches a running operator to this fixture's configuration, keeping its state.
-    pub(super) fn reconfigure<'a>(&'a self, node: &mut OperatorSimulator<'a>) {
-        node.reconfigure(&self.0);
+    pub(super) fn reconfigure<'a>(&'a self, simulator: &mut OperatorSimulator<'a>) {
+        simulator.reconfigure(&self.0);
     }
 
     pub(super) fn start(&self, now_ms: i64) -> OperatorSimulator<'_> {

@@ -32,7 +32,7 @@ pub(super) trait TypedStep: hermod_sdk::Transform + Sized + 'static {
 
     /// Returns the output branches.
     fn branches(&self) -> OutputBranches {
-        OutputBranches::one()
+        OutputBranches::single()
     }
 }
 
@@ -89,14 +89,14 @@ pub(super) fn read<N: TypedStep>(
 ) -> Option<ConfiguredStep> {
     let (config, normalized) = parse_config::<N::Config>(section, report, translate::<N>)?;
     match N::from_config(config) {
-        Ok(node) => Some(ConfiguredStep {
-            branches: node.branches(),
-            action: StepAction::Transform(Box::new(node)),
+        Ok(step) => Some(ConfiguredStep {
+            branches: step.branches(),
+            action: StepAction::Transform(Box::new(step)),
             reads_payload: true,
             normalized,
         }),
         Err((key, message)) => {
-            report.error(section.at(key), message);
+            report.error(section.pointer_to(key), message);
             None
         }
     }

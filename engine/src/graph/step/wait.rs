@@ -72,7 +72,7 @@ impl TypedOperator for WaitOperator {
     }
 
     fn branches() -> OutputBranches {
-        OutputBranches::one()
+        OutputBranches::single()
     }
 }
 
@@ -82,7 +82,7 @@ impl StatefulOperator for WaitOperator {
         mut message: Message,
         ctx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
-        let from = match &self.0.until {
+        let base_ms = match &self.0.until {
             None => message.ingest_time_ms,
             Some(path) => {
                 let root = message.payload.value();
@@ -98,12 +98,12 @@ impl StatefulOperator for WaitOperator {
                 time.as_millisecond()
             }
         };
-        let until = from.saturating_add(self.0.duration.unwrap_or(0) as i64);
+        let release_ms = base_ms.saturating_add(self.0.duration.unwrap_or(0) as i64);
         message.position = None;
         let encoded = encode_message(&message);
         // Messages with the same ID and release time each get their own key.
         let mut key = StateEncoder::key(DUE)
-            .time(until)
+            .time(release_ms)
             .text(message.id.as_bytes())
             .into_bytes();
         while ctx.get(&key).is_some() {
@@ -142,9 +142,9 @@ mod tests {
 
     #[test]
     fn releases_messages_unchanged_when_due() {
-        let table = OperatorFixture::new("wait", &json!({"for": "1s", "until": "at"}), &[]);
-        let mut node = table.start(5000);
-        for (id, at) in [
+        let fixture = OperatorFixture::new("wait", &json!({"for": "1s", "until": "at"}), &[]);
+        let mut simulator = fixture.start(5000);
+        for (id, second) in [
             ("late", 1),
             ("first", 6),
             ("second", 6),
@@ -153,20 +153,21 @@ mod tests {
         ] {
             let delayed = message(
                 id,
-                &format!(r#"{{"at":"1970-01-01T00:00:0{at}Z","n":1.50}}"#),
+                &format!(r#"{{"at":"1970-01-01T00:00:0{second}Z","n":1.50}}"#),
             );
             assert_eq!(
-                node.process(delayed).unwrap().len(),
+                simulator.process(delayed).unwrap().len(),
                 usize::from(id == "late")
             );
         }
-        node.timing.now = 7000;
-        let out = node.advance_time();
-        let ids: Vec<&str> = out.iter().map(|message| &*message.id).collect();
+        simulator.timing.now_ms = 7000;
+        let released = simulator.advance_time();
+        let ids: Vec<&str> = released.iter().map(|message| &*message.id).collect();
         assert_eq!(ids, ["first", "second", "second"]);
-        assert!(out[0].payload.bytes().ends_with(b"\"n\":1.50}"));
+        assert!(released[0].payload.bytes().ends_with(b"\"n\":1.50}"));
         assert!(
-            node.process(message("x", "{}"))
+            simulator
+                .process(message("x", "{}"))
                 .unwrap_err()
                 .reason
                 .contains("`at` is missing")

@@ -7,13 +7,14 @@ use super::*;
 const LOOKUP: usize = 1;
 
 fn graph(config: &Value, has_miss_edge: bool) -> CompiledGraph {
-    let mut all = json!({"source": "customers", "keys": ["customer.id"], "to": "customer.found"});
+    let mut step_config =
+        json!({"source": "customers", "keys": ["customer.id"], "to": "customer.found"});
     for (key, value) in config.as_object().unwrap() {
-        all[key] = value.clone();
+        step_config[key] = value.clone();
     }
     let nodes = [
         source(),
-        node("n", "lookup", all),
+        node("n", "lookup", step_config),
         sink("o"),
         sink("missed"),
     ];
@@ -40,13 +41,13 @@ fn evaluate_with_lookups(
         if !out.lookups.has_missing() {
             break;
         }
-        for (node, requests) in out.lookups.take_missing() {
-            for item in requests {
-                let found = resolve(&item.values[0]);
+        for (step, requests) in out.lookups.take_missing() {
+            for request in requests {
+                let result = resolve(&request.values[0]);
                 graph
-                    .lookup(node)
+                    .lookup(step)
                     .unwrap()
-                    .store_result(node, item, found, &mut out.lookups);
+                    .store_result(step, request, result, &mut out.lookups);
             }
         }
         out.undo(0);
@@ -57,15 +58,15 @@ fn evaluate_with_lookups(
     let sinks = ["o", "missed"].into_iter().zip(&out.by_sink);
     let text = |message: &Message| {
         let before = message.before.clone().unwrap_or_default();
-        let both = [before, message.payload.bytes()].concat();
-        String::from_utf8(both).unwrap()
+        let images = [before, message.payload.bytes()].concat();
+        String::from_utf8(images).unwrap()
     };
-    let all = sinks.flat_map(|(sink, messages)| {
+    let outputs = sinks.flat_map(|(sink, messages)| {
         messages
             .iter()
-            .map(move |item| format!("{sink} {}", text(item)))
+            .map(move |request| format!("{sink} {}", text(request)))
     });
-    all.collect()
+    outputs.collect()
 }
 
 fn customer(_: &Value) -> LookupResult {
@@ -194,11 +195,11 @@ fn reports_config_errors_with_pointers() {
         (json!({"default": 1}), "/nodes/1/config/default"),
         (json!({"keys": []}), "/nodes/1/config/keys"),
     ] {
-        let mut all = json!({"source": "c", "keys": ["id"], "to": "c"});
+        let mut step_config = json!({"source": "c", "keys": ["id"], "to": "c"});
         for (key, value) in config.as_object().unwrap() {
-            all[key] = value.clone();
+            step_config[key] = value.clone();
         }
-        let nodes = [source(), node("n", "lookup", all), sink("o")];
+        let nodes = [source(), node("n", "lookup", step_config), sink("o")];
         let compiled = compile(&nodes, &[edge("in", "n"), edge("n", "o")], &["o"]);
         let problems = compiled.err().unwrap();
         let pointers: Vec<_> = problems.iter().map(|problem| &*problem.pointer).collect();

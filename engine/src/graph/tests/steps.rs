@@ -3,10 +3,10 @@
 use super::*;
 
 fn zeroed_counts(graph: &CompiledGraph) -> TraversalCounts {
-    let nodes = graph.steps().len();
+    let steps = graph.steps().len();
     TraversalCounts {
-        processed: vec![0; nodes],
-        errors: vec![0; nodes],
+        processed: vec![0; steps],
+        errors: vec![0; steps],
         passed: vec![0; graph.edges().len()],
     }
 }
@@ -51,13 +51,13 @@ fn run_step(kind: &str, config: &Value, payload: &Value) -> Result<Vec<String>, 
         return Err(failure.reason.clone());
     }
     let sinks = out.by_sink.iter().enumerate();
-    let all = sinks.flat_map(|(sink, messages)| {
+    let outputs = sinks.flat_map(|(sink, messages)| {
         messages.iter().map(move |message| {
             let text = String::from_utf8_lossy(&message.payload.bytes()).into_owned();
             format!("{sink} {} {text}", message.id)
         })
     });
-    Ok(all.collect())
+    Ok(outputs.collect())
 }
 
 #[test]
@@ -117,8 +117,8 @@ fn each_step_type_behaves_as_documented() {
         &json!({"a": [{"name": "x", "value": 1.10}]}),
     );
     assert_eq!(pivoted.unwrap(), [r#"0 m {"a":{"x":1.1}}"#]);
-    let missing = json!({"schema": {"required": ["vat"]}});
-    let error = run_step("validate", &missing, &order).unwrap_err();
+    let requires_vat = json!({"schema": {"required": ["vat"]}});
+    let error = run_step("validate", &requires_vat, &order).unwrap_err();
     assert!(error.contains("vat"), "{error}");
 }
 
@@ -162,9 +162,13 @@ fn foreach_on_delete_emits_delete_per_element_or_fails_with_reason() {
     let mut delete = Message::new("m", "").with_operation(Operation::Delete);
     delete.before = Some(r#"{"items":[{"sku":"a"},{"sku":"b"}]}"#.into());
     let traced = evaluate(&graph, delete.clone(), 1);
-    let images = traced.by_sink[0]
-        .iter()
-        .map(|one| (one.operation, one.payload.size(), one.before.clone()));
+    let images = traced.by_sink[0].iter().map(|message| {
+        (
+            message.operation,
+            message.payload.size(),
+            message.before.clone(),
+        )
+    });
     let expected = |sku: &str| {
         (
             Operation::Delete,
@@ -206,8 +210,8 @@ fn every_step_type_accepts_its_own_example() {
             ref_id: String::new(),
             config: info.example.as_object().unwrap().clone(),
         };
-        let read = step::read(&document, GraphTarget::Anywhere, "/n", &mut report);
-        assert!(read.is_some(), "{}: {}", info.kind, report.problems);
+        let parsed = step::read(&document, GraphTarget::Anywhere, "/n", &mut report);
+        assert!(parsed.is_some(), "{}: {}", info.kind, report.problems);
     }
 }
 
@@ -228,8 +232,8 @@ fn failed_message_takes_error_branch() {
             &mut out,
             &mut counts,
         );
-        let annotations = out.by_sink.iter().map(|to| {
-            let message = to.first()?;
+        let annotations = out.by_sink.iter().map(|messages| {
+            let message = messages.first()?;
             assert_eq!(message.payload.bytes(), r#"{"id":"x"}"#);
             Some(format!(
                 "{} {}",
@@ -249,11 +253,14 @@ fn failed_message_takes_error_branch() {
         check(None, &with_error_edge),
         (vec![None, reason.clone()], 0, 1)
     );
-    let plain = [edge("in", "n"), edge("n", "a"), edge("n", "b")];
-    assert_eq!(check(None, &plain), (vec![None, None], 1, 1));
-    assert_eq!(check(Some("drop"), &plain), (vec![None, None], 0, 1));
+    let without_error_edge = [edge("in", "n"), edge("n", "a"), edge("n", "b")];
+    assert_eq!(check(None, &without_error_edge), (vec![None, None], 1, 1));
     assert_eq!(
-        check(Some("continue"), &plain),
+        check(Some("drop"), &without_error_edge),
+        (vec![None, None], 0, 1)
+    );
+    assert_eq!(
+        check(Some("continue"), &without_error_edge),
         (vec![reason.clone(), reason], 0, 1)
     );
 }

@@ -122,9 +122,12 @@ fn reports_each_graph_error_with_its_pointer() {
     }
     let handle = json!({"source_id": "in", "target_id": "o", "source_handle": "right-middle"});
     assert!(compile(&[source(), sink("o")], &[handle], &["o"]).is_ok());
-    let many: Vec<String> = (0..65).map(|index| format!("s{index}")).collect();
-    let many: Vec<&str> = many.iter().map(String::as_str).collect();
-    let problems = compile(&[source()], &[], &many).err().unwrap().to_string();
+    let sink_ids: Vec<String> = (0..65).map(|index| format!("s{index}")).collect();
+    let sink_ids: Vec<&str> = sink_ids.iter().map(String::as_str).collect();
+    let problems = compile(&[source()], &[], &sink_ids)
+        .err()
+        .unwrap()
+        .to_string();
     assert_eq!(
         problems,
         "/nodes: the workflow has 65 sinks, but the maximum is 64"

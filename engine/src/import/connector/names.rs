@@ -141,7 +141,7 @@ pub(super) const SINKS: &[ConnectorKeyMap] = &[
 pub(super) fn convert_table_settings(
     kind: &str,
     config: &mut Map<String, Value>,
-    at: &str,
+    pointer: &str,
     remarks: &mut ImportRemarks,
 ) {
     let settings = LegacyConfig(config);
@@ -150,7 +150,7 @@ pub(super) fn convert_table_settings(
         settings.flag("truncate_table"),
         settings.flag("use_existing_table"),
     );
-    let (deletes, operation) = (
+    let (delete_strategy, operation) = (
         settings.text("delete_strategy"),
         settings.text("operation_mode"),
     );
@@ -165,7 +165,7 @@ pub(super) fn convert_table_settings(
     }
     if truncates {
         remarks.left_out(
-            &format!("{at}/truncate_table"),
+            &format!("{pointer}/truncate_table"),
             "the table is not truncated when the workflow starts; Go Hermod truncates it on \
              every start, even after a crash",
         );
@@ -177,7 +177,7 @@ pub(super) fn convert_table_settings(
         config.shift_remove("operation_mode");
     }
     let has_fields = !mappings.is_empty();
-    let is_same = |mapping: &Value| mapping["source_field"] == mapping["target_column"];
+    let is_identity = |mapping: &Value| mapping["source_field"] == mapping["target_column"];
     if has_fields && kind == "postgres" {
         let columns = mappings.iter().map(|mapping| {
             let mut column =
@@ -194,18 +194,18 @@ pub(super) fn convert_table_settings(
         });
         config.insert("columns".to_owned(), columns.collect());
         config.shift_remove("column_mappings");
-    } else if has_fields && mappings.iter().all(is_same) {
+    } else if has_fields && mappings.iter().all(is_identity) {
         config.insert("mapping".to_owned(), "auto".into());
         config.shift_remove("column_mappings");
     } else if !has_fields {
         config.shift_remove("column_mappings");
     }
     let is_auto_mapped = config.get("mapping") == Some(&"auto".into());
-    if matches!(deletes.as_str(), "" | "hard" | "hard_delete") {
+    if matches!(delete_strategy.as_str(), "" | "hard" | "hard_delete") {
         for key in ["delete_strategy", "soft_delete_column", "soft_delete_value"] {
             config.shift_remove(key);
         }
-    } else if deletes == "ignore" && is_auto_mapped {
+    } else if delete_strategy == "ignore" && is_auto_mapped {
         config.shift_remove("delete_strategy");
         config.insert("on_delete".to_owned(), "ignore".into());
     }

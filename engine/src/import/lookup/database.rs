@@ -11,7 +11,7 @@ use crate::import::{
 /// Creates a `lookup` step and the database source that it queries.
 pub(in crate::import) fn database(
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     context: &mut ImportContext<'_>,
 ) -> Result<GraphFragment, String> {
     let (source_id, to) = (settings.text("sourceId"), settings.path("targetField"));
@@ -22,13 +22,13 @@ pub(in crate::import) fn database(
                 .to_owned(),
         );
     }
-    let mut config = base_config(settings, at, context);
+    let mut config = base_config(settings, pointer, context);
     configure_query(settings, &mut config)?;
     let columns = settings.texts("valueColumn");
     match columns.as_slice() {
         [] => {}
-        [one] if one == "*" => {}
-        [one] => config["value"] = one.as_str().into(),
+        [column] if column == "*" => {}
+        [column] => config["value"] = column.as_str().into(),
         many => config["take"] = many.into(),
     }
     let name = settings.text_or("table", "lookup");
@@ -40,7 +40,7 @@ pub(in crate::import) fn database(
             "the file does not contain lookup database `{source_id}`; add its address to `{id}` \
              under `sources`: `connection_string: \"${{env:NAME}}\"`"
         );
-        context.remarks.left_out(at, message);
+        context.remarks.left_out(pointer, message);
         json!({"table": name})
     };
     context
@@ -104,9 +104,9 @@ fn select(table: &str, condition: &str) -> Result<String, String> {
     };
     let lower = condition.to_ascii_lowercase();
     let (mut parts, mut start) = (Vec::new(), 0);
-    for (at, word) in lower.match_indices(" and ") {
-        parts.push(&condition[start..at]);
-        start = at + word.len();
+    for (offset, separator) in lower.match_indices(" and ") {
+        parts.push(&condition[start..offset]);
+        start = offset + separator.len();
     }
     parts.push(&condition[start..]);
     let parts = parts.into_iter().map(|part| {
@@ -130,19 +130,19 @@ fn select(table: &str, condition: &str) -> Result<String, String> {
 /// Formats a value as a SQL literal. Anything other than a number or SQL keyword is a string,
 /// whether or not it was quoted.
 fn sql_literal(value: &str) -> String {
-    let bare = ['\'', '"']
+    let unquoted = ['\'', '"']
         .iter()
         .find_map(|quote| value.strip_prefix(*quote)?.strip_suffix(*quote));
-    let is_word = |value: &str| {
+    let is_keyword = |value: &str| {
         ["null", "true", "false"]
             .iter()
             .any(|word| word.eq_ignore_ascii_case(value))
     };
-    match bare {
+    match unquoted {
         Some(placeholder) if placeholder.starts_with("{{") => placeholder.to_owned(),
-        None if value.starts_with("{{") || value.parse::<f64>().is_ok() || is_word(value) => {
+        None if value.starts_with("{{") || value.parse::<f64>().is_ok() || is_keyword(value) => {
             value.to_owned()
         }
-        _ => format!("'{}'", bare.unwrap_or(value).replace('\'', "''")),
+        _ => format!("'{}'", unquoted.unwrap_or(value).replace('\'', "''")),
     }
 }

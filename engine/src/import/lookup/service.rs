@@ -10,7 +10,7 @@ use crate::import::{
 /// Creates a `lookup` step and the HTTP source that it queries.
 pub(in crate::import) fn service(
     settings: LegacyConfig<'_>,
-    at: &str,
+    pointer: &str,
     context: &mut ImportContext<'_>,
 ) -> Result<GraphFragment, String> {
     let (url, to) = (settings.text("url"), settings.path("targetField"));
@@ -28,7 +28,7 @@ pub(in crate::import) fn service(
     if !is_get || !settings.text("body").is_empty() {
         return Err("a `lookup` step supports only GET requests without a body".to_owned());
     }
-    let mut config = base_config(settings, at, context);
+    let mut config = base_config(settings, pointer, context);
     let mut source = configure_request(settings, &url, &mut config)?;
     let headers = pairs(settings, "headers")?;
     if headers.iter().any(|(_, value)| value.contains("{{")) {
@@ -51,9 +51,9 @@ pub(in crate::import) fn service(
     if let Some(auth) = auth {
         source["auth"] = auth;
     }
-    let part = settings.text("responsePath");
-    if !matches!(part.as_str(), "" | ".") {
-        source["data_path"] = part.into();
+    let response_path = settings.text("responsePath");
+    if !matches!(response_path.as_str(), "" | ".") {
+        source["data_path"] = response_path.into();
         source["data_optional"] = true.into();
     }
     let id = connector::id(&format!("{}-service", context.node));
@@ -71,11 +71,11 @@ fn configure_request(
     url: &str,
     config: &mut Value,
 ) -> Result<Value, String> {
-    let host = url.find("://").map_or(0, |at| at + 3);
-    let end = url[host..]
+    let host_start = url.find("://").map_or(0, |offset| offset + 3);
+    let host_end = url[host_start..]
         .find(['/', '?'])
-        .map_or(url.len(), |at| host + at);
-    let (address, path) = url.split_at(end);
+        .map_or(url.len(), |offset| host_start + offset);
+    let (address, path) = url.split_at(host_end);
     if address.contains("{{") {
         return Err("the host cannot vary per message; use a fixed host in the URL".to_owned());
     }

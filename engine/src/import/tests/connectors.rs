@@ -89,16 +89,16 @@ fn sink_batch_and_retry_settings_move_out_of_config() {
             "table": "t", "host": "h", "create_table": false,
             "columns": [{"source_field": "a", "target_column": "b", "data_type": "text", "is_primary_key": true}]})
     );
-    let same = json!({"table": "t", "column_mappings": [{"source_field": "a", "target_column": "a"}], "delete_strategy": "ignore"});
+    let same_name = json!({"table": "t", "column_mappings": [{"source_field": "a", "target_column": "a"}], "delete_strategy": "ignore"});
     assert_eq!(
-        sink("mariadb", &same)["config"],
+        sink("mariadb", &same_name)["config"],
         json!({"table": "t", "mapping": "auto", "on_delete": "ignore"})
     );
     // Mapping a field to a differently named column has no equivalent, so the key is kept and
     // reported later.
-    let other =
+    let renamed =
         json!({"table": "t", "column_mappings": [{"source_field": "a", "target_column": "b"}]});
-    assert!(sink("mysql", &other)["config"]["column_mappings"].is_array());
+    assert!(sink("mysql", &renamed)["config"]["column_mappings"].is_array());
 }
 
 #[test]

@@ -109,14 +109,14 @@ fn reports_malformed_input_without_panicking() {
 #[test]
 fn workflow_settings_are_imported_or_reported() {
     let mut input = export(&[]);
-    let more = json!({
+    let settings = json!({
         "max_retries": 5, "retry_interval": "250ms", "dry_run": true, "dlq_threshold": 10, "cron": "* * * * *", "tags": ["a"], "vhost": "default",
         "status": "running", "owner_id": "w2", "total_processed": 5, "idle_timeout": "1h", "tier": "Cold", "worker_id": "g",
         "dead_letter_sink_id": "dlq", "prioritize_dlq": true, "schema": "", "schema_type": "json"});
     input["workflow"]
         .as_object_mut()
         .unwrap()
-        .extend(more.as_object().unwrap().clone());
+        .extend(settings.as_object().unwrap().clone());
     input["sinks"].as_array_mut().unwrap().push(json!({"id": "dlq", "type": "file", "config": {"path": "d", "batch_size": "7", "circuit_threshold": 5}}));
     let imported = run_import(&input);
     let document = &imported.documents[0];

@@ -107,7 +107,7 @@ fn imports_api_lookup_by_url_or_query_parameters() {
         source["config"],
         json!({"url": "https://api.example.com/users", "parameters": {"full": "1"}})
     );
-    let posted = json!({"url": "https://api.example.com", "targetField": "user", "method": "POST", "password": "hunter2"});
-    let remark = assert_unfinished(&step("api_lookup", &posted));
+    let post_request = json!({"url": "https://api.example.com", "targetField": "user", "method": "POST", "password": "hunter2"});
+    let remark = assert_unfinished(&step("api_lookup", &post_request));
     assert!(remark.contains("only GET requests"), "{remark}");
 }

@@ -175,11 +175,11 @@ fn counters_and_aggregates_accumulate() {
         &rows,
         &json!({"out": [rows[1]]}),
     );
-    let windows = assert_unfinished(&step(
+    let remark = assert_unfinished(&step(
         "aggregate",
         &json!({"type": "avg", "field": "n", "window": "1m", "windowType": "tumbling"}),
     ));
-    assert!(windows.contains(r#""size":"1m""#), "{windows}");
+    assert!(remark.contains(r#""size":"1m""#), "{remark}");
 }
 
 #[test]

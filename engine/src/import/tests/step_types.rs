@@ -63,7 +63,7 @@ fn switch_and_router_take_first_matching_branch() {
         &node("switch", &json!({"field": "country", "cases": cases})),
         &["home", "near", "default"],
     );
-    for (payload, to) in [
+    for (payload, branch) in [
         (json!({"country": "DE"}), "home"),
         (json!({"country": "AT"}), "near"),
         (json!({"country": "US", "vip": true}), "home"),
@@ -72,7 +72,7 @@ fn switch_and_router_take_first_matching_branch() {
         run(
             &switch,
             std::slice::from_ref(&payload),
-            &json!({to: [payload]}),
+            &json!({branch: [payload]}),
         );
     }
     let rules = json!([{"label": "big", "conditions": [{"field": "n", "operator": ">", "value": 5}]}, {"label": "never"}, {"label": "error", "field": "n", "operator": "=", "value": ""}]);
@@ -100,12 +100,12 @@ fn stateful_operators_keep_their_behavior() {
         &rows,
         &json!({"all": [rows[2], rows[3], rows[0]], "duplicate": [rows[1]]}),
     );
-    let count = export(&[node(
+    let running_sum = export(&[node(
         "stateful",
         &json!({"operation": "sum", "field": "n", "outputField": "so_far"}),
     )]);
     run(
-        &count,
+        &running_sum,
         &rows[..2],
         &json!({"out": [{"id": 1, "n": 2, "so_far": 2}, {"id": 1, "n": 3, "so_far": 5}]}),
     );
@@ -182,8 +182,11 @@ fn rate_limit_moves_to_downstream_sinks() {
     let config = json!({"transType": "rate_limit", "mps": "50"});
     let imported = assert_output(&node("transformation", &config), &json!({}), &json!({}));
     assert_eq!(imported.documents[0]["sinks"][0]["rate_limit"], 50);
-    let drops = json!({"transType": "rate_limit", "mps": "50", "strategy": "drop"});
-    assert!(assert_unfinished(&node("transformation", &drops)).contains("cannot drop messages"));
+    let dropping_config = json!({"transType": "rate_limit", "mps": "50", "strategy": "drop"});
+    assert!(
+        assert_unfinished(&node("transformation", &dropping_config))
+            .contains("cannot drop messages")
+    );
 }
 
 #[test]
@@ -213,8 +216,8 @@ fn collect_regroups_elements_and_passes_other_messages() {
         &[json!({"order": 7, "lines": [{"n": 1}, {"n": 2}]})],
         &json!({"out": [{"order": 7, "done": [{"n": 1}, {"n": 2}], "_count": 2}]}),
     );
-    let alone = node("collect", &json!({}));
-    assert_output(&alone, &json!({"a": 1}), &json!({"a": 1}));
+    let standalone = node("collect", &json!({}));
+    assert_output(&standalone, &json!({"a": 1}), &json!({"a": 1}));
 }
 
 #[test]
@@ -246,8 +249,8 @@ fn approval_continues_on_approved_branch() {
 
 #[test]
 fn reports_unknown_step_type() {
-    let remarks = assert_unfinished(&node("mesh", &json!({"key_path": "id"})));
-    assert!(remarks.contains("unknown step type"), "{remarks}");
+    let remark = assert_unfinished(&node("mesh", &json!({"key_path": "id"})));
+    assert!(remark.contains("unknown step type"), "{remark}");
 }
 
 #[test]

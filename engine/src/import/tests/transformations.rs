@@ -6,12 +6,12 @@ use super::{assert_drops, assert_output, assert_unfinished, step};
 
 #[test]
 fn set_writes_literals_copies_and_function_results() {
-    let plain = step(
+    let literals = step(
         "set",
         &json!({"column.size": "large", "column.city": "source.address.city", "column.code": "007", "column.$.ok": true, "column.none": "source.missing"}),
     );
     let imported = assert_output(
-        &plain,
+        &literals,
         &json!({"id": 1, "address": {"city": "Ulm"}}),
         &json!({"id": 1, "address": {"city": "Ulm"}, "size": "large", "city": "Ulm", "code": 7, "ok": true, "none": null}),
     );
@@ -135,14 +135,14 @@ fn filter_drops_and_validate_annotates() {
         &json!({"total": 99}),
         &json!({"total": 99, "is_valid": false}),
     );
-    let marked = json!({"field": "name", "operator": "!=", "value": "", "asField": true, "targetField": "has.name"});
+    let as_field = json!({"field": "name", "operator": "!=", "value": "", "asField": true, "targetField": "has.name"});
     assert_output(
-        &step("filter_data", &marked),
+        &step("filter_data", &as_field),
         &json!({"a": 1}),
         &json!({"a": 1, "has": {"name": false}}),
     );
     assert_output(
-        &step("filter_data", &marked),
+        &step("filter_data", &as_field),
         &json!({"name": "x"}),
         &json!({"name": "x", "has": {"name": true}}),
     );
@@ -238,14 +238,14 @@ fn data_conversion_changes_field_type() {
         &json!({"a": "5"}),
         &json!({"a": 5}),
     );
-    let other = json!({"field": "a", "targetType": "double", "targetField": "b"});
+    let to_other_field = json!({"field": "a", "targetType": "double", "targetField": "b"});
     assert_output(
-        &step("data_conversion", &other),
+        &step("data_conversion", &to_other_field),
         &json!({"a": "5.5"}),
         &json!({"a": "5.5", "b": 5.5}),
     );
     assert_output(
-        &step("data_conversion", &other),
+        &step("data_conversion", &to_other_field),
         &json!({"c": 1}),
         &json!({"c": 1}),
     );
@@ -255,9 +255,9 @@ fn data_conversion_changes_field_type() {
         &json!({"at": "05.01.2024"}),
         &json!({"at": "2024-01-05T00:00:00Z"}),
     );
-    let kept = json!({"field": "a", "targetType": "float", "errorBehavior": "keep"});
+    let keep_on_error = json!({"field": "a", "targetType": "float", "errorBehavior": "keep"});
     assert_output(
-        &step("data_conversion", &kept),
+        &step("data_conversion", &keep_on_error),
         &json!({"a": "x"}),
         &json!({"a": "x"}),
     );
@@ -317,18 +317,22 @@ fn on_error_setting_annotates_passes_or_drops() {
             .extend(overrides.as_object().unwrap().clone());
         step("data_conversion", &config)
     };
-    let bad = json!({"a": "x"});
-    assert_output(&failing_step(&json!({"onError": "continue"})), &bad, &bad);
-    assert_drops(&failing_step(&json!({"onError": "drop"})), &bad);
-    let marked = failing_step(&json!({"onError": "continue", "statusField": "s"}));
+    let invalid = json!({"a": "x"});
     assert_output(
-        &marked,
+        &failing_step(&json!({"onError": "continue"})),
+        &invalid,
+        &invalid,
+    );
+    assert_drops(&failing_step(&json!({"onError": "drop"})), &invalid);
+    let with_status_field = failing_step(&json!({"onError": "continue", "statusField": "s"}));
+    assert_output(
+        &with_status_field,
         &json!({"a": "5"}),
         &json!({"a": 5, "s": "success"}),
     );
     assert_output(
-        &marked,
-        &bad,
+        &with_status_field,
+        &invalid,
         &json!({"a": "x", "s": "error", "s_error": "`a` is a string that cannot be converted to integer"}),
     );
 }

@@ -68,13 +68,14 @@ impl SourceFactory for CounterFactory {
         _: SourceContext,
     ) -> MemberOpenFuture<'_, Box<dyn Source>> {
         Box::pin(async move {
-            let next =
-                position.map_or(Ok(0), |at| at.decode::<CounterPosition>().map(|at| at.0))?;
-            let open: Box<dyn Source> = Box::new(CounterSource {
+            let next = position.map_or(Ok(0), |stored| {
+                stored.decode::<CounterPosition>().map(|stored| stored.0)
+            })?;
+            let source: Box<dyn Source> = Box::new(CounterSource {
                 state: self.0.clone(),
                 next,
             });
-            Ok(open)
+            Ok(source)
         })
     }
 
@@ -98,7 +99,7 @@ fn counter(name: &'static str, count: u64) -> Arc<CounterState> {
 fn merged_source(counters: &[&Arc<CounterState>]) -> MergedSourceFactory {
     let members = counters.iter().map(|member| MergedSourceMember {
         id: member.name.into(),
-        node: format!("node-{}", member.name).into(),
+        source_step: format!("node-{}", member.name).into(),
         factory: Arc::new(CounterFactory(Arc::clone(member))),
     });
     MergedSourceFactory::new(members.collect(), Vec::new())
@@ -176,12 +177,12 @@ async fn unavailable_member_blocks_no_others_and_loses_nothing() {
     b.is_down.store(true, SeqCst);
     ids.extend(read(&mut *source, 2).await.0);
     assert!(ids.contains(&"a3".to_owned()), "{ids:?}");
-    let warned = source.report().warning.is_some();
+    let has_warning = source.report().warning.is_some();
     b.is_down.store(false, SeqCst);
     ids.extend(read(&mut *source, 100).await.0);
     ids.sort();
     assert_eq!(ids, ["a1", "a2", "a3", "b1", "b2", "b3"]);
-    assert!(warned);
+    assert!(has_warning);
 }
 
 #[tokio::test(start_paused = true)]

@@ -25,7 +25,7 @@ const CHUNK: usize = 256;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Backoff between probes of a sink whose retries were exhausted.
-const ASK: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const PROBE_INTERVAL_MAX: Duration = Duration::from_mins(1);
 
 /// Minimum interval before the end of an outage also replays dead letters that a sink rejected.
@@ -45,7 +45,7 @@ impl AutoReplayer {
         dead_letter_sink: Option<Arc<DeadLetterSinkSync>>,
     ) -> Option<Self> {
         let dead_letters = workflow.dead_letters()?;
-        workflow.recovery().is_enabled().then_some(Self {
+        workflow.replay_coordinator().is_enabled().then_some(Self {
             workflow,
             dead_letters,
             dead_letter_sink,
@@ -58,7 +58,7 @@ impl AutoReplayer {
 
     /// Runs until the future is dropped.
     pub(crate) async fn run(self) -> Result<(), StopReason> {
-        let recovery = self.workflow.recovery();
+        let coordinator = self.workflow.replay_coordinator();
         let sinks = self.plan().sinks.iter();
         let orders = sinks.map(|sink| (sink.id.clone(), sink.factory.terms().order));
         self.dead_letters
@@ -73,7 +73,7 @@ impl AutoReplayer {
             self.dead_letters.key_queues().load(&dead_letters);
             tokio::task::yield_now().await;
         }
-        recovery.mark_indexed();
+        coordinator.mark_indexed();
         // An outage may have ended while the workflow was not running.
         let count = self
             .replay_matching(end, |dead_letter| {
@@ -83,22 +83,22 @@ impl AutoReplayer {
         if is_prioritized || count > 0 {
             tracing::info!(workflow = %self.plan().id, count, "replayed dead letters ahead of new messages");
         }
-        recovery.mark_startup_replayed();
+        coordinator.mark_startup_replayed();
         let mut rejected_retried_at = Instant::now();
-        let mut backoff = Backoff::new(ASK, PROBE_INTERVAL_MAX);
+        let mut backoff = Backoff::new(PROBE_INTERVAL_MIN, PROBE_INTERVAL_MAX);
         let mut probe_at = Instant::now() + backoff.next_delay();
         loop {
             tokio::select! {
-                () = recovery.wait_for_recovery() => {
-                    let all = is_prioritized && rejected_retried_at.elapsed() >= REJECTED_RETRY_INTERVAL;
-                    if all {
+                () = coordinator.wait_for_recovery() => {
+                    let include_rejected = is_prioritized && rejected_retried_at.elapsed() >= REJECTED_RETRY_INTERVAL;
+                    if include_rejected {
                         rejected_retried_at = Instant::now();
                     }
-                    self.after_outages(all).await?;
+                    self.replay_after_outage(include_rejected).await?;
                 }
-                () = tokio::time::sleep(POLL_INTERVAL) => self.release().await?,
+                () = tokio::time::sleep(POLL_INTERVAL) => self.replay_unblocked().await?,
             }
-            if recovery.exhausted_sinks().is_empty() {
+            if coordinator.exhausted_sinks().is_empty() {
                 backoff.reset();
                 probe_at = Instant::now() + backoff.next_delay();
             } else if Instant::now() >= probe_at {
@@ -108,20 +108,20 @@ impl AutoReplayer {
         }
     }
 
-    /// Replays the dead letters of recovered sinks: those caused by the outage, or all of them if
-    /// `all` is set.
-    async fn after_outages(&self, all: bool) -> Result<(), StopReason> {
+    /// Replays the dead letters of recovered sinks: those caused by the outage and, if requested,
+    /// also those that the sink rejected.
+    async fn replay_after_outage(&self, include_rejected: bool) -> Result<(), StopReason> {
         let RecoveredSinks {
             sinks,
             has_dead_letters,
-        } = self.workflow.recovery().take_recovered();
-        if !all && !has_dead_letters {
+        } = self.workflow.replay_coordinator().take_recovered();
+        if !include_rejected && !has_dead_letters {
             return Ok(());
         }
         let (_, end) = self.dead_letters.bounds();
         let count = self.replay_matching(end, |dead_letter| {
             let has_recovered = dead_letter.sinks.iter().any(|sink| sinks.contains(sink));
-            has_recovered && (all || is_caused_by_outage(dead_letter))
+            has_recovered && (include_rejected || is_caused_by_outage(dead_letter))
         });
         let count = count.await?;
         if count > 0 {
@@ -133,8 +133,8 @@ impl AutoReplayer {
     /// Probes sinks whose retries were exhausted. If all new messages are blocked behind dead
     /// letters, no write would reveal that a sink has recovered.
     async fn probe_sinks(&self) {
-        let recovery = self.workflow.recovery();
-        let unreachable = recovery.exhausted_sinks();
+        let coordinator = self.workflow.replay_coordinator();
+        let unreachable = coordinator.exhausted_sinks();
         for sink in self
             .plan()
             .sinks
@@ -143,24 +143,24 @@ impl AutoReplayer {
         {
             let result = tokio::time::timeout(PROBE_INTERVAL_MAX, sink.factory.probe()).await;
             if matches!(result, Ok(Ok(()))) {
-                recovery.record_recovered(&sink.id);
+                coordinator.record_recovered(&sink.id);
             }
         }
     }
 
     /// Replays dead letters that were blocked behind others with the same key.
-    async fn release(&self) -> Result<(), StopReason> {
+    async fn replay_unblocked(&self) -> Result<(), StopReason> {
         if self.dead_letters.key_queues().is_idle() {
             return Ok(());
         }
         let status = self.workflow.status();
-        let passed = |id: &str| {
+        let cursor_of = |id: &str| {
             let mut sinks = status.sinks.iter();
             sinks
                 .find(|sink| *sink.id == *id)
                 .map_or(0, |sink| sink.next)
         };
-        let released = self.dead_letters.key_queues().release(passed);
+        let released = self.dead_letters.key_queues().release(cursor_of);
         for seqs in released.chunks(CHUNK) {
             self.replay(seqs.to_vec()).await?;
         }
@@ -216,9 +216,9 @@ impl AutoReplayer {
             dead_letters.retain(|dead_letter| {
                 let is_open = dead_letter.seq < end && dead_letter.state == DeadLetterState::Open;
                 // I13: a quarantined message would crash the process again.
-                let is_held =
+                let is_manual_only =
                     [APPROVAL, QUARANTINED, QUARANTINED_REPLAY].contains(&&*dead_letter.kind);
-                is_open && !is_held && !dead_letter.is_lost() && has_sink(dead_letter)
+                is_open && !is_manual_only && !dead_letter.is_lost() && has_sink(dead_letter)
             });
             if !dead_letters.is_empty() {
                 return Ok(Some(dead_letters));
@@ -229,17 +229,17 @@ impl AutoReplayer {
 
     /// Replays dead letters, splitting them if they do not fit into one write.
     async fn replay(&self, seqs: Vec<u64>) -> Result<u64, StopReason> {
-        let (mut count, mut parts) = (0, vec![seqs]);
-        while let Some(mut part) = parts.pop() {
-            match self.replay_batch(&mut part).await? {
+        let (mut count, mut batches) = (0, vec![seqs]);
+        while let Some(mut batch) = batches.pop() {
+            match self.replay_batch(&mut batch).await? {
                 Some(replayed) => count += replayed,
-                None if part.len() > 1 => {
-                    let second = part.split_off(part.len() / 2);
-                    parts.push(second);
-                    parts.push(part);
+                None if batch.len() > 1 => {
+                    let second_half = batch.split_off(batch.len() / 2);
+                    batches.push(second_half);
+                    batches.push(batch);
                 }
                 None => tracing::error!(
-                    workflow = %self.plan().id, letters = ?part,
+                    workflow = %self.plan().id, letters = ?batch,
                     "a dead letter is too large to replay; edit or discard it"
                 ),
             }
@@ -280,8 +280,8 @@ impl AutoReplayer {
 
 /// Returns whether a dead letter was caused only by an unreachable sink.
 fn is_caused_by_outage(dead_letter: &DeadLetter) -> bool {
-    let mut pauses = ErrorKind::ALL
+    let mut outage_kinds = ErrorKind::ALL
         .iter()
         .filter(|kind| kind.policy() == ErrorPolicy::Pause);
-    pauses.any(|kind| *dead_letter.kind == *kind.name())
+    outage_kinds.any(|kind| *dead_letter.kind == *kind.name())
 }

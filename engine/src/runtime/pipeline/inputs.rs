@@ -24,42 +24,45 @@ pub(super) fn open_inputs(
     plan: &WorkflowPlan,
     buffer: &WorkflowBuffer,
     progress: &Arc<DeliveryProgress>,
-    recovery: &Arc<ReplayCoordinator>,
+    replay_coordinator: &Arc<ReplayCoordinator>,
     status: &WorkflowStatusReporter,
     options: &EngineOptions,
-    ended: &CancellationToken,
+    stopped: &CancellationToken,
 ) -> Result<PipelineInputs, StartError> {
-    let ingresses = plan.push_inputs().into_iter().filter_map(|(node, opener)| {
-        let SourceOpener::Push { protocol, open, .. } = opener else {
-            return None;
-        };
-        let ingress = open()
-            .map_err(StartError::Source)
-            .map(|source: Arc<dyn PushSource>| {
-                Ingress::new(ingress::IngressShared {
-                    protocol,
-                    source,
-                    level: plan.acknowledge,
-                    buffer: buffer.clone(),
-                    progress: progress.clone(),
-                    stamp: IngestStamper::new(
-                        &plan.id,
-                        &options.metrics,
-                        options.idempotency_required,
-                    ),
-                    // At level `durable`, a message is safe in the log regardless of the sinks.
-                    gate: IngressGate::new(plan.acknowledge == AcknowledgmentLevel::Durable),
-                    recovery: recovery.clone(),
-                    backpressure: BackpressureReporter::new(
-                        status.clone(),
-                        node.clone().unwrap_or_default(),
-                    ),
-                    node,
-                    ended: ended.clone(),
-                })
-            });
-        Some(ingress)
-    });
+    let ingresses = plan
+        .push_inputs()
+        .into_iter()
+        .filter_map(|(source_step, opener)| {
+            let SourceOpener::Push { protocol, open, .. } = opener else {
+                return None;
+            };
+            let ingress = open()
+                .map_err(StartError::Source)
+                .map(|source: Arc<dyn PushSource>| {
+                    Ingress::new(ingress::IngressShared {
+                        protocol,
+                        source,
+                        level: plan.acknowledge,
+                        buffer: buffer.clone(),
+                        progress: progress.clone(),
+                        stamper: IngestStamper::new(
+                            &plan.id,
+                            &options.metrics,
+                            options.idempotency_required,
+                        ),
+                        // At level `durable`, a message is safe in the log regardless of the sinks.
+                        gate: IngressGate::new(plan.acknowledge == AcknowledgmentLevel::Durable),
+                        replay_coordinator: replay_coordinator.clone(),
+                        backpressure: BackpressureReporter::new(
+                            status.clone(),
+                            source_step.clone().unwrap_or_default(),
+                        ),
+                        source_step,
+                        stopped: stopped.clone(),
+                    })
+                });
+            Some(ingress)
+        });
     let ingresses = ingresses.collect::<Result<_, _>>()?;
     let pull_source = match &plan.source.opener {
         SourceOpener::Pull(factory) => Some(factory.clone()),

@@ -41,7 +41,7 @@ impl Pipeline {
     pub(super) fn start_source_reader(
         &self,
         tasks: &TaskGroup,
-        report: &mpsc::Sender<(&'static str, StopReason)>,
+        failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
         probes: StartupProbes,
         factory: Arc<dyn SourceFactory>,
     ) -> oneshot::Receiver<source_reader::SourceReaderOutcome> {
@@ -77,13 +77,13 @@ impl Pipeline {
             position_key: keys::position(&plan.id, &plan.source.id),
             position: self.position.clone(),
             checkpoint: self.checkpoint.clone(),
-            safe: self.checkpoint.safe.subscribe(),
-            commands: self.shared.source_control.take_receiver(),
-            control: self.shared.source_control.clone(),
+            safe_position: self.checkpoint.safe_position.subscribe(),
+            commands: self.shared.source_mailbox.take_receiver(),
+            mailbox: self.shared.source_mailbox.clone(),
             oversized: self.oversized(),
             status: status.clone(),
             metrics: self.options.metrics.clone(),
-            stamp: IngestStamper::new(
+            stamper: IngestStamper::new(
                 &plan.id,
                 &self.options.metrics,
                 self.options.idempotency_required,
@@ -98,22 +98,25 @@ impl Pipeline {
                 .iter()
                 .any(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional),
         };
-        let (done, ended) = oneshot::channel();
-        let (recovery, stop) = (self.shared.recovery.clone(), self.stop_reading.clone());
-        self.start(tasks, "source reader", report, async move {
+        let (outcome_tx, outcome_rx) = oneshot::channel();
+        let (replay_coordinator, stop) = (
+            self.shared.replay_coordinator.clone(),
+            self.stop_reading.clone(),
+        );
+        self.spawn_component(tasks, "source reader", failure_tx, async move {
             let is_ready = tokio::select! {
-                () = recovery.wait_for_startup_replay() => true,
+                () = replay_coordinator.wait_for_startup_replay() => true,
                 () = stop.cancelled() => false,
             };
-            let result = if is_ready && probes.source(&id, &*probe_target).await {
+            let outcome = if is_ready && probes.wait_for_source(&id, &*probe_target).await {
                 panics::supervise(&format!("source `{id}`"), reader.run()).await?
             } else {
                 source_reader::SourceReaderOutcome::default()
             };
             // The receiver is dropped only if the workflow has failed.
-            drop(done.send(result));
+            drop(outcome_tx.send(outcome));
             Ok(())
         });
-        ended
+        outcome_rx
     }
 }

@@ -34,20 +34,20 @@ impl Pipeline {
             return self.drain(components, None).await;
         }
         let drain = self.shared.drain.subscribe();
-        let ended = tokio::select! {
-            Some((component, stop)) = components.failures.recv() => return self.fail(components, component, stop).await,
+        let reader_outcome = tokio::select! {
+            Some((component, reason)) = components.failures.recv() => return self.fail(components, component, reason).await,
             () = self.shared.abort.cancelled() => return self.fail(components, "workflow", StopReason::Cancelled).await,
-            ended = source_reader_outcome(&mut components.source_reader) => Some(ended),
+            reader_outcome = source_reader_outcome(&mut components.source_reader) => Some(reader_outcome),
             () = drain_requested(drain) => None,
         };
-        self.drain(components, ended).await
+        self.drain(components, reader_outcome).await
     }
 
     /// Shuts down in order: stop ingest, drain, flush, checkpoint, acknowledge, close.
     async fn drain(
         &self,
         components: &mut PipelineComponents,
-        ended: Option<source_reader::SourceReaderOutcome>,
+        reader_outcome: Option<source_reader::SourceReaderOutcome>,
     ) -> Result<WorkflowRunState, StopReason> {
         let is_requested = self.shared.drain.borrow().is_some();
         if is_requested {
@@ -59,23 +59,25 @@ impl Pipeline {
         for ingress in &self.shared.ingresses {
             ingress.gate().close().await;
         }
-        let ended = match ended {
-            Some(ended) => Some(ended),
+        let reader_outcome = match reader_outcome {
+            Some(reader_outcome) => Some(reader_outcome),
             None if components.source_reader.is_some() => tokio::select! {
-                ended = source_reader_outcome(&mut components.source_reader) => Some(ended),
+                reader_outcome = source_reader_outcome(&mut components.source_reader) => Some(reader_outcome),
                 () = self.deadline() => None,
-                Some((component, stop)) = components.failures.recv() => return self.fail(components, component, stop).await,
+                Some((component, reason)) = components.failures.recv() => return self.fail(components, component, reason).await,
             },
             None => None,
         };
-        let complete =
-            self.is_draining_orphan() || ended.as_ref().is_some_and(|ended| ended.complete);
-        let complete = match self
-            .finish_stateful_steps(&mut components.failures, complete)
+        let is_complete = self.is_draining_orphan()
+            || reader_outcome
+                .as_ref()
+                .is_some_and(|reader_outcome| reader_outcome.complete);
+        let is_complete = match self
+            .finish_stateful_steps(&mut components.failures, is_complete)
             .await
         {
             Ok(finished) => finished,
-            Err((component, stop)) => return self.fail(components, component, stop).await,
+            Err((component, reason)) => return self.fail(components, component, reason).await,
         };
         // Ingest has stopped, so the end of the buffer is final. Each delivery flushes and closes
         // its sink once it gets there.
@@ -84,15 +86,15 @@ impl Pipeline {
         tokio::select! {
             () = components.delivery_tasks.ended() => {}
             () = self.deadline() => {}
-            Some((component, stop)) = components.failures.recv() => return self.fail(components, component, stop).await,
+            Some((component, reason)) = components.failures.recv() => return self.fail(components, component, reason).await,
             () = self.shared.abort.cancelled() => {}
         }
-        if let Ok((component, stop)) = components.failures.try_recv() {
-            return self.fail(components, component, stop).await;
+        if let Ok((component, reason)) = components.failures.try_recv() {
+            return self.fail(components, component, reason).await;
         }
-        if let Some(queue) = &self.dead_letter_sink {
+        if let Some(dead_letter_sink) = &self.dead_letter_sink {
             tokio::select! {
-                () = queue.finish() => {}
+                () = dead_letter_sink.finish() => {}
                 () = tokio::time::sleep(DEAD_LETTER_SYNC_TIMEOUT) => {}
                 () = self.deadline() => {}
             }
@@ -103,11 +105,11 @@ impl Pipeline {
         if let Some(savepoints) = self.savepoint_writer() {
             savepoints.finish().await;
         }
-        if let Some(ended) = ended {
-            self.finish_source(ended).await;
+        if let Some(reader_outcome) = reader_outcome {
+            self.finish_source(reader_outcome).await;
         }
-        let delivered = self.shared.progress.low().next >= end;
-        Ok(if complete && delivered {
+        let is_delivered = self.shared.progress.low().next >= end;
+        Ok(if is_complete && is_delivered {
             WorkflowRunState::Completed
         } else {
             WorkflowRunState::Stopped
@@ -115,17 +117,17 @@ impl Pipeline {
     }
 
     /// Acknowledges the last safe position to the source, and closes it.
-    async fn finish_source(&self, ended: source_reader::SourceReaderOutcome) {
+    async fn finish_source(&self, reader_outcome: source_reader::SourceReaderOutcome) {
         self.replicate_last().await;
         let acks_from_checkpoint = self.shared.plan.acknowledge == AcknowledgmentLevel::Delivered
             || self.checkpoint.is_replicated();
         let safe = self
             .checkpoint
-            .safe
+            .safe_position
             .borrow()
             .clone()
             .filter(|_| acks_from_checkpoint);
-        ended.finish(safe, &self.shared.plan.id).await;
+        reader_outcome.finish(safe, &self.shared.plan.id).await;
     }
 
     /// If the input is complete, makes stateful operators emit their pending state, and returns
@@ -134,12 +136,12 @@ impl Pipeline {
     async fn finish_stateful_steps(
         &self,
         failures: &mut mpsc::Receiver<(&'static str, StopReason)>,
-        complete: bool,
+        is_complete: bool,
     ) -> Result<bool, (&'static str, StopReason)> {
         let savepoints = self.savepoint_writer().filter(|_| !self.confirms_later());
         let finished = async {
             match savepoints {
-                _ if complete => self.flush_operators().await,
+                _ if is_complete => self.flush_operators().await,
                 Some(savepoints) => {
                     savepoints.wait_until_idle().await;
                     Ok(())
@@ -148,10 +150,10 @@ impl Pipeline {
             }
         };
         tokio::select! {
-            finished = finished => finished.map(|()| complete).map_err(|stop| ("node", stop)),
+            finished = finished => finished.map(|()| is_complete).map_err(|reason| ("node", reason)),
             // Whatever the operators still hold is emitted after the next start.
             () = self.deadline() => Ok(false),
-            Some(failed) = failures.recv() => Err(failed),
+            Some(failure) = failures.recv() => Err(failure),
             () = self.shared.abort.cancelled() => Ok(false),
         }
     }
@@ -210,7 +212,7 @@ impl Pipeline {
             let requested = *drain.borrow_and_update();
             let expired = async {
                 match requested {
-                    Some(until) => tokio::time::sleep_until(until).await,
+                    Some(deadline) => tokio::time::sleep_until(deadline).await,
                     None => std::future::pending().await,
                 }
             };
@@ -252,9 +254,9 @@ async fn source_reader_outcome(
 ) -> source_reader::SourceReaderOutcome {
     match reader {
         Some(receiver) => match receiver.await {
-            Ok(ended) => {
+            Ok(outcome) => {
                 *reader = None;
-                ended
+                outcome
             }
             // The reader failed, which is reported through the failure channel.
             Err(_) => std::future::pending().await,

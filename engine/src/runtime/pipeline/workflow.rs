@@ -38,8 +38,8 @@ impl Workflow {
         Self { shared }
     }
 
-    pub(crate) fn recovery(&self) -> &ReplayCoordinator {
-        &self.shared.recovery
+    pub(crate) fn replay_coordinator(&self) -> &ReplayCoordinator {
+        &self.shared.replay_coordinator
     }
 
     /// Returns the workflow's state.
@@ -84,7 +84,7 @@ impl Workflow {
             plan,
             buffer,
             progress,
-            status: board,
+            status: reporter,
             dead_letters,
             epoch,
             ingresses,
@@ -95,7 +95,7 @@ impl Workflow {
         }
         let (_, next) = buffer.bounds();
         let cursors = progress.cursors();
-        let sink = |(index, cursor): (usize, &u64)| {
+        let sink_status = |(index, cursor): (usize, &u64)| {
             let mut status = SinkStatus {
                 id: plan.sinks[index].id.clone(),
                 kind: plan.sinks[index].kind,
@@ -103,14 +103,14 @@ impl Workflow {
                 backlog: next.saturating_sub(*cursor),
                 ..SinkStatus::default()
             };
-            board.fill_sink_status(index, &mut status);
+            reporter.fill_sink_status(index, &mut status);
             status
         };
         WorkflowRunStatus {
             id: plan.id.clone(),
             name: plan.name.clone(),
-            state: board.state(),
-            reason: board.reason(),
+            state: reporter.state(),
+            reason: reporter.reason(),
             epoch: *epoch,
             buffered: next.saturating_sub(progress.low().next),
             next,
@@ -118,9 +118,9 @@ impl Workflow {
                 id: plan.source.id.clone(),
                 kind: plan.source.kind,
                 newest_ms: buffer.newest_ms(),
-                trouble: board.source_error(),
+                trouble: reporter.source_error(),
             },
-            sinks: cursors.iter().enumerate().map(sink).collect(),
+            sinks: cursors.iter().enumerate().map(sink_status).collect(),
             dead_letters: dead_letters.as_ref().map(DeadLetterQueue::count),
         }
     }
@@ -189,8 +189,8 @@ impl Workflow {
         let Some(current) = self.shared.versions.current() else {
             return counts;
         };
-        for (node, count) in current.graph.steps().iter().zip(&mut counts.nodes) {
-            if let Some(sink) = node.sink {
+        for (step, count) in current.graph.steps().iter().zip(&mut counts.nodes) {
+            if let Some(sink) = step.sink {
                 (count.errors, count.last_error) = self.shared.status.errors(sink);
             }
         }
@@ -209,10 +209,10 @@ impl Workflow {
         let PipelineShared {
             versions,
             taps,
-            ended,
+            stopped,
             ..
         } = &*self.shared;
-        if ended.is_cancelled() {
+        if stopped.is_cancelled() {
             return Err(TapError::Ended);
         }
         let current = versions.current();
@@ -226,7 +226,7 @@ impl Workflow {
 
     /// Returns the source's latest report.
     pub fn source_report(&self) -> SourceReport {
-        self.shared.source_control.report()
+        self.shared.source_mailbox.report()
     }
 
     /// Sends a command to the source and returns once the source has started on it.
@@ -234,7 +234,7 @@ impl Workflow {
     /// # Errors
     /// Fails if the source rejects the command or is not running.
     pub async fn command_source(&self, command: SourceCommand) -> Result<(), ConnectorError> {
-        self.shared.source_control.send_command(command).await
+        self.shared.source_mailbox.send_command(command).await
     }
 
     /// Returns the ingress of the first push source, if there is one.
@@ -249,7 +249,7 @@ impl Workflow {
 
     /// Waits until the workflow has ended.
     pub async fn ended(&self) -> WorkflowOutcome {
-        self.shared.ended.cancelled().await;
+        self.shared.stopped.cancelled().await;
         match self.shared.status.state() {
             WorkflowRunState::Completed => WorkflowOutcome::Completed,
             WorkflowRunState::Failed => WorkflowOutcome::Failed {
@@ -265,7 +265,7 @@ impl Workflow {
         self.shared
             .drain
             .send_replace(Some(Instant::now() + deadline));
-        self.shared.ended.cancelled().await;
+        self.shared.stopped.cancelled().await;
         let (_, end) = self.shared.buffer.bounds();
         DrainOutcome {
             undelivered: end.saturating_sub(self.shared.progress.low().next),
@@ -285,8 +285,9 @@ impl Workflow {
 
     /// Replays dead letters into the workflow as new messages and returns their count.
     ///
-    /// With a file buffer, the message and its mark are written atomically. With a ring, the mark
-    /// is written after the sinks have settled the message, so a crash in between replays it again.
+    /// With a file buffer, the message is appended and the dead letter is marked as replayed in one
+    /// atomic write. With a ring, it is marked only after the sinks have settled the message, so a
+    /// crash in between replays it again.
     ///
     /// # Errors
     /// Returns [`DeadLetterError`], in which case nothing is replayed.
@@ -323,20 +324,25 @@ impl Workflow {
             });
         };
         let _guard = dead_letters.lock_updates().await;
-        let letters = dead_letters.replayable_with_payloads(overrides)?;
-        ensure_sinks_exist(&letters, |id| plan.sinks.iter().any(|sink| *sink.id == *id))?;
+        let replayable = dead_letters.replayable_with_payloads(overrides)?;
+        ensure_sinks_exist(&replayable, |id| {
+            plan.sinks.iter().any(|sink| *sink.id == *id)
+        })?;
         match buffer {
             WorkflowBuffer::File(_) => {
                 let replay_buffer = dead_letters.active_buffer()?;
-                dead_letters.replay_into(&replay_buffer, &letters).await?;
+                dead_letters
+                    .replay_into(&replay_buffer, &replayable)
+                    .await?;
             }
             WorkflowBuffer::Ring(ring) => {
-                for letter in &letters {
-                    self.replay_through_ring(ring, dead_letters, letter).await?;
+                for dead_letter in &replayable {
+                    self.replay_through_ring(ring, dead_letters, dead_letter)
+                        .await?;
                 }
             }
         }
-        Ok(letters.len() as u64)
+        Ok(replayable.len() as u64)
     }
 
     /// Pushes a dead letter into a ring and marks it as replayed once every sink has settled it.
@@ -344,19 +350,21 @@ impl Workflow {
         &self,
         ring: &RingBuffer,
         dead_letters: &DeadLetterQueue,
-        letter: &DeadLetter,
+        dead_letter: &DeadLetter,
     ) -> Result<(), DeadLetterError> {
-        let (message, replay) = letter.to_replay();
+        let (message, replay) = dead_letter.to_replay();
         let next = ring.push(vec![message], Some(&replay)).await;
-        dead_letters.key_queues().on_replayed(letter, next - 1);
+        dead_letters.key_queues().on_replayed(dead_letter, next - 1);
         tokio::select! {
-            () = self.shared.progress.passed(next) => {}
-            () = self.shared.ended.cancelled() => {
+            () = self.shared.progress.wait_until_passed(next) => {}
+            () = self.shared.stopped.cancelled() => {
                 let workflow = self.shared.plan.id.to_string();
                 return Err(DeadLetterError::NeedsRunning { workflow });
             }
         }
-        let letter = std::slice::from_ref(letter);
-        Ok(dead_letters.mark(letter, DeadLetterState::Replayed).await?)
+        let dead_letter = std::slice::from_ref(dead_letter);
+        Ok(dead_letters
+            .mark(dead_letter, DeadLetterState::Replayed)
+            .await?)
     }
 }

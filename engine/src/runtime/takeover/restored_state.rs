@@ -26,7 +26,7 @@ impl RestoredOperatorState {
         log: &Log,
         plan: &WorkflowPlan,
         buffer: &Text,
-        next: u64,
+        next_seq: u64,
     ) -> Result<Self, StartError> {
         let unreadable = |reason: String| StartError::Corrupt {
             name: "savepoint".to_owned(),
@@ -34,12 +34,12 @@ impl RestoredOperatorState {
         };
         let mut records = Vec::new();
         let snapshots = compressed.map(|compressed| decode(&compressed)).transpose();
-        for (node, snapshot) in snapshots.map_err(unreadable)?.unwrap_or_default() {
-            if !plan.sinks.iter().any(|sink| sink.id == node) {
+        for (step_id, snapshot) in snapshots.map_err(unreadable)?.unwrap_or_default() {
+            if !plan.sinks.iter().any(|sink| sink.id == step_id) {
                 continue;
             }
-            let stream = log.stream(&format!("{}{node}", keys::operator_states(&plan.id)));
-            let record = state::rebase_snapshot(&snapshot, buffer, next);
+            let stream = log.stream(&format!("{}{step_id}", keys::operator_states(&plan.id)));
+            let record = state::rebase_snapshot(&snapshot, buffer, next_seq);
             let record = record.map_err(|error| unreadable(error.to_string()))?;
             records.push((stream.map_err(LogError::from)?, record));
         }

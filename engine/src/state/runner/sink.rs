@@ -34,16 +34,16 @@ impl SinkFactory for OperatorRunner {
             let store = store?;
             let next = read_progress(&store);
             tracing::debug!(
-                workflow = %self.0.setup.workflow, node = %self.0.setup.operator.node,
+                workflow = %self.0.setup.workflow, node = %self.0.setup.operator.step_id,
                 entries = store.len(), bytes = store.bytes(), "loaded operator state"
             );
             let now_ms = clock::now_ms();
             let state = Arc::new(Mutex::new(OperatorRuntimeState {
                 store,
-                out: Vec::new(),
+                output: Vec::new(),
                 dead_letters: Vec::new(),
                 pending_bytes: 0,
-                next: next.unwrap_or_default(),
+                progress: next.unwrap_or_default(),
                 pending_write: None,
                 is_in_doubt: false,
                 opened_ms: now_ms,

@@ -17,8 +17,8 @@ use hermod_sdk::{Message, MessageMetadata, Payload, RowMetadata, RowSchema, Tabl
 use crate::storage::wire::{WireError, WireFieldReader, put_bytes};
 
 const NO_PAYLOAD: u8 = 1;
-const SHAPE_ID: u8 = 2;
-const SHAPE: u8 = 4;
+const ROW_SCHEMA_ID: u8 = 2;
+const ROW_SCHEMA: u8 = 4;
 const UNCHANGED: u8 = 8;
 const JSON_NULLS: u8 = 16;
 const TABLE_EVENT: u8 = 32;
@@ -43,28 +43,34 @@ pub(crate) type RowSchemaResolver<'a> = &'a dyn Fn(u64) -> Option<Arc<CachedRowS
 /// A row schema, with prebuilt metadata that is shared by all messages that have no other row
 /// details.
 pub(crate) struct CachedRowSchema {
-    shape: Arc<RowSchema>,
+    row_schema: Arc<RowSchema>,
     shared_metadata: MessageMetadata,
 }
 
 impl CachedRowSchema {
-    pub(crate) fn new(shape: Arc<RowSchema>) -> Arc<Self> {
-        let message =
-            Message::new(Text::new(), Payload::absent()).with_row(RowMetadata::new(shape.clone()));
-        let plain = message.metadata;
+    pub(crate) fn new(row_schema: Arc<RowSchema>) -> Arc<Self> {
+        let message = Message::new(Text::new(), Payload::absent())
+            .with_row(RowMetadata::new(row_schema.clone()));
+        let shared_metadata = message.metadata;
         Arc::new(Self {
-            shape,
-            shared_metadata: plain,
+            row_schema,
+            shared_metadata,
         })
     }
 }
 
-pub(super) fn flags(message: &Message, form: RowSchemaEncoding) -> u8 {
+pub(super) fn flags(message: &Message, schema_encoding: RowSchemaEncoding) -> u8 {
     let flag = |present: bool, bit: u8| if present { bit } else { 0 };
     let row = message.row();
     flag(message.payload.is_absent(), NO_PAYLOAD)
-        | flag(row.is_some() && form == RowSchemaEncoding::ById, SHAPE_ID)
-        | flag(row.is_some() && form == RowSchemaEncoding::Inline, SHAPE)
+        | flag(
+            row.is_some() && schema_encoding == RowSchemaEncoding::ById,
+            ROW_SCHEMA_ID,
+        )
+        | flag(
+            row.is_some() && schema_encoding == RowSchemaEncoding::Inline,
+            ROW_SCHEMA,
+        )
         | flag(
             row.is_some_and(|row| !row.unchanged().is_empty()),
             UNCHANGED,
@@ -81,15 +87,15 @@ pub(super) fn flags(message: &Message, form: RowSchemaEncoding) -> u8 {
 pub(super) fn encode(message: &Message, flags: u8, out: &mut Vec<u8>) {
     out.push(flags);
     if flags & MORE_METADATA != 0 {
-        let more = message.metadata.iter().len() - METADATA_MAX;
-        out.extend_from_slice(&(more as u32).to_le_bytes());
+        let overflow = message.metadata.iter().len() - METADATA_MAX;
+        out.extend_from_slice(&(overflow as u32).to_le_bytes());
         for (name, value) in message.metadata.iter().skip(METADATA_MAX) {
             put_bytes(out, name.as_bytes());
             put_bytes(out, value.as_bytes());
         }
     }
     if let Some(row) = message.row() {
-        if flags & SHAPE_ID != 0 {
+        if flags & ROW_SCHEMA_ID != 0 {
             out.extend_from_slice(&row.shape().id().to_le_bytes());
         } else {
             put_json(row.shape(), out);
@@ -119,47 +125,47 @@ pub(super) fn encode(message: &Message, flags: u8, out: &mut Vec<u8>) {
 pub(super) fn decode(
     fields: &mut WireFieldReader<'_>,
     mut message: Message,
-    find: RowSchemaResolver<'_>,
+    resolve_schema: RowSchemaResolver<'_>,
 ) -> Result<Message, WireError> {
     let flags = fields.u8()?;
     if flags & MORE_METADATA != 0 {
         let pairs = fields.u32()?;
         let existing = std::mem::take(&mut message.metadata);
-        message.metadata = metadata(fields, pairs, existing)?;
+        message.metadata = read_metadata(fields, pairs, existing)?;
     }
     if flags & NO_PAYLOAD != 0 {
         message.payload = Payload::absent();
     }
-    let at = fields.offset();
-    let shape = if flags & SHAPE_ID != 0 {
+    let offset = fields.offset();
+    let row_schema = if flags & ROW_SCHEMA_ID != 0 {
         let id = fields.u64()?;
         let unknown = WireError::Unknown {
             what: "row schema",
             value: id,
-            at,
+            at: offset,
         };
-        let existing = find(id).ok_or(unknown)?;
+        let existing = resolve_schema(id).ok_or(unknown)?;
         if flags & (UNCHANGED | JSON_NULLS) == 0 && message.metadata.is_empty() {
             message.metadata = existing.shared_metadata.clone();
             None
         } else {
-            Some(existing.shape.clone())
+            Some(existing.row_schema.clone())
         }
-    } else if flags & SHAPE != 0 {
-        Some(json::<Arc<RowSchema>>(fields)?)
+    } else if flags & ROW_SCHEMA != 0 {
+        Some(read_json::<Arc<RowSchema>>(fields)?)
     } else {
         None
     };
-    if let Some(shape) = shape {
-        let unchanged = columns(fields, flags & UNCHANGED != 0)?;
-        let json_nulls = columns(fields, flags & JSON_NULLS != 0)?;
-        let row = RowMetadata::new(shape)
+    if let Some(row_schema) = row_schema {
+        let unchanged = read_columns(fields, flags & UNCHANGED != 0)?;
+        let json_nulls = read_columns(fields, flags & JSON_NULLS != 0)?;
+        let row = RowMetadata::new(row_schema)
             .with_unchanged(unchanged)
             .with_json_nulls(json_nulls);
         message.set_row(Some(row));
     }
     if flags & TABLE_EVENT != 0 {
-        message = message.with_table_event(json::<TableEvent>(fields)?);
+        message = message.with_table_event(read_json::<TableEvent>(fields)?);
     }
     if flags & HEADERS != 0 {
         for _ in 0..fields.u32()? {
@@ -171,7 +177,7 @@ pub(super) fn decode(
 }
 
 /// Reads `count` metadata pairs and appends them to the existing ones.
-pub(super) fn metadata(
+pub(super) fn read_metadata(
     fields: &mut WireFieldReader<'_>,
     count: u32,
     mut existing: MessageMetadata,
@@ -195,7 +201,7 @@ pub(super) fn metadata(
     Ok(pairs.into_iter().collect())
 }
 
-fn columns(fields: &mut WireFieldReader<'_>, present: bool) -> Result<Vec<u16>, WireError> {
+fn read_columns(fields: &mut WireFieldReader<'_>, present: bool) -> Result<Vec<u16>, WireError> {
     let count = if present { fields.u16()? } else { 0 };
     (0..count).map(|_| fields.u16()).collect()
 }
@@ -205,12 +211,14 @@ fn put_json(value: &impl serde::Serialize, out: &mut Vec<u8>) {
     put_bytes(out, &serde_json::to_vec(value).unwrap_or_default());
 }
 
-fn json<T: serde::de::DeserializeOwned>(fields: &mut WireFieldReader<'_>) -> Result<T, WireError> {
-    let at = fields.offset();
+fn read_json<T: serde::de::DeserializeOwned>(
+    fields: &mut WireFieldReader<'_>,
+) -> Result<T, WireError> {
+    let offset = fields.offset();
     let bytes = fields.bytes()?;
     serde_json::from_slice(&bytes).map_err(|_| WireError::Unknown {
         what: "JSON of a typed part",
         value: bytes.len() as u64,
-        at,
+        at: offset,
     })
 }

@@ -39,19 +39,19 @@ fn full_envelope() -> MessageEnvelope {
 
 fn replayed() -> MessageEnvelope {
     let mut envelope = full_envelope();
-    let of = ReplayOf {
+    let origin = ReplayOf {
         seq: 17,
         attempts: 8,
         first_ms: None,
     };
-    envelope.replay.as_mut().unwrap().origin = Some(of);
+    envelope.replay.as_mut().unwrap().origin = Some(origin);
     envelope
 }
 
 fn replayed_since(first_ms: i64) -> MessageEnvelope {
     let mut envelope = replayed();
-    let of = envelope.replay.as_mut().unwrap().origin.as_mut();
-    of.unwrap().first_ms = Some(first_ms);
+    let origin = envelope.replay.as_mut().unwrap().origin.as_mut();
+    origin.unwrap().first_ms = Some(first_ms);
     envelope
 }
 
@@ -133,12 +133,12 @@ fn buffered_row_references_its_schema_by_id() {
     encode(&envelope.message, None, RowSchemaEncoding::ById, &mut out);
     let bytes = Bytes::from(out);
     let schema = envelope.message.row().unwrap().shape().clone();
-    let read = decode(&bytes, &|id| {
+    let decoded = decode(&bytes, &|id| {
         (id == schema.id()).then(|| CachedRowSchema::new(schema.clone()))
     });
-    assert_eq!(read.unwrap().message, envelope.message);
-    let unknown = decode(&bytes, &|_| None).unwrap_err();
-    assert!(unknown.to_string().contains("row schema"), "{unknown}");
+    assert_eq!(decoded.unwrap().message, envelope.message);
+    let error = decode(&bytes, &|_| None).unwrap_err();
+    assert!(error.to_string().contains("row schema"), "{error}");
 }
 
 #[test]
@@ -150,13 +150,13 @@ fn preserves_any_number_of_metadata_entries() {
         message,
         replay: None,
     };
-    let read = decode(&encoded(&envelope), &|_| None).unwrap();
-    assert_eq!(read.message.metadata.iter().len(), 66_000);
+    let decoded = decode(&encoded(&envelope), &|_| None).unwrap();
+    assert_eq!(decoded.message.metadata.iter().len(), 66_000);
 }
 
 #[test]
 fn full_and_minimal_messages_round_trip() {
-    let bare = MessageEnvelope {
+    let minimal = MessageEnvelope {
         message: Message::new("", ""),
         replay: None,
     };
@@ -166,7 +166,7 @@ fn full_and_minimal_messages_round_trip() {
         replayed_since(-1),
         row(),
         truncate(),
-        bare,
+        minimal,
     ] {
         assert_eq!(decode(&encoded(&envelope), &|_| None).unwrap(), envelope);
     }

@@ -192,10 +192,13 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
         let (parent, key) = pointer.rsplit_once('/').unwrap();
         bundle.pointer_mut(parent).unwrap()[key] = value;
         let problems = problems(&bundle);
-        let found = problems
+        let is_reported = problems
             .iter()
-            .any(|one| one.pointer == error_pointer && one.message.contains(expected));
-        assert!(found, "{error_pointer}: {expected} is not in\n{problems}");
+            .any(|problem| problem.pointer == error_pointer && problem.message.contains(expected));
+        assert!(
+            is_reported,
+            "{error_pointer}: {expected} is not in\n{problems}"
+        );
     }
 }
 
@@ -248,17 +251,17 @@ fn i9_rejects_oversized_document() {
 }
 
 /// Collects the JSON pointer of every value in a document.
-fn collect_pointers(value: &Value, prefix: &str, found: &mut Vec<String>) {
-    found.push(prefix.to_owned());
+fn collect_pointers(value: &Value, prefix: &str, pointers: &mut Vec<String>) {
+    pointers.push(prefix.to_owned());
     match value {
         Value::Object(fields) => {
             for (key, value) in fields {
-                collect_pointers(value, &format!("{prefix}/{}", escape(key)), found);
+                collect_pointers(value, &format!("{prefix}/{}", escape(key)), pointers);
             }
         }
         Value::Array(items) => {
             for (index, value) in items.iter().enumerate() {
-                collect_pointers(value, &format!("{prefix}/{index}"), found);
+                collect_pointers(value, &format!("{prefix}/{index}"), pointers);
             }
         }
         _ => {}
@@ -293,16 +296,16 @@ fn any_corrupted_value_yields_plan_or_error() {
             "{}/testdata/bundles/{name}.json",
             env!("CARGO_MANIFEST_DIR")
         );
-        let whole: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+        let original: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
         let mut all_pointers = Vec::new();
-        collect_pointers(&whole, "", &mut all_pointers);
+        collect_pointers(&original, "", &mut all_pointers);
         for pointer in all_pointers {
             // Use one replacement per pointer. Trying all of them everywhere would take almost a
             // minute.
             for value in replacements.iter().cycle().skip(checked_count).take(1) {
-                let mut damaged = whole.clone();
-                *damaged.pointer_mut(&pointer).unwrap() = value.clone();
-                match check(&damaged, &CATALOG) {
+                let mut corrupted = original.clone();
+                *corrupted.pointer_mut(&pointer).unwrap() = value.clone();
+                match check(&corrupted, &CATALOG) {
                     Ok(checked) => assert!(!checked.plan.sinks.is_empty(), "{pointer} = {value}"),
                     Err(problems) => assert!(!problems.is_empty(), "{pointer} = {value}"),
                 }

@@ -54,8 +54,8 @@ fn assert_golden(name: &str) {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/bundles");
     let read = |name: String| fs::read_to_string(directory.join(&name)).unwrap_or_default();
     let bundle = serde_json::from_str(&read(format!("{name}.json"))).unwrap();
-    let (found, expected) = (render_check(&bundle), read(format!("{name}.txt")));
-    assert_eq!(found, expected, "{name}.txt; found:\n{found}");
+    let (actual, expected) = (render_check(&bundle), read(format!("{name}.txt")));
+    assert_eq!(actual, expected, "{name}.txt; actual:\n{actual}");
 }
 
 #[test]

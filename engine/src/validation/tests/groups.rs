@@ -83,12 +83,12 @@ fn members_must_exist_and_be_used_only_by_their_group() {
     nested["sinks"][2] = json!({"id": "b", "type": "pair", "config": {"sinks": ["a"]}});
     assert!(error_text(&nested).contains("sink `b` is itself a group"));
 
-    let mut both = group_bundle();
-    let nodes = both["workflow"]["nodes"].as_array_mut().unwrap();
+    let mut also_direct = group_bundle();
+    let nodes = also_direct["workflow"]["nodes"].as_array_mut().unwrap();
     nodes.push(json!({"id": "n3", "type": "sink", "ref_id": "b"}));
-    let edges = both["workflow"]["edges"].as_array_mut().unwrap();
+    let edges = also_direct["workflow"]["edges"].as_array_mut().unwrap();
     edges.push(json!({"id": "e2", "source_id": "n1", "target_id": "n3"}));
-    assert!(error_text(&both).contains("sink `b` already receives messages directly"));
+    assert!(error_text(&also_direct).contains("sink `b` already receives messages directly"));
 
     let mut encoded = group_bundle();
     encoded["sinks"][0]["encode"] = json!({"format": "json_lines"});

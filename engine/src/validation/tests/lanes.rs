@@ -36,9 +36,9 @@ fn shard_key_enables_lanes_and_each_sink_can_override_count() {
 fn rejects_lanes_that_would_break_guarantee() {
     let assert_rejected = |bundle: &Value, pointer: &str, message: &str| {
         let problems = problems(bundle);
-        let mut found = problems.iter();
+        let mut iter = problems.iter();
         assert!(
-            found.any(|one| one.pointer == pointer && one.message.contains(message)),
+            iter.any(|problem| problem.pointer == pointer && problem.message.contains(message)),
             "{problems}"
         );
     };

@@ -15,14 +15,14 @@ impl Lookup for UnreachableLookup {
 }
 
 fn lookup_bundle(config: &Value) -> Value {
-    let mut all =
+    let mut step_config =
         json!({"source": "customers", "keys": ["id"], "take": ["name"], "to": "customer"});
     for (key, value) in config.as_object().unwrap() {
-        all[key] = value.clone();
+        step_config[key] = value.clone();
     }
     let mut bundle = bundle("fake");
     let nodes = bundle["workflow"]["nodes"].as_array_mut().unwrap();
-    nodes.push(json!({"id": "who", "type": "lookup", "config": all}));
+    nodes.push(json!({"id": "who", "type": "lookup", "config": step_config}));
     bundle["workflow"]["edges"] = json!([
         {"source_id": "n1", "target_id": "who"},
         {"source_id": "who", "target_id": "n2"},
@@ -37,10 +37,14 @@ fn lookup_bundle(config: &Value) -> Value {
 fn lookup_source_is_in_plan_and_receives_no_messages() {
     let bundle = lookup_bundle(&json!({}));
     let checked = check(&bundle, &CATALOG).unwrap_or_else(|problems| panic!("{problems}"));
-    let warnings: Vec<_> = checked.warnings.iter().map(|one| &*one.message).collect();
+    let warnings: Vec<_> = checked
+        .warnings
+        .iter()
+        .map(|warning| &*warning.message)
+        .collect();
     let unused_warning = "source `pushed` is not used by any step";
     assert!(warnings.contains(&unused_warning), "{warnings:?}");
-    assert!(!warnings.iter().any(|one| one.contains("customers")));
+    assert!(!warnings.iter().any(|warning| warning.contains("customers")));
     let mut plan = checked.plan;
     assert_eq!(plan.written().count() + 1, plan.sinks.len());
     let lookup_sources = plan.take_lookup_sources();
@@ -73,13 +77,13 @@ fn rejects_invalid_lookup_with_pointer() {
 #[test]
 fn workflow_tests_use_stubbed_answers_instead_of_querying() {
     let mut bundle = lookup_bundle(&json!({}));
-    let found = json!({"who": [{"key": 7, "answer": {"name": "Ann", "vat": 1}}, {"key": 8}]});
+    let answers = json!({"who": [{"key": 7, "answer": {"name": "Ann", "vat": 1}}, {"key": 8}]});
     let message = |id: u32| json!({"payload": {"id": id}});
     let expect = |id: u32, customer: Value| json!({"out": [{"id": id, "customer": customer}]});
     bundle["workflow"]["tests"] = json!([
-        {"name": "found", "message": message(7), "answers": found, "expect": expect(7, json!({"name": "Ann"}))},
-        {"name": "nothing", "message": message(8), "answers": found, "expect": expect(8, json!(null))},
-        {"name": "unsaid", "message": message(9), "answers": found, "expect": expect(9, json!(null))},
+        {"name": "found", "message": message(7), "answers": answers, "expect": expect(7, json!({"name": "Ann"}))},
+        {"name": "nothing", "message": message(8), "answers": answers, "expect": expect(8, json!(null))},
+        {"name": "unsaid", "message": message(9), "answers": answers, "expect": expect(9, json!(null))},
     ]);
     let plan = check(&bundle, &CATALOG).unwrap_or_else(|problems| panic!("{problems}"));
     let workflow = bundle["workflow"].as_object().unwrap();
@@ -87,7 +91,7 @@ fn workflow_tests_use_stubbed_answers_instead_of_querying() {
     let failures: Vec<_> = tests
         .outcomes
         .iter()
-        .map(|one| one.failures.join("; "))
+        .map(|item| item.failures.join("; "))
         .collect();
     assert_eq!(failures[..2], ["", ""]);
     let reason = "no lookup result for `9`: sources are not queried here; provide the result under `answers` in the test";
@@ -104,7 +108,7 @@ fn workflow_tests_use_stubbed_answers_instead_of_querying() {
     ]);
     let workflow = bundle["workflow"].as_object().unwrap();
     let problems = run_tests(workflow, &plan.plan).err().unwrap();
-    let pointers: Vec<_> = problems.iter().map(|one| &*one.pointer).collect();
+    let pointers: Vec<_> = problems.iter().map(|item| &*item.pointer).collect();
     let expected_pointers = [
         "/workflow/tests/0/answers/n2",
         "/workflow/tests/1/answers/who/0",

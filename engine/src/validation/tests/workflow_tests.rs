@@ -20,7 +20,8 @@ fn outcomes(tests: &Value) -> Result<Vec<String>, String> {
     let tests = run_tests(bundle["workflow"].as_object().unwrap(), &plan);
     let tests = tests.map_err(|problems| problems.to_string())?;
     let outcomes = tests.outcomes.iter();
-    let summaries = outcomes.map(|one| format!("{}: {}", one.name, one.failures.join("; ")));
+    let summaries =
+        outcomes.map(|outcome| format!("{}: {}", outcome.name, outcome.failures.join("; ")));
     Ok(summaries.collect())
 }
 
@@ -28,29 +29,29 @@ fn outcomes(tests: &Value) -> Result<Vec<String>, String> {
 fn reports_differences_from_expected_output() {
     let message = json!({"payload": {"total": 1.5}, "time": "2026-12-21T00:00:00Z"});
     let doubled = json!({"at": "2026-12-21T00:00:00Z", "total": 3});
-    let found = outcomes(&json!([
+    let summaries = outcomes(&json!([
         {"name": "doubles", "message": message, "expect": {"out": [doubled]}},
         {"name": "wrong", "message": message, "expect": {"out": [{"total": 3}]}},
         {"name": "none", "message": message, "expect": {"out": []}},
         {"name": "fails", "message": {"payload": {"total": "x"}}, "dead_letter": "to_float"},
         {"name": "unseen", "message": {"payload": {"total": "x"}}, "expect": {"out": []}},
     ]));
-    let found = found.unwrap_or_else(|error| panic!("{error}"));
+    let summaries = summaries.unwrap_or_else(|error| panic!("{error}"));
     let actual = r#"`{"total":3.0,"at":"2026-12-21T00:00:00Z"}`"#;
-    assert_eq!(found[0], "doubles: ");
+    assert_eq!(summaries[0], "doubles: ");
     assert_eq!(
-        found[1],
+        summaries[1],
         format!("wrong: `out` received {actual} instead of `{{\"total\":3}}`")
     );
     assert_eq!(
-        found[2],
+        summaries[2],
         format!("none: `out` received 1 messages instead of 0, starting with {actual}")
     );
-    assert_eq!(found[3], "fails: ");
+    assert_eq!(summaries[3], "fails: ");
     assert!(
-        found[4].starts_with("unseen: unexpected dead letter: "),
+        summaries[4].starts_with("unseen: unexpected dead letter: "),
         "{}",
-        found[4]
+        summaries[4]
     );
 }
 

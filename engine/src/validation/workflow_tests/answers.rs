@@ -8,29 +8,29 @@ use crate::{
     plan::{ValidationReport, escape},
 };
 
-/// Validates a test's `responses`: an array of `{key, answer}` objects per step.
+/// Validates a test's `answers`: an array of `{key, answer}` objects per step.
 pub(super) fn check(
-    responses: &Map<String, Value>,
-    at: &str,
+    answers: &Map<String, Value>,
+    pointer: &str,
     graph: &CompiledGraph,
     report: &mut ValidationReport,
 ) {
-    for (id, entries) in responses {
-        let at = format!("{at}/{}", escape(id));
+    for (id, entries) in answers {
+        let pointer = format!("{pointer}/{}", escape(id));
         if lookup_step_index(graph, id).is_none() {
-            report.error(at, format!("there is no lookup step `{id}`"));
+            report.error(pointer, format!("there is no lookup step `{id}`"));
             continue;
         }
         let Some(entries) = entries.as_array() else {
             report.error(
-                at,
+                pointer,
                 "must be an array, for example `[{key: 42, answer: {…}}]`",
             );
             continue;
         };
         for (index, entry) in entries.iter().enumerate() {
             if entry.get("key").is_none() {
-                report.error(format!("{at}/{index}"), "`key` is missing");
+                report.error(format!("{pointer}/{index}"), "`key` is missing");
             }
         }
     }
@@ -38,13 +38,13 @@ pub(super) fn check(
 
 /// Returns the mocked lookup results. A key without an `answer` is a miss.
 pub(crate) fn lookup_results<'a>(
-    responses: impl IntoIterator<Item = &'a Map<String, Value>>,
+    answers: impl IntoIterator<Item = &'a Map<String, Value>>,
     graph: &CompiledGraph,
 ) -> LookupResults {
-    let mut facts = LookupResults::offline();
-    for (id, entries) in responses.into_iter().flatten() {
-        let Some((at, lookup)) =
-            lookup_step_index(graph, id).and_then(|at| Some((at, graph.lookup(at)?)))
+    let mut results = LookupResults::offline();
+    for (id, entries) in answers.into_iter().flatten() {
+        let Some((index, lookup)) =
+            lookup_step_index(graph, id).and_then(|index| Some((index, graph.lookup(index)?)))
         else {
             continue;
         };
@@ -54,17 +54,17 @@ pub(crate) fn lookup_results<'a>(
                 Some(value) => vec![value],
                 None => continue,
             };
-            let fact = match entry.get("answer") {
+            let result = match entry.get("answer") {
                 None | Some(Value::Null) => LookupResult::Nothing,
-                Some(found) => LookupResult::Found(found.clone()),
+                Some(answer) => LookupResult::Found(answer.clone()),
             };
-            facts.insert_stub(at, &key, lookup.project(fact));
+            results.insert_stub(index, &key, lookup.project(result));
         }
     }
-    facts
+    results
 }
 
 fn lookup_step_index(graph: &CompiledGraph, id: &str) -> Option<usize> {
-    let at = graph.steps().iter().position(|node| *node.id == *id)?;
-    graph.lookup(at).map(|_| at)
+    let index = graph.steps().iter().position(|step| *step.id == *id)?;
+    graph.lookup(index).map(|_| index)
 }

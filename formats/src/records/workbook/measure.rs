@@ -190,7 +190,7 @@ impl MemoryLimit {
         let strings = globals()
             .skip_while(|(kind, _)| *kind != SHARED_STRINGS)
             .enumerate();
-        let strings = strings.take_while(|(at, (kind, _))| *at == 0 || *kind == CONTINUE);
+        let strings = strings.take_while(|(index, (kind, _))| *index == 0 || *kind == CONTINUE);
         let strings = shared_string_lengths(strings.map(|(_, (_, data))| data));
         let mut memory = 0_u64;
         for (_, sheet) in globals().filter(|(kind, _)| *kind == SHEET) {
@@ -342,7 +342,7 @@ fn shared_string_lengths<'a>(mut records: impl Iterator<Item = &'a [u8]>) -> Vec
         .next()
         .and_then(|first| first.get(8..))
         .unwrap_or_default();
-    let next = || {
+    let next_length = || {
         while data.is_empty() {
             data = records.next()?;
         }
@@ -356,13 +356,13 @@ fn shared_string_lengths<'a>(mut records: impl Iterator<Item = &'a [u8]>) -> Vec
                 usize::from(take_u16(&mut data)?) + (usize::from(take_u16(&mut data)?) << 16);
         }
         // A string that continues in the next record repeats its character width flag there.
-        let (mut left, mut width) = (usize::from(characters), 1 + usize::from(flags & 1));
-        while left * width > data.len() {
-            left -= data.len() / width;
+        let (mut remaining, mut width) = (usize::from(characters), 1 + usize::from(flags & 1));
+        while remaining * width > data.len() {
+            remaining -= data.len() / width;
             data = records.next()?;
             width = 1 + usize::from(data.split_off_first()? & 1);
         }
-        data = &data[left * width..];
+        data = &data[remaining * width..];
         while trailer > data.len() {
             trailer -= data.len();
             data = records.next()?;
@@ -370,5 +370,5 @@ fn shared_string_lengths<'a>(mut records: impl Iterator<Item = &'a [u8]>) -> Vec
         data = &data[trailer..];
         Some(2 * u32::from(characters))
     };
-    std::iter::from_fn(next).collect()
+    std::iter::from_fn(next_length).collect()
 }

@@ -66,8 +66,8 @@ impl ControlListener {
     /// Serves requests until `stop` is cancelled.
     pub(crate) async fn run(self, handler: Arc<dyn ControlHandler>, stop: CancellationToken) {
         let mut requests = JoinSet::new();
-        let starting = handler.clone();
-        requests.spawn(async move { starting.apply_pending().await });
+        let startup_handler = handler.clone();
+        requests.spawn(async move { startup_handler.apply_pending().await });
         let permits = Arc::new(Semaphore::new(REQUESTS_MAX));
         loop {
             let permit = tokio::select! {

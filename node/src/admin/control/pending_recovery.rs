@@ -67,14 +67,14 @@ impl PendingRecovery {
     pub(crate) fn save(&self, directory: &Path, key: &StoreKey) -> io::Result<()> {
         // I10: encrypted and authenticated with the store key, so write access to this file does
         // not grant administrator access.
-        let sealed = key.encrypt(FILE, &serde_json::to_vec(self)?);
-        let sealed = sealed.map_err(io::Error::other)?;
+        let encrypted = key.encrypt(FILE, &serde_json::to_vec(self)?);
+        let encrypted = encrypted.map_err(io::Error::other)?;
         Self::remove(directory)?;
         let path = directory.join(FILE);
         let mut file = File::create_new(&path)?;
         // The service user must be able to read the file even if root wrote it.
         file.set_permissions(Permissions::from_mode(0o644))?;
-        file.write_all(sealed.as_bytes())?;
+        file.write_all(encrypted.as_bytes())?;
         file.sync_all()?;
         data_dir::sync_parent(&path)
     }
@@ -85,11 +85,11 @@ impl PendingRecovery {
 
     /// Reads the request; the error says why it must not be applied.
     pub(crate) fn load(directory: &Path, key: &StoreKey) -> Result<Self, String> {
-        let sealed = fs::read_to_string(directory.join(FILE));
-        let sealed = sealed.map_err(|error| format!("cannot read `{FILE}`: {error}"))?;
-        let plain = key.open(FILE, &sealed).ok();
-        let pending: Self = plain
-            .and_then(|plain| serde_json::from_slice(&plain).ok())
+        let encrypted = fs::read_to_string(directory.join(FILE));
+        let encrypted = encrypted.map_err(|error| format!("cannot read `{FILE}`: {error}"))?;
+        let plaintext = key.open(FILE, &encrypted).ok();
+        let pending: Self = plaintext
+            .and_then(|plaintext| serde_json::from_slice(&plaintext).ok())
             .ok_or_else(|| {
                 format!("`{FILE}` is corrupt or was not encrypted with the store key")
             })?;
@@ -109,7 +109,7 @@ impl PendingRecovery {
 
 fn now_ms() -> u64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    now.map_or(0, |passed| passed.as_millis() as u64)
+    now.map_or(0, |elapsed| elapsed.as_millis() as u64)
 }
 
 #[cfg(test)]

@@ -109,11 +109,11 @@ impl ControlResponse {
         match self {
             Self::Ok(value) => Ok(value),
             Self::Error { code, message } => {
-                let candidate = ErrorCode::ALL
+                let known_code = ErrorCode::ALL
                     .iter()
-                    .find(|candidate| candidate.text() == code);
+                    .find(|known_code| known_code.text() == code);
                 Err(CommandError::new(
-                    candidate.copied().unwrap_or(ErrorCode::Control),
+                    known_code.copied().unwrap_or(ErrorCode::Control),
                     message,
                 ))
             }

@@ -68,13 +68,13 @@ pub(super) fn keep_largest(groups: &mut Vec<ExtendedDeadLetterGroup>) -> bool {
 
 /// Converts the origin of a failure to its API representation.
 pub(super) fn api_origin(origin: &DeadLetterOrigin) -> DeadLetterOriginView {
-    let (at, id) = match origin {
+    let (kind, id) = match origin {
         DeadLetterOrigin::Sink(id) => ("sink", id),
         DeadLetterOrigin::Node(id) => ("node", id),
         DeadLetterOrigin::Log(location) => ("log", location),
     };
     DeadLetterOriginView {
-        at: at.to_owned(),
+        at: kind.to_owned(),
         id: id.to_string(),
     }
 }
@@ -84,17 +84,17 @@ pub(super) fn api_origin(origin: &DeadLetterOrigin) -> DeadLetterOriginView {
 pub(super) fn normalize_reason(reason: &str) -> String {
     let mut out = String::with_capacity(reason.len());
     let mut rest = reason;
-    while let Some(next) = rest.chars().next() {
+    while let Some(ch) = rest.chars().next() {
         let is_mid_word = out.chars().next_back().is_some_and(char::is_alphanumeric);
-        let length = match next {
-            '"' | '\'' if !is_mid_word => match rest[1..].find(next) {
+        let length = match ch {
+            '"' | '\'' if !is_mid_word => match rest[1..].find(ch) {
                 Some(end) => {
-                    out.extend([next, '…', next]);
+                    out.extend([ch, '…', ch]);
                     end + 2
                 }
-                None => copy_char(&mut out, next),
+                None => copy_char(&mut out, ch),
             },
-            _ if next.is_ascii_alphanumeric() => {
+            _ if ch.is_ascii_alphanumeric() => {
                 match if is_mid_word {
                     number_len(rest)
                 } else {
@@ -118,16 +118,16 @@ pub(super) fn normalize_reason(reason: &str) -> String {
                     }
                 }
             }
-            _ => copy_char(&mut out, next),
+            _ => copy_char(&mut out, ch),
         };
         rest = &rest[length..];
     }
     truncate_reason(out)
 }
 
-fn copy_char(out: &mut String, next: char) -> usize {
-    out.push(next);
-    next.len_utf8()
+fn copy_char(out: &mut String, ch: char) -> usize {
+    out.push(ch);
+    ch.len_utf8()
 }
 
 /// Returns the length of the leading number in `text`, including times, versions and IP addresses.
@@ -145,8 +145,8 @@ fn number_len(text: &str) -> usize {
 /// Returns the length of the leading number or random ID in `text`, which starts at a word
 /// boundary.
 fn number_or_id_len(text: &str) -> usize {
-    let is_part = |c: char| c.is_ascii_alphanumeric() || c == '-';
-    let end = text.find(|c| !is_part(c)).unwrap_or(text.len());
+    let is_id_char = |c: char| c.is_ascii_alphanumeric() || c == '-';
+    let end = text.find(|c| !is_id_char(c)).unwrap_or(text.len());
     let id = &text[..end];
     let is_random = id.len() >= 8
         && id.bytes().any(|byte| byte.is_ascii_digit())
@@ -160,9 +160,9 @@ fn truncate_reason(text: String) -> String {
     if text.chars().count() <= CHARS_MAX {
         return text;
     }
-    let mut short: String = text.chars().take(CHARS_MAX - 1).collect();
-    short.push('…');
-    short
+    let mut truncated: String = text.chars().take(CHARS_MAX - 1).collect();
+    truncated.push('…');
+    truncated
 }
 
 #[cfg(test)]

@@ -24,11 +24,11 @@ pub(crate) async fn handle_request(
     let (workflow, selection, action_kind) = match request {
         LocalDeadLetterRequest::Replay {
             workflow,
-            which: selection,
+            selection,
         } => (workflow, selection, DeadLetterChange::Replay),
         LocalDeadLetterRequest::Discard {
             workflow,
-            which: selection,
+            selection,
         } => (workflow, selection, DeadLetterChange::Discard),
         request => {
             prepare_request(store, audit_log, &request).await?;
@@ -62,7 +62,11 @@ async fn prepare_request(
         LocalDeadLetterRequest::DeadLetter { workflow, seq } => {
             let queue = store.queue(workflow);
             queue.map_or(Ok(()), |queue| {
-                queue.letters.get(*seq).map(drop).map_err(command_error)
+                queue
+                    .dead_letters
+                    .get(*seq)
+                    .map(drop)
+                    .map_err(command_error)
             })
         }
         LocalDeadLetterRequest::ReplayOne { workflow, seq, .. } => {
@@ -77,16 +81,16 @@ async fn prepare_request(
 }
 
 /// Returns the audit details: which dead letters are about to change, and how many.
-fn audit_details(selection: &DeadLetterSelection, letters: u64) -> Value {
+fn audit_details(selection: &DeadLetterSelection, count: u64) -> Value {
     match &selection.seqs {
-        Some(seqs) => json!({"seqs": format_ranges(seqs), "letters": letters}),
-        None => json!({"all": true, "letters": letters}),
+        Some(seqs) => json!({"seqs": format_ranges(seqs), "letters": count}),
+        None => json!({"all": true, "letters": count}),
     }
 }
 
 /// Formats sequence numbers in CLI syntax: `17 20-35`.
 fn format_ranges(seqs: &[u64]) -> String {
-    let runs = seqs.chunk_by(|one, next| one.checked_add(1) == Some(*next));
+    let runs = seqs.chunk_by(|previous, next| previous.checked_add(1) == Some(*next));
     let runs = runs.filter_map(|run| match run {
         [] => None,
         [only] => Some(only.to_string()),

@@ -39,7 +39,7 @@ pub(super) struct RangeCount {
 }
 
 impl RangeCount {
-    fn open(&self) -> u64 {
+    fn open_count(&self) -> u64 {
         self.groups.iter().map(|group| group.count).sum()
     }
 }
@@ -52,8 +52,8 @@ type CountsByWorkflow = HashMap<String, BTreeMap<u64, Arc<RangeCount>>>;
 pub(super) struct CauseCountCache(Arc<Mutex<CountsByWorkflow>>);
 
 /// Returns the ranges that hold retained dead letters, in order.
-pub(super) fn ranges(letters: &DeadLetterQueue) -> impl Iterator<Item = Range<u64>> + use<> {
-    let (first, next) = letters.bounds();
+pub(super) fn ranges(dead_letters: &DeadLetterQueue) -> impl Iterator<Item = Range<u64>> + use<> {
+    let (first, next) = dead_letters.bounds();
     (first / RANGE_LEN..next.div_ceil(RANGE_LEN))
         .map(move |number| first.max(number * RANGE_LEN)..next.min((number + 1) * RANGE_LEN))
 }
@@ -64,23 +64,23 @@ impl CauseCountCache {
     pub(super) fn causes(
         &self,
         workflow: &str,
-        letters: &DeadLetterQueue,
+        dead_letters: &DeadLetterQueue,
         deadline: Instant,
     ) -> Result<NodeCauseGroups, PlatformError> {
-        let mut all = GroupsByCause::default();
+        let mut by_cause = GroupsByCause::default();
         let mut complete = true;
-        for range in ranges(letters) {
-            let count = self.count(workflow, letters, range, deadline)?;
+        for range in ranges(dead_letters) {
+            let count = self.count(workflow, dead_letters, range, deadline)?;
             complete &= count.complete;
             for group in &count.groups {
-                complete &= all.add(group.clone());
+                complete &= by_cause.add(group.clone());
             }
         }
-        let mut groups = all.0.into_values().collect();
+        let mut groups = by_cause.0.into_values().collect();
         complete &= keep_largest(&mut groups);
         Ok(NodeCauseGroups {
             groups,
-            total: letters.count(),
+            total: dead_letters.count(),
             complete,
         })
     }
@@ -89,39 +89,39 @@ impl CauseCountCache {
     pub(super) fn count(
         &self,
         workflow: &str,
-        letters: &DeadLetterQueue,
+        dead_letters: &DeadLetterQueue,
         range: Range<u64>,
         deadline: Instant,
     ) -> Result<Arc<RangeCount>, PlatformError> {
         let end = range.end;
-        let open = letters.count_between(range.start, end);
+        let open = dead_letters.count_between(range.start, end);
         if open == 0 {
             return Ok(Arc::new(RangeCount {
                 complete: true,
                 ..RangeCount::default()
             }));
         }
-        let last = letters.list_failures(end - 1, 1).unwrap_or_default();
-        let last_ms = last.first().map(|letter| letter.time_ms);
+        let last = dead_letters.list_failures(end - 1, 1).unwrap_or_default();
+        let last_ms = last.first().map(|dead_letter| dead_letter.time_ms);
         let cached = self
             .lock()
             .get(workflow)
-            .and_then(|all| all.get(&end).cloned());
+            .and_then(|cache| cache.get(&end).cloned());
         // Dead letters are never reopened, so an equal count means an equal set.
         if let Some(cached) =
-            cached.filter(|cached| (cached.open(), cached.last_ms) == (open, last_ms))
+            cached.filter(|cached| (cached.open_count(), cached.last_ms) == (open, last_ms))
         {
             return Ok(cached);
         }
         let count = Arc::new(RangeCount {
             last_ms,
-            ..count_range(letters, range, deadline)?
+            ..count_range(dead_letters, range, deadline)?
         });
         let is_full = end.is_multiple_of(RANGE_LEN);
         if is_full && count.complete && count.groups.len() <= CACHED_CAUSES_MAX {
-            let first = letters.bounds().0;
-            let mut all = self.lock();
-            let workflow_counts = all.entry(workflow.to_owned()).or_default();
+            let first = dead_letters.bounds().0;
+            let mut cache = self.lock();
+            let workflow_counts = cache.entry(workflow.to_owned()).or_default();
             workflow_counts.retain(|end, _| *end > first);
             workflow_counts.insert(end, count.clone());
         }
@@ -139,56 +139,60 @@ impl CauseCountCache {
 }
 
 fn count_range(
-    letters: &DeadLetterQueue,
+    dead_letters: &DeadLetterQueue,
     range: Range<u64>,
     deadline: Instant,
 ) -> Result<RangeCount, PlatformError> {
-    let mut scanner = DeadLetterScanner::range(letters, range.start, range.end).without_messages();
-    let mut all = GroupsByCause::default();
+    let mut scanner =
+        DeadLetterScanner::range(dead_letters, range.start, range.end).without_messages();
+    let mut by_cause = GroupsByCause::default();
     let mut complete = true;
     loop {
         if Instant::now() > deadline {
             complete = false;
             break;
         }
-        let mut found = scanner.read(CHUNK)?;
-        if found.is_empty() {
+        let mut chunk = scanner.read(CHUNK)?;
+        if chunk.is_empty() {
             break;
         }
-        found.retain(|letter| letter.state == DeadLetterState::Open);
-        for run in found.chunk_by(have_same_cause) {
-            complete &= build_group(run).is_none_or(|group| all.add(group));
+        chunk.retain(|dead_letter| dead_letter.state == DeadLetterState::Open);
+        for run in chunk.chunk_by(have_same_cause) {
+            complete &= build_group(run).is_none_or(|group| by_cause.add(group));
         }
     }
     Ok(RangeCount {
-        groups: all.0.into_values().collect(),
+        groups: by_cause.0.into_values().collect(),
         complete: complete && scanner.damaged.is_empty(),
         last_ms: None,
     })
 }
 
-fn have_same_cause(one: &DeadLetter, other: &DeadLetter) -> bool {
-    (&one.origin, &one.kind, &one.sinks) == (&other.origin, &other.kind, &other.sinks)
-        && (one.reason == other.reason
-            || normalize_reason(&one.reason) == normalize_reason(&other.reason))
+fn have_same_cause(a: &DeadLetter, b: &DeadLetter) -> bool {
+    (&a.origin, &a.kind, &a.sinks) == (&b.origin, &b.kind, &b.sinks)
+        && (a.reason == b.reason || normalize_reason(&a.reason) == normalize_reason(&b.reason))
 }
 
 /// Builds a group from dead letters that share a cause and the same sinks.
-fn build_group(letters: &[DeadLetter]) -> Option<ExtendedDeadLetterGroup> {
+fn build_group(dead_letters: &[DeadLetter]) -> Option<ExtendedDeadLetterGroup> {
     let unsigned = |ms: i64| u64::try_from(ms).unwrap_or(0);
-    let latest = letters.iter().max_by_key(|letter| letter.time_ms)?;
+    let latest = dead_letters
+        .iter()
+        .max_by_key(|dead_letter| dead_letter.time_ms)?;
     let mut group = ExtendedDeadLetterGroup::from(platform::DeadLetterGroup {
         origin: api_origin(&latest.origin),
         kind: latest.kind.to_string(),
         reason: normalize_reason(&latest.reason),
         example: latest.reason.clone(),
         sinks: latest.sinks.iter().map(ToString::to_string).collect(),
-        count: letters.len() as u64,
-        first_ms: unsigned(letters.iter().map(DeadLetter::first_ms).min()?),
+        count: dead_letters.len() as u64,
+        first_ms: unsigned(dead_letters.iter().map(DeadLetter::first_ms).min()?),
         last_ms: unsigned(latest.time_ms),
         ..platform::DeadLetterGroup::default()
     });
-    let replayed = letters.iter().filter(|letter| letter.replay_of.is_some());
+    let replayed = dead_letters
+        .iter()
+        .filter(|dead_letter| dead_letter.replay_of.is_some());
     group.more.again = replayed.count() as u64;
     Some(group)
 }
@@ -207,7 +211,7 @@ impl GroupsByCause {
             group.reason.clone(),
         );
         match self.0.entry(key) {
-            Entry::Occupied(cached) => merge_group(cached.into_mut(), group),
+            Entry::Occupied(existing) => merge_group(existing.into_mut(), group),
             Entry::Vacant(entry) if has_capacity => {
                 entry.insert(group);
             }

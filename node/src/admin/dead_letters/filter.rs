@@ -60,20 +60,20 @@ impl<'a> DeadLetterFilter<'a> {
                 .is_none_or(|reason| group.reason == *reason)
     }
 
-    pub(super) fn matches(&self, letter: &DeadLetter) -> bool {
-        let is_from = |id: &str| match &letter.origin {
+    pub(super) fn matches(&self, dead_letter: &DeadLetter) -> bool {
+        let is_from = |id: &str| match &dead_letter.origin {
             DeadLetterOrigin::Sink(origin)
             | DeadLetterOrigin::Node(origin)
             | DeadLetterOrigin::Log(origin) => **origin == *id,
         };
         self.sink
-            .is_none_or(|sink| letter.sinks.iter().any(|one| **one == *sink))
-            && self.kind.is_none_or(|kind| *letter.kind == *kind)
-            && self.message.is_none_or(|id| *letter.message.id == *id)
+            .is_none_or(|sink| dead_letter.sinks.iter().any(|name| **name == *sink))
+            && self.kind.is_none_or(|kind| *dead_letter.kind == *kind)
+            && self.message.is_none_or(|id| *dead_letter.message.id == *id)
             && self.origin.is_none_or(is_from)
             && self
                 .reason
                 .as_ref()
-                .is_none_or(|reason| normalize_reason(&letter.reason) == *reason)
+                .is_none_or(|reason| normalize_reason(&dead_letter.reason) == *reason)
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn local_groups(
     if workflow.is_none() {
         store.count_cache.retain(&workflows);
     }
-    let mut all = NodeCauseGroups {
+    let mut merged = NodeCauseGroups {
         complete: true,
         ..NodeCauseGroups::default()
     };
@@ -34,18 +34,20 @@ pub(super) fn local_groups(
         let Some(queue) = store.queue(&workflow) else {
             continue;
         };
-        let found = store
+        let causes = store
             .count_cache
-            .causes(&workflow, &queue.letters, deadline)?;
-        all.total += found.total;
-        all.complete &= found.complete;
-        all.groups.extend(found.groups.into_iter().map(|mut group| {
-            group.workflow.clone_from(&workflow);
-            group
-        }));
+            .causes(&workflow, &queue.dead_letters, deadline)?;
+        merged.total += causes.total;
+        merged.complete &= causes.complete;
+        merged
+            .groups
+            .extend(causes.groups.into_iter().map(|mut group| {
+                group.workflow.clone_from(&workflow);
+                group
+            }));
     }
-    all.complete &= keep_largest(&mut all.groups);
-    Ok(all)
+    merged.complete &= keep_largest(&mut merged.groups);
+    Ok(merged)
 }
 
 /// Merges the groups reported by the nodes.
@@ -53,14 +55,14 @@ pub(crate) fn merge_node_groups(
     parts: impl IntoIterator<Item = NodeCauseGroups>,
     nodes: Vec<NodeResponseStatus>,
 ) -> ExtendedDeadLetterGroups {
-    let mut all = ExtendedDeadLetterGroups {
+    let mut merged = ExtendedDeadLetterGroups {
         nodes,
         complete: true,
         ..ExtendedDeadLetterGroups::default()
     };
     for part in parts {
-        all.total += part.total;
-        all.complete &= part.complete;
+        merged.total += part.total;
+        merged.complete &= part.complete;
         for group in part.groups {
             let is_same = |existing: &&mut ExtendedDeadLetterGroup| {
                 (
@@ -70,14 +72,14 @@ pub(crate) fn merge_node_groups(
                     &existing.reason,
                 ) == (&group.workflow, &group.origin, &group.kind, &group.reason)
             };
-            match all.groups.iter_mut().find(is_same) {
+            match merged.groups.iter_mut().find(is_same) {
                 Some(existing) => merge_group(existing, group),
-                None => all.groups.push(group),
+                None => merged.groups.push(group),
             }
         }
     }
-    all.complete &= keep_largest(&mut all.groups);
-    all
+    merged.complete &= keep_largest(&mut merged.groups);
+    merged
 }
 
 #[cfg(test)]
@@ -116,12 +118,12 @@ mod tests {
             ),
             part(vec![test_group("late", "b", 2, 20)], false),
         ];
-        let all = merge_node_groups(parts, Vec::new());
-        assert_eq!((all.total, all.complete), (9, false));
-        let late = &all.groups[0];
+        let merged = merge_node_groups(parts, Vec::new());
+        assert_eq!((merged.total, merged.complete), (9, false));
+        let late = &merged.groups[0];
         assert_eq!((late.count, late.first_ms, late.last_ms), (5, 10, 20));
         assert_eq!(late.sinks, ["a", "b"]);
         assert_eq!(late.example, "late at 20");
-        assert_eq!(all.groups[1].reason, "torn");
+        assert_eq!(merged.groups[1].reason, "torn");
     }
 }

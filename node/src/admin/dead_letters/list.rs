@@ -29,20 +29,27 @@ pub(super) fn list(
     contains: Option<&str>,
 ) -> Result<NodeDeadLetterPage, PlatformError> {
     let mut page = NodeDeadLetterPage::default();
-    let Some(WorkflowDeadLetters { id, letters, .. }) = queue else {
+    let Some(WorkflowDeadLetters {
+        id, dead_letters, ..
+    }) = queue
+    else {
         return Ok(page);
     };
     let filter = DeadLetterFilter::from_query(query);
     let is_by_cause = filter.is_by_cause() && !query.closed && contains.is_none();
     let is_unfiltered = is_by_cause && filter.matches_all();
-    for range in ranges(&letters) {
+    for range in ranges(&dead_letters) {
         let is_outside_page = range.end <= query.from || page.data.len() >= query.limit;
         if is_unfiltered && is_outside_page {
             continue;
         }
         if is_by_cause && !is_unfiltered {
-            let count =
-                count_cache.count(&id, &letters, range.clone(), Instant::now() + SCAN_TIMEOUT)?;
+            let count = count_cache.count(
+                &id,
+                &dead_letters,
+                range.clone(),
+                Instant::now() + SCAN_TIMEOUT,
+            )?;
             let matching = count
                 .groups
                 .iter()
@@ -54,27 +61,27 @@ pub(super) fn list(
             }
         }
         let from = range.start.max(if is_unfiltered { query.from } else { 0 });
-        let mut scanner = DeadLetterScanner::range(&letters, from, range.end);
+        let mut scanner = DeadLetterScanner::range(&dead_letters, from, range.end);
         while !is_unfiltered || page.data.len() < query.limit {
-            let found = scanner.read(CHUNK)?;
-            if found.is_empty() {
+            let chunk = scanner.read(CHUNK)?;
+            if chunk.is_empty() {
                 break;
             }
-            let selected = found
+            let selected = chunk
                 .iter()
-                .filter(|letter| query.closed || letter.state == DeadLetterState::Open)
-                .filter(|letter| filter.matches(letter))
-                .filter(|letter| contains.is_none_or(|text| letter.contains(text)));
-            for letter in selected {
+                .filter(|dead_letter| query.closed || dead_letter.state == DeadLetterState::Open)
+                .filter(|dead_letter| filter.matches(dead_letter))
+                .filter(|dead_letter| contains.is_none_or(|text| dead_letter.contains(text)));
+            for dead_letter in selected {
                 page.total += 1;
-                if letter.seq >= query.from && page.data.len() < query.limit {
-                    page.data.push(to_api(node, letter, false));
+                if dead_letter.seq >= query.from && page.data.len() < query.limit {
+                    page.data.push(to_api(node, dead_letter, false));
                 }
             }
         }
         page.damaged.extend(scanner.damaged);
     }
-    page.open = letters.count();
+    page.open = dead_letters.count();
     if is_unfiltered {
         page.total = page.open;
     }
@@ -87,21 +94,21 @@ pub(super) fn show(
     node: &str,
     seq: u64,
 ) -> Result<Option<ExtendedDeadLetter>, PlatformError> {
-    let Some(WorkflowDeadLetters { letters, .. }) = queue else {
+    let Some(WorkflowDeadLetters { dead_letters, .. }) = queue else {
         return Ok(None);
     };
-    match letters.get(seq) {
-        Ok(letter) => Ok(Some(to_api(node, &letter, true))),
+    match dead_letters.get(seq) {
+        Ok(dead_letter) => Ok(Some(to_api(node, &dead_letter, true))),
         Err(DeadLetterError::Missing { .. }) => Ok(None),
         Err(error) => Err(api_error(&error)),
     }
 }
 
 /// Returns the payload preview shown in lists, with credentials masked.
-fn payload_preview(letter: &hermod_engine::DeadLetter) -> EncodedPayload {
+fn payload_preview(dead_letter: &hermod_engine::DeadLetter) -> EncodedPayload {
     const BYTES: usize = 300;
     let view = MessageView::of(&MessagePreview::of(
-        &letter.message,
+        &dead_letter.message,
         MessagePreview::BYTES_MAX,
     ))
     .masked();
@@ -115,30 +122,30 @@ fn payload_preview(letter: &hermod_engine::DeadLetter) -> EncodedPayload {
 
 fn to_api(
     node: &str,
-    letter: &hermod_engine::DeadLetter,
+    dead_letter: &hermod_engine::DeadLetter,
     with_message: bool,
 ) -> ExtendedDeadLetter {
     let message = with_message.then(|| {
-        let body = OutputFormat::Json.body(&letter.message);
+        let body = OutputFormat::Json.body(&dead_letter.message);
         serde_json::from_slice(&body).unwrap_or(Value::Null)
     });
     ExtendedDeadLetter {
         node: node.to_owned(),
-        seq: letter.seq,
-        message_id: letter.message.id.to_string(),
-        reason: letter.reason.clone(),
-        kind: letter.kind.to_string(),
-        origin: api_origin(&letter.origin),
-        sinks: letter.sinks.iter().map(ToString::to_string).collect(),
-        attempts: letter.attempts,
-        at_ms: u64::try_from(letter.time_ms).unwrap_or(0),
-        state: match letter.state {
+        seq: dead_letter.seq,
+        message_id: dead_letter.message.id.to_string(),
+        reason: dead_letter.reason.clone(),
+        kind: dead_letter.kind.to_string(),
+        origin: api_origin(&dead_letter.origin),
+        sinks: dead_letter.sinks.iter().map(ToString::to_string).collect(),
+        attempts: dead_letter.attempts,
+        at_ms: u64::try_from(dead_letter.time_ms).unwrap_or(0),
+        state: match dead_letter.state {
             DeadLetterState::Open => "open",
             DeadLetterState::Replayed => "replayed",
             DeadLetterState::Discarded => "discarded",
         }
         .to_owned(),
-        replay_of: letter.replay_of.map(|original| {
+        replay_of: dead_letter.replay_of.map(|original| {
             let mut replay_of = ExtendedReplayedDeadLetter::from(platform::ReplayedDeadLetter {
                 node: node.to_owned(),
                 seq: original.seq,
@@ -149,9 +156,9 @@ fn to_api(
         }),
         message,
         content: Some(if with_message {
-            EncodedPayload::of(&letter.message.payload.bytes())
+            EncodedPayload::of(&dead_letter.message.payload.bytes())
         } else {
-            payload_preview(letter)
+            payload_preview(dead_letter)
         }),
     }
 }

@@ -19,7 +19,8 @@ pub(crate) struct ChangeSummary {
     pub(crate) done: u64,
     /// Number of replayed dead letters that have already failed again.
     #[serde(default)]
-    pub(crate) again: u64,
+    #[serde(rename = "again")]
+    pub(crate) failed_again: u64,
     pub(crate) open: u64,
     pub(crate) damaged: Vec<String>,
 }
@@ -32,16 +33,18 @@ pub(super) fn count_selected(
     let Some(seqs) = &selection.seqs else {
         let filter = DeadLetterFilter::from_selection(selection);
         if filter.matches_all() {
-            return Ok(queue.letters.count());
+            return Ok(queue.dead_letters.count());
         }
         let mut count = 0;
-        let mut scanner = DeadLetterScanner::new(&queue.letters, 0);
+        let mut scanner = DeadLetterScanner::new(&queue.dead_letters, 0);
         loop {
-            let found = scanner.read(CHUNK).map_err(command_error)?;
-            if found.is_empty() {
+            let chunk = scanner.read(CHUNK).map_err(command_error)?;
+            if chunk.is_empty() {
                 return Ok(count);
             }
-            let selected = found.iter().filter(|letter| is_selected(letter, &filter));
+            let selected = chunk
+                .iter()
+                .filter(|dead_letter| is_selected(dead_letter, &filter));
             count += selected.count() as u64;
         }
     };
@@ -59,17 +62,17 @@ pub(super) async fn apply_change(
 ) -> Result<ChangeSummary, CommandError> {
     let mut damaged = Vec::new();
     let mut done = 0;
-    let (_, before) = queue.letters.bounds();
+    let (_, end_before_replay) = queue.dead_letters.bounds();
     if let Some(seqs) = &selection.seqs {
         for chunk in seqs.chunks(CHUNK) {
-            let letters: Result<Vec<_>, _> =
+            let dead_letters: Result<Vec<_>, _> =
                 chunk.iter().map(|seq| get_open(queue, *seq)).collect();
-            done += apply(queue, &letters?, change, done).await?;
+            done += apply(queue, &dead_letters?, change, done).await?;
         }
     } else {
         let filter = DeadLetterFilter::from_selection(selection);
         let mut lost = Vec::new();
-        let mut scanner = DeadLetterScanner::new(&queue.letters, 0);
+        let mut scanner = DeadLetterScanner::new(&queue.dead_letters, 0);
         loop {
             let found = scanner.read(CHUNK).map_err(command_error)?;
             if found.is_empty() {
@@ -77,14 +80,13 @@ pub(super) async fn apply_change(
             }
             let open = found
                 .into_iter()
-                .filter(|letter| is_selected(letter, &filter));
-            let (unrecoverable, open): (Vec<_>, Vec<_>) =
-                open.partition(|letter| letter.is_lost() && change == DeadLetterChange::Replay);
-            lost.extend(
-                unrecoverable
-                    .iter()
-                    .map(|letter| format!("dead letter {}: {}", letter.seq, letter.reason)),
-            );
+                .filter(|dead_letter| is_selected(dead_letter, &filter));
+            let (unrecoverable, open): (Vec<_>, Vec<_>) = open.partition(|dead_letter| {
+                dead_letter.is_lost() && change == DeadLetterChange::Replay
+            });
+            lost.extend(unrecoverable.iter().map(|dead_letter| {
+                format!("dead letter {}: {}", dead_letter.seq, dead_letter.reason)
+            }));
             done += apply(queue, &open, change, done).await?;
         }
         damaged = scanner.damaged;
@@ -92,27 +94,29 @@ pub(super) async fn apply_change(
     }
     let failed_again = if change == DeadLetterChange::Replay && done > 0 {
         queue.wait_until_settled().await;
-        queue.failed_again(before).map_err(command_error)?
+        queue
+            .failed_again(end_before_replay)
+            .map_err(command_error)?
     } else {
         0
     };
     Ok(ChangeSummary {
         workflow: queue.id.clone(),
         done,
-        again: failed_again,
-        open: queue.letters.count(),
+        failed_again,
+        open: queue.dead_letters.count(),
         damaged,
     })
 }
 
-fn is_selected(letter: &DeadLetter, filter: &DeadLetterFilter<'_>) -> bool {
-    letter.state == DeadLetterState::Open && filter.matches(letter)
+fn is_selected(dead_letter: &DeadLetter, filter: &DeadLetterFilter<'_>) -> bool {
+    dead_letter.state == DeadLetterState::Open && filter.matches(dead_letter)
 }
 
 fn get_open(queue: &WorkflowDeadLetters, seq: u64) -> Result<DeadLetter, CommandError> {
-    let letter = queue.letters.get(seq).map_err(command_error)?;
-    match letter.state {
-        DeadLetterState::Open => Ok(letter),
+    let dead_letter = queue.dead_letters.get(seq).map_err(command_error)?;
+    match dead_letter.state {
+        DeadLetterState::Open => Ok(dead_letter),
         DeadLetterState::Replayed | DeadLetterState::Discarded => {
             Err(command_error(DeadLetterError::Closed { seq }))
         }
@@ -121,17 +125,19 @@ fn get_open(queue: &WorkflowDeadLetters, seq: u64) -> Result<DeadLetter, Command
 
 async fn apply(
     queue: &WorkflowDeadLetters,
-    letters: &[DeadLetter],
+    dead_letters: &[DeadLetter],
     change: DeadLetterChange,
-    before: u64,
+    already_done: u64,
 ) -> Result<u64, CommandError> {
-    let letters = letters.iter().map(|letter| (letter.clone(), None));
-    let letters: Vec<_> = letters.collect();
-    let changed = queue.change(&letters, change).await;
+    let dead_letters = dead_letters
+        .iter()
+        .map(|dead_letter| (dead_letter.clone(), None));
+    let dead_letters: Vec<_> = dead_letters.collect();
+    let changed = queue.change(&dead_letters, change).await;
     changed.map_err(|(done, error)| {
         command_error(format_args!(
             "{error}; {} dead letters had already been processed",
-            before + done
+            already_done + done
         ))
     })
 }

@@ -33,7 +33,7 @@ pub(crate) enum DeadLetterChange {
 /// The dead letters of one workflow, and the workflow itself if it runs on this node.
 pub(crate) struct WorkflowDeadLetters {
     pub(super) id: String,
-    pub(super) letters: DeadLetterQueue,
+    pub(super) dead_letters: DeadLetterQueue,
     running: Option<Workflow>,
 }
 
@@ -42,7 +42,7 @@ impl WorkflowDeadLetters {
     pub(super) fn open(log: &Log, engine: Option<&Engine>, id: &str) -> Option<Self> {
         let workflow = engine.and_then(|engine| engine.workflow(id));
         // Use the engine's shared handle, which serializes changes.
-        let letters = match engine {
+        let dead_letters = match engine {
             Some(engine) => engine.dead_letters(id)?,
             None => DeadLetterQueue::open(log, id)?,
         };
@@ -54,7 +54,7 @@ impl WorkflowDeadLetters {
         });
         Some(Self {
             id: id.to_owned(),
-            letters,
+            dead_letters,
             running,
         })
     }
@@ -62,7 +62,7 @@ impl WorkflowDeadLetters {
     /// Marks the workflow as owned by another node; see [`DeadLetterQueue::owned_elsewhere`].
     pub(super) fn owned_elsewhere(self) -> Self {
         Self {
-            letters: self.letters.elsewhere(),
+            dead_letters: self.dead_letters.elsewhere(),
             ..self
         }
     }
@@ -90,16 +90,19 @@ impl WorkflowDeadLetters {
     /// Counts the dead letters from sequence number `from` onward that are repeat failures of
     /// earlier ones.
     pub(super) fn failed_again(&self, from: u64) -> Result<u64, PlatformError> {
-        let mut scanner = DeadLetterScanner::new(&self.letters, from);
+        let mut scanner = DeadLetterScanner::new(&self.dead_letters, from);
         let mut count = 0;
         loop {
-            let found = scanner.read(CHUNK)?;
-            if found.is_empty() {
+            let chunk = scanner.read(CHUNK)?;
+            if chunk.is_empty() {
                 return Ok(count);
             }
-            let is_repeat =
-                |letter: &&DeadLetter| letter.replay_of.is_some_and(|before| before.seq < from);
-            count += found.iter().filter(is_repeat).count() as u64;
+            let is_repeat = |dead_letter: &&DeadLetter| {
+                dead_letter
+                    .replay_of
+                    .is_some_and(|original| original.seq < from)
+            };
+            count += chunk.iter().filter(is_repeat).count() as u64;
         }
     }
 
@@ -112,8 +115,8 @@ impl WorkflowDeadLetters {
         match (&self.running, payload) {
             (Some(workflow), Some(payload)) => workflow.replay_as(seq, payload).await,
             (Some(workflow), None) => workflow.replay(&[seq]).await,
-            (None, Some(payload)) => self.letters.replay_offline_as(seq, payload).await,
-            (None, None) => self.letters.replay_offline(&[seq]).await,
+            (None, Some(payload)) => self.dead_letters.replay_offline_as(seq, payload).await,
+            (None, None) => self.dead_letters.replay_offline(&[seq]).await,
         }?;
         Ok(())
     }
@@ -125,36 +128,38 @@ impl WorkflowDeadLetters {
     /// Returns the error of the failed write, and how many were changed before it.
     pub(super) async fn change(
         &self,
-        letters: &[(DeadLetter, Option<Bytes>)],
+        dead_letters: &[(DeadLetter, Option<Bytes>)],
         change: DeadLetterChange,
     ) -> Result<u64, (u64, DeadLetterError)> {
         let mut done = 0;
-        let mut rest = letters;
+        let mut rest = dead_letters;
         while !rest.is_empty() {
             let mut bytes = 0;
-            let within_limit = rest.iter().take_while(|(letter, payload)| {
-                bytes += letter.message.size() + payload.as_ref().map_or(0, Bytes::len);
+            let within_limit = rest.iter().take_while(|(dead_letter, payload)| {
+                bytes += dead_letter.message.size() + payload.as_ref().map_or(0, Bytes::len);
                 bytes <= CHUNK_BYTES
             });
-            let (now, later) = rest.split_at(within_limit.count().max(1));
-            let entries = now.iter();
+            let (batch, remaining) = rest.split_at(within_limit.count().max(1));
+            let entries = batch.iter();
             let entries: Vec<_> = entries
-                .map(|(letter, payload)| (letter.seq, payload.clone()))
+                .map(|(dead_letter, payload)| (dead_letter.seq, payload.clone()))
                 .collect();
             let changed = match (change, &self.running) {
                 (DeadLetterChange::Discard, _) => {
                     let seqs: Vec<_> = entries.iter().map(|(seq, _)| *seq).collect();
-                    self.letters.discard(&seqs).await
+                    self.dead_letters.discard(&seqs).await
                 }
                 (DeadLetterChange::Replay, Some(workflow)) => {
                     workflow.replay_with_payloads(&entries).await
                 }
                 (DeadLetterChange::Replay, None) => {
-                    self.letters.replay_offline_with_payloads(&entries).await
+                    self.dead_letters
+                        .replay_offline_with_payloads(&entries)
+                        .await
                 }
             };
             done += changed.map_err(|error| (done, error))?;
-            rest = later;
+            rest = remaining;
         }
         Ok(done)
     }

@@ -26,12 +26,14 @@ pub(crate) enum LocalDeadLetterRequest {
     /// Replays the selected dead letters.
     Replay {
         workflow: String,
-        which: DeadLetterSelection,
+        #[serde(rename = "which")]
+        selection: DeadLetterSelection,
     },
     /// Discards the selected dead letters.
     Discard {
         workflow: String,
-        which: DeadLetterSelection,
+        #[serde(rename = "which")]
+        selection: DeadLetterSelection,
     },
     /// Groups open dead letters by cause, for one workflow or for all.
     Groups { workflow: Option<String> },

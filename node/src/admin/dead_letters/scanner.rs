@@ -8,7 +8,7 @@ pub(super) const CHUNK: usize = 500;
 
 /// Scans dead letters in order, skipping unreadable records.
 pub(super) struct DeadLetterScanner<'a> {
-    letters: &'a DeadLetterQueue,
+    dead_letters: &'a DeadLetterQueue,
     next: u64,
     end: u64,
     list: fn(&DeadLetterQueue, u64, usize) -> Result<Vec<DeadLetter>, DeadLetterError>,
@@ -17,15 +17,15 @@ pub(super) struct DeadLetterScanner<'a> {
 }
 
 impl<'a> DeadLetterScanner<'a> {
-    pub(super) fn new(letters: &'a DeadLetterQueue, from: u64) -> Self {
-        Self::range(letters, from, letters.bounds().1)
+    pub(super) fn new(dead_letters: &'a DeadLetterQueue, from: u64) -> Self {
+        Self::range(dead_letters, from, dead_letters.bounds().1)
     }
 
     /// Creates a scanner over the sequence numbers `from..end`.
-    pub(super) fn range(letters: &'a DeadLetterQueue, from: u64, end: u64) -> Self {
+    pub(super) fn range(dead_letters: &'a DeadLetterQueue, from: u64, end: u64) -> Self {
         Self {
-            letters,
-            next: from.max(letters.bounds().0),
+            dead_letters,
+            next: from.max(dead_letters.bounds().0),
             end,
             list: DeadLetterQueue::list,
             damaged: Vec::new(),
@@ -48,12 +48,12 @@ impl<'a> DeadLetterScanner<'a> {
     /// Returns up to `limit` further dead letters; empty at the end.
     pub(super) fn read(&mut self, limit: usize) -> Result<Vec<DeadLetter>, PlatformError> {
         while self.next < self.end {
-            let left = usize::try_from(self.end - self.next).unwrap_or(usize::MAX);
-            match (self.list)(self.letters, self.next, limit.min(left).max(1)) {
-                Ok(found) => {
-                    let Some(last) = found.last() else { break };
+            let remaining = usize::try_from(self.end - self.next).unwrap_or(usize::MAX);
+            match (self.list)(self.dead_letters, self.next, limit.min(remaining).max(1)) {
+                Ok(chunk) => {
+                    let Some(last) = chunk.last() else { break };
                     self.next = last.seq + 1;
-                    return Ok(found);
+                    return Ok(chunk);
                 }
                 // I6: report the corrupt record and continue with the rest.
                 Err(DeadLetterError::Damaged { seq, reason }) if seq <= self.next => {
@@ -62,11 +62,11 @@ impl<'a> DeadLetterScanner<'a> {
                 }
                 Err(DeadLetterError::Damaged { seq, .. }) => {
                     let intact = usize::try_from(seq - self.next).unwrap_or(1);
-                    let found = (self.list)(self.letters, self.next, intact)
+                    let chunk = (self.list)(self.dead_letters, self.next, intact)
                         .map_err(|error| api_error(&error))?;
                     self.next = seq;
-                    if !found.is_empty() {
-                        return Ok(found);
+                    if !chunk.is_empty() {
+                        return Ok(chunk);
                     }
                 }
                 Err(error) => return Err(api_error(&error)),

@@ -67,7 +67,7 @@ pub(crate) async fn process_slice(
     queue: Option<WorkflowDeadLetters>,
     selection: &DeadLetterSelection,
     change: Option<DeadLetterChange>,
-    more: &DeadLetterJobOptions,
+    options: &DeadLetterJobOptions,
     bounds: SliceBounds,
 ) -> Result<SliceOutcome, PlatformError> {
     let mut outcome = SliceOutcome::default();
@@ -75,7 +75,7 @@ pub(crate) async fn process_slice(
         outcome.skipped = selection.seqs.as_ref().map_or(0, |seqs| seqs.len() as u64);
         return Ok(outcome);
     };
-    let correction = more
+    let correction = options
         .correct
         .as_deref()
         .map(DeadLetterCorrection::compile)
@@ -85,10 +85,10 @@ pub(crate) async fn process_slice(
         change,
         correction: correction
             .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error))?,
-        contains: more.contains.as_deref(),
+        contains: options.contains.as_deref(),
     };
     if let Some(seqs) = &selection.seqs {
-        outcome.until = queue.letters.bounds().1;
+        outcome.until = queue.dead_letters.bounds().1;
         job.process_listed(seqs, &mut outcome).await?;
     } else {
         let filter = DeadLetterFilter::from_selection(selection);
@@ -112,16 +112,16 @@ impl SliceJob<'_> {
         outcome: &mut SliceOutcome,
     ) -> Result<(), PlatformError> {
         for chunk in seqs.chunks(CHUNK) {
-            let mut found = Vec::new();
+            let mut dead_letters = Vec::new();
             for seq in chunk {
-                match self.queue.letters.get(*seq) {
-                    Ok(letter) => found.push(letter),
+                match self.queue.dead_letters.get(*seq) {
+                    Ok(dead_letter) => dead_letters.push(dead_letter),
                     Err(DeadLetterError::Missing { .. }) => outcome.skipped += 1,
                     // I6: an unreadable dead letter counts as failed, not as missing.
                     Err(_) => outcome.failed += 1,
                 }
             }
-            self.process_chunk(found, outcome).await?;
+            self.process_chunk(dead_letters, outcome).await?;
         }
         Ok(())
     }
@@ -133,9 +133,9 @@ impl SliceJob<'_> {
         outcome: &mut SliceOutcome,
     ) -> Result<(), PlatformError> {
         let started = Instant::now();
-        let letters = &self.queue.letters;
-        outcome.until = bounds.until.unwrap_or_else(|| letters.bounds().1);
-        let mut scanner = DeadLetterScanner::range(letters, bounds.from, outcome.until);
+        let dead_letters = &self.queue.dead_letters;
+        outcome.until = bounds.until.unwrap_or_else(|| dead_letters.bounds().1);
+        let mut scanner = DeadLetterScanner::range(dead_letters, bounds.from, outcome.until);
         // A replay that waits for the sinks can be slow, so process those one at a time.
         let chunk_len =
             if self.change == Some(DeadLetterChange::Replay) && self.queue.waits_for_sinks() {
@@ -144,28 +144,29 @@ impl SliceJob<'_> {
                 CHUNK
             };
         loop {
-            let found = scanner.read(CHUNK)?;
-            if found.is_empty() {
+            let chunk = scanner.read(CHUNK)?;
+            if chunk.is_empty() {
                 break;
             }
-            let matching = found.into_iter().filter(|letter| {
-                letter.state == DeadLetterState::Open
-                    && filter.matches(letter)
-                    && self.matches_text(letter)
+            let matching = chunk.into_iter().filter(|dead_letter| {
+                dead_letter.state == DeadLetterState::Open
+                    && filter.matches(dead_letter)
+                    && self.matches_text(dead_letter)
             });
             let matching: Vec<_> = matching.collect();
             let mut rest = matching.as_slice();
             while let Some(first) = rest.first() {
-                let left = usize::try_from(bounds.limit - outcome.matched).unwrap_or(usize::MAX);
+                let remaining =
+                    usize::try_from(bounds.limit - outcome.matched).unwrap_or(usize::MAX);
                 let is_out_of_time =
                     bounds.brief && outcome.matched > 0 && started.elapsed() > BRIEF_SLICE_TIME;
-                if left == 0 || is_out_of_time {
+                if remaining == 0 || is_out_of_time {
                     outcome.next = Some(first.seq);
                     return Ok(());
                 }
-                let (now, later) = rest.split_at(rest.len().min(chunk_len).min(left));
-                self.process_chunk(now.to_vec(), outcome).await?;
-                rest = later;
+                let (batch, tail) = rest.split_at(rest.len().min(chunk_len).min(remaining));
+                self.process_chunk(batch.to_vec(), outcome).await?;
+                rest = tail;
             }
             if bounds.brief
                 && started.elapsed() > BRIEF_SLICE_TIME
@@ -191,70 +192,74 @@ impl SliceJob<'_> {
     /// Counts the open dead letters, and applies the change if there is one.
     async fn process_chunk(
         &self,
-        found: Vec<DeadLetter>,
+        chunk: Vec<DeadLetter>,
         outcome: &mut SliceOutcome,
     ) -> Result<(), PlatformError> {
-        let open = found
+        let open = chunk
             .iter()
-            .filter(|letter| letter.state == DeadLetterState::Open);
-        for letter in open {
+            .filter(|dead_letter| dead_letter.state == DeadLetterState::Open);
+        for dead_letter in open {
             outcome.matched += 1;
-            for sink in letter.sinks.iter().filter(|_| !letter.is_lost()) {
+            for sink in dead_letter.sinks.iter().filter(|_| !dead_letter.is_lost()) {
                 *outcome.sinks.entry(sink.to_string()).or_default() += 1;
             }
         }
         if let Some(change) = self.change {
-            return self.apply(found, change, outcome).await;
+            return self.apply(chunk, change, outcome).await;
         }
-        let closed = found
+        let closed = chunk
             .iter()
-            .filter(|letter| letter.state != DeadLetterState::Open);
+            .filter(|dead_letter| dead_letter.state != DeadLetterState::Open);
         outcome.skipped += closed.count() as u64;
         Ok(())
     }
 
-    fn matches_text(&self, letter: &DeadLetter) -> bool {
-        self.contains.is_none_or(|text| letter.contains(text))
+    fn matches_text(&self, dead_letter: &DeadLetter) -> bool {
+        self.contains.is_none_or(|text| dead_letter.contains(text))
     }
 
     /// Pairs dead letters with their corrected payloads. Those that cannot be corrected are left
     /// untouched and counted as failed.
     fn apply_correction(
         &self,
-        letters: Vec<DeadLetter>,
+        dead_letters: Vec<DeadLetter>,
         outcome: &mut SliceOutcome,
     ) -> Vec<(DeadLetter, Option<Bytes>)> {
         let Some(correction) = &self.correction else {
-            return letters.into_iter().map(|letter| (letter, None)).collect();
+            return dead_letters
+                .into_iter()
+                .map(|dead_letter| (dead_letter, None))
+                .collect();
         };
-        let letters = letters.into_iter();
-        let corrected = letters.filter_map(|letter| match correction.apply(&letter) {
-            Ok(payload) => Some((letter, Some(payload))),
-            Err(reason) => {
-                tracing::debug!(seq = letter.seq, reason, "cannot correct dead letter");
-                outcome.failed += 1;
-                None
-            }
-        });
+        let dead_letters = dead_letters.into_iter();
+        let corrected =
+            dead_letters.filter_map(|dead_letter| match correction.apply(&dead_letter) {
+                Ok(payload) => Some((dead_letter, Some(payload))),
+                Err(reason) => {
+                    tracing::debug!(seq = dead_letter.seq, reason, "cannot correct dead letter");
+                    outcome.failed += 1;
+                    None
+                }
+            });
         corrected.collect()
     }
 
     /// Applies the change to the open dead letters.
     async fn apply(
         &self,
-        found: Vec<DeadLetter>,
+        chunk: Vec<DeadLetter>,
         change: DeadLetterChange,
         outcome: &mut SliceOutcome,
     ) -> Result<(), PlatformError> {
-        let mut rest = found;
+        let mut rest = chunk;
         loop {
             let (open, closed): (Vec<_>, Vec<_>) = rest
                 .into_iter()
-                .partition(|letter| letter.state == DeadLetterState::Open);
+                .partition(|dead_letter| dead_letter.state == DeadLetterState::Open);
             outcome.skipped += closed.len() as u64;
-            let (lost, open): (Vec<_>, Vec<_>) = open
-                .into_iter()
-                .partition(|letter| change == DeadLetterChange::Replay && letter.is_lost());
+            let (lost, open): (Vec<_>, Vec<_>) = open.into_iter().partition(|dead_letter| {
+                change == DeadLetterChange::Replay && dead_letter.is_lost()
+            });
             outcome.failed += lost.len() as u64;
             let open = self.apply_correction(open, outcome);
             let (done, error) = match self.queue.change(&open, change).await {
@@ -265,20 +270,22 @@ impl SliceJob<'_> {
                 Err(partial) => partial,
             };
             outcome.changed += done;
-            let left = open
+            let unprocessed = open
                 .into_iter()
                 .skip(usize::try_from(done).unwrap_or(usize::MAX));
             match error {
                 // One of them was closed concurrently; retry the others without it.
                 DeadLetterError::Closed { .. } => {
-                    rest = left
-                        .filter_map(|(letter, _)| self.queue.letters.get(letter.seq).ok())
+                    rest = unprocessed
+                        .filter_map(|(dead_letter, _)| {
+                            self.queue.dead_letters.get(dead_letter.seq).ok()
+                        })
                         .collect();
                 }
                 error if outcome.changed == 0 => return Err(api_error(&error)),
                 error => {
                     tracing::warn!(%error, "some dead letters could not be changed");
-                    outcome.failed += left.count() as u64;
+                    outcome.failed += unprocessed.count() as u64;
                     return Ok(());
                 }
             }

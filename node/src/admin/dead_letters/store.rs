@@ -107,7 +107,7 @@ impl LocalDeadLetters {
             }
             LocalDeadLetterRequest::Replay {
                 workflow,
-                which: selection,
+                selection,
             } => to_json(
                 &apply_to_selection(
                     queue_for_change(&workflow),
@@ -118,7 +118,7 @@ impl LocalDeadLetters {
             ),
             LocalDeadLetterRequest::Discard {
                 workflow,
-                which: selection,
+                selection,
             } => to_json(
                 &apply_to_selection(
                     queue_for_change(&workflow),

@@ -180,8 +180,8 @@ mod tests {
             "odd": edge_cases, "by: name": edge_cases.iter().map(|text| ((*text).to_owned(), json!(text))).collect::<Map<_, _>>(),
             "sources": [], "none": null, "big": 18_446_744_073_709_551_615_u64, "decimal": 1.5, "lists": [[1, 2], [[3]], ["a\nb"]]});
         let text = write(&value);
-        let read = parse_yaml(&text).unwrap_or_else(|error| panic!("{error:?}\n{text}"));
-        assert_eq!(read.0, value, "{text}");
+        let parsed = parse_yaml(&text).unwrap_or_else(|error| panic!("{error:?}\n{text}"));
+        assert_eq!(parsed.0, value, "{text}");
         assert!(
             text.contains("- { id: in, type: source, ref_id: a b, x: 0, y: -5 }"),
             "{text}"

@@ -136,7 +136,7 @@ impl ApplyObject<'_> {
     ) -> Result<ApplyOutcome, CommandError> {
         let existing = client.find(&self.path())?;
         let desired = self.desired_document(existing.as_ref(), arguments.keep_secrets);
-        let (change, changes) = match &existing {
+        let (effect, changes) = match &existing {
             None => (ApplyEffect::Created, Vec::new()),
             Some(existing) => {
                 let changes =
@@ -149,23 +149,23 @@ impl ApplyObject<'_> {
             }
         };
         let changes = RedactedChange::from_changes(self, client, &desired, changes)?;
-        let active = existing
+        let is_active = existing
             .as_ref()
             .is_some_and(|existing| existing.body["active"] == true);
         let etag = existing.and_then(|existing| existing.etag);
-        let starts = arguments.start && self.kind == ApplyObjectKind::Workflow && !active;
+        let should_start = arguments.start && self.kind == ApplyObjectKind::Workflow && !is_active;
         let mut start_error = None;
         if !arguments.dry_run {
-            self.save(client, arguments, change, etag, desired)?;
-            if starts {
+            self.save(client, arguments, effect, etag, desired)?;
+            if should_start {
                 start_error = client.post(&["workflows", self.id, "start"]).err();
             }
         }
         Ok(ApplyOutcome {
             kind: self.kind,
             id: self.id.to_owned(),
-            effect: change,
-            started: starts && start_error.is_none(),
+            effect,
+            started: should_start && start_error.is_none(),
             start_error,
             changes,
             file: self.document.file.display().to_string(),
@@ -176,11 +176,11 @@ impl ApplyObject<'_> {
         &self,
         client: &ApiClient,
         arguments: &ApplyArgs,
-        change: ApplyEffect,
+        effect: ApplyEffect,
         etag: Option<String>,
         desired: Map<String, Value>,
     ) -> Result<(), CommandError> {
-        let request = match change {
+        let request = match effect {
             ApplyEffect::Unchanged => return Ok(()),
             ApplyEffect::Created => client.request(Method::POST, &[self.kind.collection()]),
             // Do not overwrite changes saved since the comparison.
@@ -190,12 +190,12 @@ impl ApplyObject<'_> {
             .message
             .as_deref()
             .filter(|_| self.kind == ApplyObjectKind::Workflow);
-        let sent = request
+        let result = request
             .query_if("message", message)
             .body(&Value::Object(desired))
             .with_origin(RequestBodyOrigin::at(self.document, self.pointer.clone()))
             .send();
-        sent.map(drop).map_err(|failure| match failure.code {
+        result.map(drop).map_err(|failure| match failure.code {
             ErrorCode::Stale | ErrorCode::Conflict => failure
                 .with_hint("the object was changed concurrently; review the difference with `--dry-run` and apply again"),
             _ => failure,
@@ -281,11 +281,11 @@ impl RedactedChange {
         changes: Vec<DocumentChange>,
     ) -> Result<Vec<Self>, CommandError> {
         if object.kind == ApplyObjectKind::Workflow || changes.is_empty() {
-            let visible = |change| Self {
+            let unredacted = |change| Self {
                 change,
                 secret: false,
             };
-            return Ok(changes.into_iter().map(visible).collect());
+            return Ok(changes.into_iter().map(unredacted).collect());
         }
         let kind = desired
             .get("type")
@@ -302,7 +302,7 @@ impl RedactedChange {
                 (None, _) => false,
                 // For an unknown connector, any value may be a secret.
                 (Some(_), None) => true,
-                (Some(at), Some(secrets)) => {
+                (Some(pointer), Some(secrets)) => {
                     let contains = |outer: &str, inner: &str| {
                         let rest = inner.strip_prefix(outer);
                         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -310,14 +310,14 @@ impl RedactedChange {
                     change.unknown
                         || secrets
                             .iter()
-                            .any(|secret| contains(secret, at) || contains(at, secret))
+                            .any(|secret| contains(secret, pointer) || contains(pointer, secret))
                 }
             };
-        let shown = |change: DocumentChange| Self {
+        let redact = |change: DocumentChange| Self {
             secret: is_secret(&change),
             change,
         };
-        Ok(changes.into_iter().map(shown).collect())
+        Ok(changes.into_iter().map(redact).collect())
     }
 
     fn after(&self) -> Option<Value> {

@@ -51,13 +51,13 @@ fn bundles_in(directory: &Path) -> Result<Vec<PathBuf>, CommandError> {
         CommandError::new(ErrorCode::Document, message)
             .with_hint("specify a directory that contains bundle files")
     };
-    let found = bundle::files_in(directory).map_err(|error| invalid(error.to_string()))?;
-    if found.is_empty() {
+    let files = bundle::files_in(directory).map_err(|error| invalid(error.to_string()))?;
+    if files.is_empty() {
         return Err(invalid(
             "contains no *.json, *.yaml or *.yml files".to_owned(),
         ));
     }
-    Ok(found)
+    Ok(files)
 }
 
 /// The desired state: all objects to apply.
@@ -72,7 +72,7 @@ impl<'a> ApplyPlan<'a> {
         let mut details = Vec::new();
         for document in documents {
             match split_bundle(document) {
-                Ok(found) => objects.extend(found),
+                Ok(bundle_objects) => objects.extend(bundle_objects),
                 Err(failure) => details.extend(failure.details),
             }
         }
@@ -119,7 +119,7 @@ impl<'a> ApplyPlan<'a> {
         let mut details = Vec::new();
         for object in self
             .objects()
-            .filter(|one| one.kind == ApplyObjectKind::Workflow)
+            .filter(|candidate| candidate.kind == ApplyObjectKind::Workflow)
         {
             let assembled = self.assemble(client, object)?;
             let origins = RequestBodyOrigin::at(object.document, "");
@@ -165,11 +165,11 @@ impl<'a> ApplyPlan<'a> {
                 if parts.iter().any(|part| part["id"] == *id) {
                     continue;
                 }
-                let at = format!("/{}/{}", kind.collection(), parts.len());
+                let bundle_pointer = format!("/{}/{}", kind.collection(), parts.len());
                 let members = if let Some(part) = self.find(kind, &id) {
                     assembled
                         .origins
-                        .push((at, part.document, part.pointer.clone()));
+                        .push((bundle_pointer, part.document, part.pointer.clone()));
                     part.members.clone()
                 } else if let Some(existing) = client.find(&[kind.collection(), &id])? {
                     super::object::strip_server_fields(&existing.body)
@@ -200,10 +200,11 @@ impl AssembledBundle<'_> {
         } else {
             FileFindingSeverity::Error
         };
-        for (at, document, inside) in &self.origins {
-            let rest = pointer.strip_prefix(at.as_str());
+        for (bundle_pointer, document, file_pointer) in &self.origins {
+            let rest = pointer.strip_prefix(bundle_pointer.as_str());
             if let Some(rest) = rest.filter(|rest| rest.is_empty() || rest.starts_with('/')) {
-                let finding = document.finding_at(severity, &format!("{inside}{rest}"), message);
+                let finding =
+                    document.finding_at(severity, &format!("{file_pointer}{rest}"), message);
                 return ErrorDetail::from(&finding);
             }
         }
@@ -214,12 +215,12 @@ impl AssembledBundle<'_> {
 /// Splits a bundle into its objects.
 fn split_bundle(document: &ParsedDocument) -> Result<Vec<ApplyObject<'_>>, CommandError> {
     let members = document::object(document, "")?;
-    let mut found = Vec::new();
+    let mut locations = Vec::new();
     let mut details = Vec::new();
     for (name, value) in members {
         let kind = match name.as_str() {
             "workflow" => {
-                found.push((ApplyObjectKind::Workflow, "/workflow".to_owned()));
+                locations.push((ApplyObjectKind::Workflow, "/workflow".to_owned()));
                 continue;
             }
             "sources" => ApplyObjectKind::Source,
@@ -232,15 +233,15 @@ fn split_bundle(document: &ParsedDocument) -> Result<Vec<ApplyObject<'_>>, Comma
                 continue;
             }
         };
-        if let Some(all) = value.as_array() {
-            found.extend((0..all.len()).map(|at| (kind, format!("/{name}/{at}"))));
+        if let Some(items) = value.as_array() {
+            locations.extend((0..items.len()).map(|index| (kind, format!("/{name}/{index}"))));
         } else {
-            let refused = document::invalid_at(document, &format!("/{name}"), "must be an array");
-            details.extend(refused.details);
+            let error = document::invalid_at(document, &format!("/{name}"), "must be an array");
+            details.extend(error.details);
         }
     }
     let mut objects = Vec::new();
-    for (kind, pointer) in found {
+    for (kind, pointer) in locations {
         match (
             document::object(document, &pointer),
             document::id(document, &pointer),

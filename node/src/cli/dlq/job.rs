@@ -98,9 +98,9 @@ fn count_failed_again(
         let page: ExtendedDeadLetterPage =
             serde_json::from_value(request.query("closed", true).send()?.body)
                 .map_err(|error| invalid_response(&error))?;
-        let failed_again = page.data.iter().filter(|letter| {
-            let before = letter.replay_of.as_ref();
-            before.is_some_and(|before| before.seq < end)
+        let failed_again = page.data.iter().filter(|dead_letter| {
+            let original = dead_letter.replay_of.as_ref();
+            original.is_some_and(|original| original.seq < end)
         });
         count += failed_again.count();
     }
@@ -170,8 +170,11 @@ fn print(job: &ExtendedDeadLetterJob, format: CliOutputFormat) {
             past_tense(job.action),
             job.workflow
         ));
-        for share in job.sinks.iter().filter(|_| job.action == JobAction::Replay) {
-            output::line(format!("{} of them for sink `{}`", share.count, share.sink));
+        for sink_count in job.sinks.iter().filter(|_| job.action == JobAction::Replay) {
+            output::line(format!(
+                "{} of them for sink `{}`",
+                sink_count.count, sink_count.sink
+            ));
         }
     } else {
         output::line(format!(

@@ -99,10 +99,10 @@ impl LocalDlq {
                 data_dir,
                 runtime,
             } => {
-                let disk = LocalDeadLetters::new(log.clone(), None, "");
+                let store = LocalDeadLetters::new(log.clone(), None, "");
                 let audit_log = LocalAuditLog::for_directory(data_dir.path());
                 runtime.block_on(dead_letters::handle_request(
-                    &disk, false, &audit_log, request,
+                    &store, false, &audit_log, request,
                 ))?
             }
         };
@@ -150,7 +150,7 @@ impl LocalDlq {
                     }
                 )?));
             }
-            (None, several, _) => return Err(ambiguous_workflow(several, operation)),
+            (None, candidates, _) => return Err(ambiguous_workflow(candidates, operation)),
         };
         match operation {
             DlqOperation::List {
@@ -163,19 +163,19 @@ impl LocalDlq {
             DlqOperation::Replay {
                 selection: selected,
             } => {
-                let selected = selection(selected)?;
+                let selected = to_api_selection(selected)?;
                 self.request(LocalDeadLetterRequest::Replay {
                     workflow,
-                    which: selected,
+                    selection: selected,
                 })
             }
             DlqOperation::Discard {
                 selection: selected,
             } => {
-                let selected = selection(selected)?;
+                let selected = to_api_selection(selected)?;
                 self.request(LocalDeadLetterRequest::Discard {
                     workflow,
-                    which: selected,
+                    selection: selected,
                 })
             }
         }
@@ -221,13 +221,13 @@ impl LocalDlq {
         Ok(DlqListPage {
             workflow: Some(workflow),
             open: page.open,
-            letters: page
+            dead_letters: page
                 .data
                 .iter()
                 .take(limit)
                 .map(DlqListEntry::from)
                 .collect(),
-            next: page.data.get(limit).map(|letter| letter.seq),
+            next: page.data.get(limit).map(|dead_letter| dead_letter.seq),
             damaged: page.damaged,
             workflows: Vec::new(),
         })
@@ -244,40 +244,41 @@ impl LocalDlq {
             closed,
         }: DlqPageRequest,
     ) -> Result<DlqListPage, CommandError> {
-        let mut all = DlqListPage::default();
+        let mut merged = DlqListPage::default();
         for workflow in workflows {
-            let remaining = limit - all.letters.len() as u64;
+            let remaining = limit - merged.dead_letters.len() as u64;
             let mut page = self.list(&workflow, from, remaining, closed)?;
-            for letter in &mut page.letters {
-                letter.workflow = Some(workflow.clone());
+            for dead_letter in &mut page.dead_letters {
+                dead_letter.workflow = Some(workflow.clone());
             }
             let damaged = page.damaged.into_iter();
-            all.damaged
+            merged
+                .damaged
                 .extend(damaged.map(|damage| format!("workflow `{workflow}`, {damage}")));
-            all.letters.append(&mut page.letters);
-            all.open += page.open;
-            all.workflows.push(DlqWorkflowCount {
+            merged.dead_letters.append(&mut page.dead_letters);
+            merged.open += page.open;
+            merged.workflows.push(DlqWorkflowCount {
                 workflow,
                 open: page.open,
                 next: page.next,
             });
         }
-        Ok(all)
+        Ok(merged)
     }
 
     fn show(&self, workflow: String, seq: u64) -> Result<Value, CommandError> {
-        let letter: ExtendedDeadLetter = self.request(LocalDeadLetterRequest::DeadLetter {
+        let dead_letter: ExtendedDeadLetter = self.request(LocalDeadLetterRequest::DeadLetter {
             workflow: workflow.clone(),
             seq,
         })?;
-        let mut details = json!(DlqListEntry::from(&letter));
+        let mut details = json!(DlqListEntry::from(&dead_letter));
         details["workflow"] = workflow.into();
-        details["message"] = letter.message.unwrap_or(Value::Null);
+        details["message"] = dead_letter.message.unwrap_or(Value::Null);
         Ok(details)
     }
 }
 
-fn selection(selected: &DlqSelection) -> Result<DeadLetterSelection, CommandError> {
+fn to_api_selection(selected: &DlqSelection) -> Result<DeadLetterSelection, CommandError> {
     Ok(match selected {
         DlqSelection::AllOpen => DeadLetterSelection {
             all: true,
@@ -302,9 +303,9 @@ fn unknown_workflow(id: &str, workflows: &[String]) -> CommandError {
     CommandError::new(ErrorCode::NoSuchWorkflow, message)
 }
 
-fn ambiguous_workflow(several: &[String], operation: &DlqOperation) -> CommandError {
-    let (ids, command) = (several.join("`, `"), operation.command());
-    let first = several.first().map_or("ID", String::as_str);
+fn ambiguous_workflow(candidates: &[String], operation: &DlqOperation) -> CommandError {
+    let (ids, command) = (candidates.join("`, `"), operation.command());
+    let first = candidates.first().map_or("ID", String::as_str);
     let message = format!(
         "multiple workflows have dead letters: `{ids}`; specify one, for example `{command} --workflow {first}`"
     );

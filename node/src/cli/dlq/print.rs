@@ -24,22 +24,22 @@ pub(super) fn result(operation: &DlqOperation, response: &Value) -> Result<(), C
         }
         DlqOperation::Show { .. } => output::json(response),
         DlqOperation::Replay { .. } | DlqOperation::Discard { .. } => {
-            let tally: ChangeSummary =
+            let summary: ChangeSummary =
                 serde_json::from_value(response.clone()).map_err(unreadable)?;
             let verb = if matches!(operation, DlqOperation::Replay { .. }) {
                 "replayed"
             } else {
                 "discarded"
             };
-            let again = match tally.again {
+            let failed_again = match summary.failed_again {
                 0 => String::new(),
-                again => format!("{again} of them failed again, "),
+                failed_again => format!("{failed_again} of them failed again, "),
             };
             output::line(format!(
-                "{} {verb}, {again}{} still open in workflow `{}`",
-                tally.done, tally.open, tally.workflow
+                "{} {verb}, {failed_again}{} still open in workflow `{}`",
+                summary.done, summary.open, summary.workflow
             ));
-            print_damage(&tally.damaged);
+            print_damage(&summary.damaged);
         }
     }
     Ok(())
@@ -54,19 +54,19 @@ fn print_list(list: &DlqListPage) {
         return;
     };
     let rows: Vec<_> = list
-        .letters
+        .dead_letters
         .iter()
-        .map(|letter| {
+        .map(|entry| {
             [
-                letter.seq.to_string(),
-                letter.first.clone(),
-                letter.time.clone(),
-                state(&letter.state, letter.replay_of.is_some()),
-                letter.at.clone(),
-                letter.kind.clone(),
-                letter.attempts_in_all.to_string(),
-                output::truncate(&letter.id, 40),
-                output::truncate(&letter.reason, 80),
+                entry.seq.to_string(),
+                entry.first_failed.clone(),
+                entry.time.clone(),
+                state(&entry.state, entry.replay_of.is_some()),
+                entry.origin.clone(),
+                entry.kind.clone(),
+                entry.total_attempts.to_string(),
+                output::truncate(&entry.id, 40),
+                output::truncate(&entry.reason, 80),
             ]
         })
         .collect();
@@ -105,20 +105,20 @@ pub(super) fn state(state: &str, is_replay: bool) -> String {
 /// Prints the dead letters of several workflows, with a count for each.
 fn print_all(list: &DlqListPage) {
     let rows: Vec<_> = list
-        .letters
+        .dead_letters
         .iter()
-        .map(|letter| {
+        .map(|entry| {
             [
-                letter.workflow.clone().unwrap_or_default(),
-                letter.seq.to_string(),
-                letter.first.clone(),
-                letter.time.clone(),
-                state(&letter.state, letter.replay_of.is_some()),
-                letter.at.clone(),
-                letter.kind.clone(),
-                letter.attempts_in_all.to_string(),
-                output::truncate(&letter.id, 40),
-                output::truncate(&letter.reason, 80),
+                entry.workflow.clone().unwrap_or_default(),
+                entry.seq.to_string(),
+                entry.first_failed.clone(),
+                entry.time.clone(),
+                state(&entry.state, entry.replay_of.is_some()),
+                entry.origin.clone(),
+                entry.kind.clone(),
+                entry.total_attempts.to_string(),
+                output::truncate(&entry.id, 40),
+                output::truncate(&entry.reason, 80),
             ]
         })
         .collect();
@@ -155,8 +155,8 @@ fn print_all(list: &DlqListPage) {
 }
 
 /// Prints failure causes with their counts.
-pub(super) fn groups(found: &ExtendedDeadLetterGroups) {
-    let rows: Vec<_> = found
+pub(super) fn groups(causes: &ExtendedDeadLetterGroups) {
+    let rows: Vec<_> = causes
         .groups
         .iter()
         .map(|group| {
@@ -183,8 +183,8 @@ pub(super) fn groups(found: &ExtendedDeadLetterGroups) {
         ],
         &rows,
     );
-    output::line(format!("{} open", found.total));
-    if !found.complete {
+    output::line(format!("{} open", causes.total));
+    if !causes.complete {
         output::error_line("warning: the list of causes is incomplete");
     }
 }

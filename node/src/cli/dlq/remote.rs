@@ -33,7 +33,7 @@ pub(super) struct RemoteDlq<'a> {
     pub(super) workflow: Option<&'a str>,
     pub(super) node: Option<&'a str>,
     pub(super) filter: &'a DlqFilterArgs,
-    pub(super) pace: &'a DlqJobArgs,
+    pub(super) job_options: &'a DlqJobArgs,
 }
 
 /// Executes the operation.
@@ -63,7 +63,7 @@ pub(super) fn run(
                 format,
             );
         }
-        (_, found) => return Err(ambiguous_workflow(found)),
+        (_, result) => return Err(ambiguous_workflow(result)),
     };
     match operation {
         DlqOperation::List {
@@ -83,10 +83,10 @@ pub(super) fn run(
             match format {
                 CliOutputFormat::Json => output::json(&response),
                 CliOutputFormat::Table => {
-                    let found: ExtendedDeadLetterGroups = serde_json::from_value(response)
+                    let result: ExtendedDeadLetterGroups = serde_json::from_value(response)
                         .map_err(|error| invalid_response(&error))?;
-                    print::groups(&found);
-                    warn_unreachable(&found.nodes);
+                    print::groups(&result);
+                    warn_unreachable(&result.nodes);
                 }
             }
         }
@@ -114,13 +114,13 @@ pub(super) fn run(
 impl RemoteDlq<'_> {
     /// Returns the candidate workflows: the specified one, else those with dead letters, else all.
     fn workflows(&self) -> Result<Vec<String>, CommandError> {
-        if let Some(named) = self.workflow {
-            return Ok(vec![named.to_owned()]);
+        if let Some(specified) = self.workflow {
+            return Ok(vec![specified.to_owned()]);
         }
-        let all = self.client.list_all("workflows", None)?;
-        let ids = |with: &dyn Fn(&&Value) -> bool| -> Vec<String> {
-            let found = all.iter().filter(with);
-            found
+        let workflows = self.client.list_all("workflows", None)?;
+        let ids = |predicate: &dyn Fn(&&Value) -> bool| -> Vec<String> {
+            let matching = workflows.iter().filter(predicate);
+            matching
                 .filter_map(|item| Some(item["id"].as_str()?.to_owned()))
                 .collect()
         };
@@ -158,9 +158,9 @@ impl RemoteDlq<'_> {
                 continue;
             }
             nodes = response["nodes"].take();
-            for letter in response["data"].as_array_mut().into_iter().flatten() {
-                letter["workflow"] = workflow.as_str().into();
-                data.push(letter.take());
+            for dead_letter in response["data"].as_array_mut().into_iter().flatten() {
+                dead_letter["workflow"] = workflow.as_str().into();
+                data.push(dead_letter.take());
             }
         }
         match format {
@@ -203,8 +203,11 @@ impl RemoteDlq<'_> {
             return Ok(node.to_owned());
         }
         let page = parse_page(self.list(workflow, seq, 1, true)?)?;
-        let mut nodes = page.data.into_iter().filter(|letter| letter.seq == seq);
-        match (nodes.next(), nodes.next()) {
+        let mut matches = page
+            .data
+            .into_iter()
+            .filter(|dead_letter| dead_letter.seq == seq);
+        match (matches.next(), matches.next()) {
             (Some(only), None) => Ok(only.node),
             (None, _) => {
                 warn_unreachable(&page.nodes);
@@ -230,8 +233,8 @@ impl RemoteDlq<'_> {
         let page = parse_page(self.list(workflow, 0, 1, true)?)?;
         match page.nodes.as_slice() {
             [only] => Ok(only.node.clone()),
-            several => {
-                let names: Vec<_> = several.iter().map(|item| item.node.as_str()).collect();
+            candidates => {
+                let names: Vec<_> = candidates.iter().map(|item| item.node.as_str()).collect();
                 let message = format!(
                     "sequence numbers are per node, and there are multiple nodes: `{}`",
                     names.join("`, `")
@@ -265,10 +268,10 @@ impl RemoteDlq<'_> {
             },
         };
         // Selecting all may match many dead letters, so the server runs it as a job.
-        if selection.all || !self.pace.is_none() {
+        if selection.all || !self.job_options.is_none() {
             let operation = json!({
                 "action": action, "which": selection,
-                "rate_per_second": self.pace.rate, "dry_run": self.pace.dry_run,
+                "rate_per_second": self.job_options.rate, "dry_run": self.job_options.dry_run,
             });
             return job::start(self.client, workflow, &operation, format);
         }
@@ -282,13 +285,13 @@ impl RemoteDlq<'_> {
         match format {
             CliOutputFormat::Json => output::json(&response),
             CliOutputFormat::Table => {
-                let changed: DeadLetterActionResult =
+                let result: DeadLetterActionResult =
                     serde_json::from_value(response).map_err(|error| invalid_response(&error))?;
                 output::line(format!(
                     "{} {past_tense}, {} skipped (not open or not found), {} failed in workflow `{workflow}`",
-                    changed.changed, changed.skipped, changed.failed
+                    result.changed, result.skipped, result.failed
                 ));
-                warn_unreachable(&changed.nodes);
+                warn_unreachable(&result.nodes);
             }
         }
         Ok(())
@@ -298,9 +301,9 @@ impl RemoteDlq<'_> {
 fn ambiguous_workflow(workflows: &[String]) -> CommandError {
     let message = match workflows {
         [] => "the server has no workflows".to_owned(),
-        several => format!(
+        candidates => format!(
             "multiple workflows match: `{}`; specify one with `--workflow`",
-            several.join("`, `")
+            candidates.join("`, `")
         ),
     };
     CommandError::new(ErrorCode::NoSuchWorkflow, message)
@@ -344,12 +347,22 @@ fn print_list(workflow: &str, limit: u64, page: &ExtendedDeadLetterPage) {
     ));
     let page_size = limit.min(LIMIT_MAX);
     let is_truncated = |node: &&NodeResponseStatus| {
-        let of_node = page.data.iter().filter(|letter| letter.node == node.node);
-        of_node.count() as u64 >= page_size
+        let on_node = page
+            .data
+            .iter()
+            .filter(|dead_letter| dead_letter.node == node.node);
+        on_node.count() as u64 >= page_size
     };
     for node in page.nodes.iter().filter(is_truncated) {
-        let last = page.data.iter().filter(|letter| letter.node == node.node);
-        let next = last.map(|letter| letter.seq).max().unwrap_or(0) + 1;
+        let on_node_entries = page
+            .data
+            .iter()
+            .filter(|dead_letter| dead_letter.node == node.node);
+        let next = on_node_entries
+            .map(|dead_letter| dead_letter.seq)
+            .max()
+            .unwrap_or(0)
+            + 1;
         output::line(format!(
             "there may be more results: --node {} --from {next}",
             node.node
@@ -358,31 +371,31 @@ fn print_list(workflow: &str, limit: u64, page: &ExtendedDeadLetterPage) {
     warn_unreachable(&page.nodes);
 }
 
-fn row(letter: &ExtendedDeadLetter) -> [String; 10] {
-    let at = format!("{} {}", letter.origin.at, letter.origin.id);
-    let original = letter.replay_of.as_ref();
+fn row(dead_letter: &ExtendedDeadLetter) -> [String; 10] {
+    let origin = format!("{} {}", dead_letter.origin.at, dead_letter.origin.id);
+    let original = dead_letter.replay_of.as_ref();
     let first_ms = original.and_then(|original| original.more.first_ms);
-    let attempts = original.map_or(0, |original| original.attempts) + letter.attempts;
+    let attempts = original.map_or(0, |original| original.attempts) + dead_letter.attempts;
     [
-        letter.node.clone(),
-        letter.seq.to_string(),
-        hermod_api::rfc3339_ms(first_ms.unwrap_or(letter.at_ms) as i64),
-        hermod_api::rfc3339_ms(letter.at_ms as i64),
-        print::state(&letter.state, original.is_some()),
-        truncate(&at, 40),
-        letter.kind.clone(),
+        dead_letter.node.clone(),
+        dead_letter.seq.to_string(),
+        hermod_api::rfc3339_ms(first_ms.unwrap_or(dead_letter.at_ms) as i64),
+        hermod_api::rfc3339_ms(dead_letter.at_ms as i64),
+        print::state(&dead_letter.state, original.is_some()),
+        truncate(&origin, 40),
+        dead_letter.kind.clone(),
         attempts.to_string(),
-        truncate(&letter.message_id, 40),
-        truncate(&letter.reason, 80),
+        truncate(&dead_letter.message_id, 40),
+        truncate(&dead_letter.reason, 80),
     ]
 }
 
 /// Warns about nodes that did not respond, whose dead letters are unknown.
 fn warn_unreachable(nodes: &[NodeResponseStatus]) {
-    for silent in nodes.iter().filter(|node| !node.answered) {
+    for unreachable in nodes.iter().filter(|node| !node.answered) {
         output::error_line(format!(
             "warning: node `{}` did not respond; its dead letters are not included",
-            silent.node
+            unreachable.node
         ));
     }
 }

@@ -12,16 +12,19 @@ pub(super) struct DlqListEntry {
     pub(super) seq: u64,
     pub(super) time: String,
     pub(super) state: String,
-    pub(super) at: String,
+    #[serde(rename = "at")]
+    pub(super) origin: String,
     pub(super) sinks: Vec<String>,
     pub(super) kind: String,
     pub(super) attempts: u32,
     /// Total number of attempts, including those before replays.
     #[serde(default)]
-    pub(super) attempts_in_all: u32,
+    #[serde(rename = "attempts_in_all")]
+    pub(super) total_attempts: u32,
     /// Time of the first failure.
     #[serde(default)]
-    pub(super) first: String,
+    #[serde(rename = "first")]
+    pub(super) first_failed: String,
     /// The original dead letter, if this one results from a failed replay.
     #[serde(default)]
     pub(super) replay_of: Option<u64>,
@@ -37,7 +40,8 @@ pub(super) struct DlqListPage {
     pub(super) workflow: Option<String>,
     /// Total number of open dead letters across all pages.
     pub(super) open: u64,
-    pub(super) letters: Vec<DlqListEntry>,
+    #[serde(rename = "letters")]
+    pub(super) dead_letters: Vec<DlqListEntry>,
     /// Start of the next page, if any.
     pub(super) next: Option<u64>,
     /// Unreadable records.
@@ -57,29 +61,29 @@ pub(super) struct DlqWorkflowCount {
 }
 
 impl From<&ExtendedDeadLetter> for DlqListEntry {
-    fn from(letter: &ExtendedDeadLetter) -> Self {
-        let original = letter.replay_of.as_ref();
+    fn from(dead_letter: &ExtendedDeadLetter) -> Self {
+        let original = dead_letter.replay_of.as_ref();
         let first_ms = original.and_then(|original| original.more.first_ms);
-        let at = match letter.origin.at.as_str() {
+        let origin_kind = match dead_letter.origin.at.as_str() {
             "log" => "data log",
-            at => at,
+            origin_kind => origin_kind,
         };
         Self {
             workflow: None,
-            seq: letter.seq,
-            time: rfc3339_ms(letter.at_ms as i64),
-            state: letter.state.clone(),
-            at: format!("{at} {}", letter.origin.id),
-            sinks: letter.sinks.clone(),
-            kind: letter.kind.clone(),
-            attempts: letter.attempts,
-            attempts_in_all: original
+            seq: dead_letter.seq,
+            time: rfc3339_ms(dead_letter.at_ms as i64),
+            state: dead_letter.state.clone(),
+            origin: format!("{origin_kind} {}", dead_letter.origin.id),
+            sinks: dead_letter.sinks.clone(),
+            kind: dead_letter.kind.clone(),
+            attempts: dead_letter.attempts,
+            total_attempts: original
                 .map_or(0, |original| original.attempts)
-                .saturating_add(letter.attempts),
-            first: rfc3339_ms(first_ms.unwrap_or(letter.at_ms) as i64),
+                .saturating_add(dead_letter.attempts),
+            first_failed: rfc3339_ms(first_ms.unwrap_or(dead_letter.at_ms) as i64),
             replay_of: original.map(|original| original.seq),
-            id: letter.message_id.clone(),
-            reason: letter.reason.clone(),
+            id: dead_letter.message_id.clone(),
+            reason: dead_letter.reason.clone(),
         }
     }
 }

@@ -46,8 +46,8 @@ pub(super) fn run(
         output,
     } = arguments;
     let (mut records, mut lost) = (Vec::new(), Vec::new());
-    hermod_wal::dump(directory, stream, Seq(*from), |found| {
-        match found {
+    hermod_wal::dump(directory, stream, Seq(*from), |item| {
+        match item {
             StreamDumpItem::Record(record) => records.push(record),
             StreamDumpItem::Lost { from, to } => lost.push((from.0, to.0)),
         }

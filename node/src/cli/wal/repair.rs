@@ -88,9 +88,9 @@ fn print_json(directory: &Path, repaired: &LogRepairReport) {
 }
 
 fn print_text(directory: &Path, repaired: &LogRepairReport) {
-    let new = repaired.dir.display();
+    let copy_dir = repaired.dir.display();
     output::line(format!(
-        "copied {} records from {} streams and {} registers to {new}, and verified the copy",
+        "copied {} records from {} streams and {} registers to {copy_dir}, and verified the copy",
         repaired.records, repaired.streams, repaired.registers
     ));
     for lost in &repaired.lost {
@@ -100,10 +100,10 @@ fn print_text(directory: &Path, repaired: &LogRepairReport) {
 }
 
 /// Prints the command that replaces the original with the copy.
-pub(super) fn print_swap_command(old: &Path, new: &Path) {
+pub(super) fn print_swap_command(original: &Path, copy: &Path) {
     output::line(format!(
         "{} is unchanged. To use the copy:\n  {}",
-        old.display(),
-        shell::replace_command(old, new)
+        original.display(),
+        shell::replace_command(original, copy)
     ));
 }

@@ -59,9 +59,9 @@ fn workflow_pointer(document: &ParsedDocument) -> &'static str {
 
 /// Returns whether a file also defines sources or sinks.
 fn has_connections(document: &ParsedDocument) -> bool {
-    ["sources", "sinks"].iter().any(|side| {
-        let all = document.value.get(side).and_then(Value::as_array);
-        all.is_some_and(|all| !all.is_empty())
+    ["sources", "sinks"].iter().any(|section| {
+        let items = document.value.get(section).and_then(Value::as_array);
+        items.is_some_and(|items| !items.is_empty())
     })
 }
 
@@ -200,8 +200,8 @@ impl WorkflowValidateArgs {
                     ),
                     _ => (document.value.clone(), RequestBodyOrigin::at(&document, "")),
                 };
-                let found = validate_bundle(client, &body, &origin)?;
-                found
+                let diagnostics = validate_bundle(client, &body, &origin)?;
+                diagnostics
                     .iter()
                     .map(|problem| json!(origin.finding(problem)))
                     .collect()
@@ -243,7 +243,7 @@ pub(in crate::cli) fn validate_bundle(
 
 fn validate_saved(client: &ApiClient, id: &str) -> Result<Vec<Value>, CommandError> {
     let response = client.get(&["workflows", id, "validate"])?;
-    let found = problems(&response.body).into_iter();
+    let diagnostics = problems(&response.body).into_iter();
     let finding = |problem: DocumentDiagnostic| {
         let severity = if problem.warning {
             FileFindingSeverity::Warning
@@ -252,7 +252,7 @@ fn validate_saved(client: &ApiClient, id: &str) -> Result<Vec<Value>, CommandErr
         };
         json!({"pointer": problem.pointer, "message": problem.message, "severity": severity})
     };
-    Ok(found.map(finding).collect())
+    Ok(diagnostics.map(finding).collect())
 }
 
 fn problems(response: &Value) -> Vec<DocumentDiagnostic> {

@@ -16,7 +16,7 @@ const ATOMIC_WRITE_BYTES: usize = 4096;
 const LINE_OVERHEAD_BYTES: usize = 64;
 
 /// Delay before retrying a full non-blocking descriptor.
-const RETRY: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// Formats the notice that replaces a run of dropped lines.
 pub(super) type DropNotice = Box<dyn Fn(u64) -> String + Send>;
@@ -128,16 +128,20 @@ impl LineQueueInner {
 
     fn write_to(&self, mut stream: impl Write, notice: &DropNotice) {
         // Dropped lines not yet reported, and whether a failed write may have left a partial line.
-        let (mut missing, mut is_torn) = (0, false);
+        let (mut unreported, mut is_torn) = (0, false);
         loop {
             let LineChunk { gap, text, lines } = self.next_chunk();
-            missing += gap;
-            let mut head = String::new();
-            if missing > 0 {
-                head = format!("{}{}\n", if is_torn { "\n" } else { "" }, notice(missing));
+            unreported += gap;
+            let mut prefix = String::new();
+            if unreported > 0 {
+                prefix = format!(
+                    "{}{}\n",
+                    if is_torn { "\n" } else { "" },
+                    notice(unreported)
+                );
             }
-            let written = write_fully(&mut stream, head.as_bytes()).and_then(|()| {
-                missing = 0;
+            let written = write_fully(&mut stream, prefix.as_bytes()).and_then(|()| {
+                unreported = 0;
                 write_fully(&mut stream, &text)
             });
             // On a closed pipe or a full disk these lines are lost, but later ones are still
@@ -146,7 +150,7 @@ impl LineQueueInner {
             let mut state = self.state();
             state.is_stalled = false;
             if is_torn {
-                missing += lines;
+                unreported += lines;
                 state.dropped_total += lines;
             }
         }
@@ -172,8 +176,8 @@ impl LineQueueInner {
                     chunk.text.extend_from_slice(&line);
                     chunk.lines += 1;
                 }
-                later => {
-                    state.entries.push_front(later);
+                next_entry => {
+                    state.entries.push_front(next_entry);
                     break;
                 }
             }
@@ -189,7 +193,7 @@ fn write_fully(stream: &mut impl Write, mut text: &[u8]) -> io::Result<()> {
             Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
             Ok(written) => text = &text[written..],
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => thread::sleep(RETRY),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => thread::sleep(RETRY_DELAY),
             Err(error) => return Err(error),
         }
     }

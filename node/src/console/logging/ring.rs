@@ -21,16 +21,16 @@ impl<S: Subscriber> Layer<S> for RingLayer {
             Level::INFO => LogLevel::Info,
             _ => return,
         };
-        let mut text = EventFormatter::default();
-        event.record(&mut text);
+        let mut formatter = EventFormatter::default();
+        event.record(&mut formatter);
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         self.0.push(LogLine {
             sequence: 0,
             at_ms: now.map_or(0, |elapsed| u64::try_from(elapsed.as_millis()).unwrap_or(0)),
             level,
             target: metadata.target().to_owned(),
-            workflow: text.workflow,
-            message: format!("{}{}", text.message, text.fields),
+            workflow: formatter.workflow,
+            message: format!("{}{}", formatter.message, formatter.fields),
         });
     }
 }

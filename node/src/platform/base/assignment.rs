@@ -46,12 +46,12 @@ pub(crate) fn pin<'a>(
 /// Returns the worker that a bundle is pinned to.
 pub(crate) fn bundle_pin(bundle: &Value) -> Result<Option<String>, PinConflict> {
     let workflow = bundle.get("workflow").and_then(Value::as_object);
-    let sides = ["sources", "sinks"]
+    let connectors = ["sources", "sinks"]
         .into_iter()
-        .filter_map(|side| bundle.get(side)?.as_array())
+        .filter_map(|key| bundle.get(key)?.as_array())
         .flatten()
         .filter_map(Value::as_object);
-    pin(workflow.into_iter().chain(sides))
+    pin(workflow.into_iter().chain(connectors))
 }
 
 /// Returns an error message if a bundle's pins conflict.
@@ -78,8 +78,9 @@ pub(crate) fn assign<'a>(
     owner: Option<&'a str>,
 ) -> Option<&'a str> {
     let best = rendezvous(workflow, live)?;
-    let stays = |owner: &&str| !settled.contains(best) && live.iter().any(|one| one == owner);
-    Some(owner.filter(stays).unwrap_or(best))
+    let keeps_workflow =
+        |owner: &&str| !settled.contains(best) && live.iter().any(|worker| worker == owner);
+    Some(owner.filter(keeps_workflow).unwrap_or(best))
 }
 
 /// How unpinned workflows are distributed across workers.
@@ -180,7 +181,10 @@ mod tests {
     fn returning_worker_takes_over_only_after_settling() {
         let live = workers(&["a", "b", "c"]);
         let best = rendezvous("w", &live).unwrap();
-        let other = live.iter().map(String::as_str).find(|one| *one != best);
+        let other = live
+            .iter()
+            .map(String::as_str)
+            .find(|worker| *worker != best);
         let (none, settled) = (HashSet::new(), HashSet::from([best.to_owned()]));
         assert_eq!(assign("w", &live, &none, other), other);
         assert_eq!(assign("w", &live, &settled, other), Some(best));

@@ -25,15 +25,15 @@ pub(crate) fn node_id(directory: &Path) -> Option<u64> {
     parse(&text).map(|(node, _)| node)
 }
 
-/// Increments the start count, and returns this process's identity. `raft` is the node ID assigned
-/// by a Raft store.
+/// Increments the start count, and returns this process's identity. `raft_id` is the node ID
+/// assigned by a Raft store.
 ///
 /// # Durability
 /// The count is on disk before it is used, so the holder of the directory lock always has the
 /// highest.
 pub(crate) fn register_start(
     directory: &Path,
-    raft: Option<u64>,
+    raft_id: Option<u64>,
 ) -> Result<LeaseOwner, CommandError> {
     let path = directory.join(FILE);
     let unusable = |error: io::Error| file_failure(&path, &error);
@@ -49,7 +49,7 @@ pub(crate) fn register_start(
         Err(error) => return Err(unusable(error)),
     };
     let owner = LeaseOwner {
-        node: raft
+        node: raft_id
             .or(previous.map(|(node, _)| node))
             .unwrap_or_else(rand::random),
         start: previous.map_or(1, |(_, start)| start + 1),

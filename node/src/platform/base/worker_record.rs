@@ -9,18 +9,18 @@ use serde_json::Value;
 use super::assignment::WorkerShard;
 
 /// Document fields for the last heartbeat and the start of the current uninterrupted uptime.
-pub(crate) const SEEN: &str = "seen_ms";
-pub(crate) const SINCE: &str = "since_ms";
+pub(crate) const LAST_SEEN: &str = "seen_ms";
+pub(crate) const UP_SINCE: &str = "since_ms";
 
 /// Document field that marks a worker's first run. A worker that has never been down is not
 /// flapping.
-pub(crate) const FIRST: &str = "first";
+pub(crate) const FIRST_RUN: &str = "first";
 
 /// Document field for the capacity of the disk that holds the worker's log.
 pub(crate) const DISK: &str = "disk";
 
 /// Document field for the worker's shard, under static sharding.
-pub(crate) const SHARE: &str = "share";
+pub(crate) const SHARD: &str = "share";
 
 /// Document field that marks a remote worker, connected through a platform node.
 pub(crate) const REMOTE: &str = "afar";
@@ -37,9 +37,11 @@ pub(crate) fn is_live(worker: &WorkerRecord, now_ms: u64, ttl: Duration) -> bool
 
 /// Returns whether a worker has been up long enough to take over workflows from another.
 pub(crate) fn is_settled(worker: &WorkerRecord, now_ms: u64, ttl: Duration) -> bool {
-    let since = worker.more.get(SINCE).and_then(Value::as_u64);
-    let is_first = worker.more.get(FIRST).and_then(Value::as_bool) == Some(true);
-    is_first || since.is_none_or(|since| now_ms >= since + SETTLED_LEASES * millis(ttl))
+    let up_since_ms = worker.more.get(UP_SINCE).and_then(Value::as_u64);
+    let is_first = worker.more.get(FIRST_RUN).and_then(Value::as_bool) == Some(true);
+    is_first
+        || up_since_ms
+            .is_none_or(|up_since_ms| now_ms >= up_since_ms + SETTLED_LEASES * millis(ttl))
 }
 
 /// Returns a worker's disk space, if it has reported it.
@@ -55,8 +57,8 @@ pub(crate) fn is_remote(worker: &WorkerRecord) -> bool {
 
 /// Returns a worker's shard, if it uses static sharding.
 pub(crate) fn shard(worker: &WorkerRecord) -> Option<WorkerShard> {
-    let share = worker.more.get(SHARE)?;
-    serde_json::from_value(share.clone()).ok()
+    let shard = worker.more.get(SHARD)?;
+    serde_json::from_value(shard.clone()).ok()
 }
 
 pub(crate) fn millis(duration: Duration) -> u64 {
@@ -72,15 +74,15 @@ mod tests {
     #[test]
     fn new_worker_settles_at_once_and_returning_worker_after_three_ttls() {
         let ttl = Duration::from_secs(10);
-        let worker = |more: Value| {
-            let mut document = json!({"id": "a", SINCE: 100_000});
+        let worker = |extra_fields: Value| {
+            let mut document = json!({"id": "a", UP_SINCE: 100_000});
             document
                 .as_object_mut()
                 .unwrap()
-                .extend(more.as_object().unwrap().clone());
+                .extend(extra_fields.as_object().unwrap().clone());
             serde_json::from_value::<WorkerRecord>(document).unwrap()
         };
-        assert!(is_settled(&worker(json!({FIRST: true})), 100_000, ttl));
+        assert!(is_settled(&worker(json!({FIRST_RUN: true})), 100_000, ttl));
         assert!(!is_settled(&worker(json!({})), 129_999, ttl));
         assert!(is_settled(&worker(json!({})), 130_000, ttl));
     }

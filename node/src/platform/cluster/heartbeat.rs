@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use crate::platform::{
     base::{
         assignment::ShardingStrategy,
-        worker_record::{DISK, FIRST, REMOTE, SEEN, SHARE, SINCE, millis},
+        worker_record::{DISK, FIRST_RUN, LAST_SEEN, REMOTE, SHARD, UP_SINCE, millis},
     },
     context::PlatformContext,
 };
@@ -31,23 +31,26 @@ pub(crate) async fn heartbeat_operation(
     document.insert("node".to_owned(), core.node_hex().into());
     let now_ms = core.store().now_ms();
     let previous = |name: &str| document.get(name).and_then(Value::as_u64);
-    let is_continuous = previous(SEEN).is_some_and(|seen| now_ms < seen + millis(core.ttl));
-    let since = previous(SINCE).filter(|_| is_continuous).unwrap_or(now_ms);
-    if previous(SINCE).is_none() {
-        document.insert(FIRST.to_owned(), true.into());
+    let is_continuous =
+        previous(LAST_SEEN).is_some_and(|last_seen_ms| now_ms < last_seen_ms + millis(core.ttl));
+    let up_since_ms = previous(UP_SINCE)
+        .filter(|_| is_continuous)
+        .unwrap_or(now_ms);
+    if previous(UP_SINCE).is_none() {
+        document.insert(FIRST_RUN.to_owned(), true.into());
     } else if !is_continuous {
-        document.remove(FIRST);
+        document.remove(FIRST_RUN);
     }
-    document.insert(SINCE.to_owned(), since.into());
-    document.remove(SEEN);
+    document.insert(UP_SINCE.to_owned(), up_since_ms.into());
+    document.remove(LAST_SEEN);
     if !is_leaving {
-        document.insert(SEEN.to_owned(), now_ms.into());
+        document.insert(LAST_SEEN.to_owned(), now_ms.into());
     }
     document.insert("mode".to_owned(), core.mode.as_str().into());
     document.insert("version".to_owned(), env!("CARGO_PKG_VERSION").into());
     match core.sharding {
-        ShardingStrategy::Static(share) => document.insert(SHARE.to_owned(), json!(share)),
-        ShardingStrategy::Live => document.remove(SHARE),
+        ShardingStrategy::Static(shard) => document.insert(SHARD.to_owned(), json!(shard)),
+        ShardingStrategy::Live => document.remove(SHARD),
     };
     // Omit the disk space if it cannot be read.
     match core.log.space() {
@@ -73,11 +76,13 @@ pub(crate) async fn heartbeat_operation(
         document.insert("port".to_owned(), (*port).into());
     }
     document.extend(core.labels.clone());
-    let expect = existing.map_or(ObjectPrecondition::Absent, |object| {
+    let precondition = existing.map_or(ObjectPrecondition::Absent, |object| {
         ObjectPrecondition::Version(object.version)
     });
     let document = Value::Object(document).to_string();
-    Some(StoreOperation::Commit(
-        StoreTransaction::new().put(key, expect, document),
-    ))
+    Some(StoreOperation::Commit(StoreTransaction::new().put(
+        key,
+        precondition,
+        document,
+    )))
 }

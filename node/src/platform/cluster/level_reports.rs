@@ -102,7 +102,7 @@ async fn refresh(core: &PlatformContext) -> bool {
         return false;
     };
     let mut is_certain = true;
-    let mut behind = Vec::new();
+    let mut outdated = Vec::new();
     for peer in peers::all(core).await {
         let id = hex(peer.id);
         let reported = reports
@@ -114,14 +114,14 @@ async fn refresh(core: &PlatformContext) -> bool {
         let (level, is_confirmed) = level(reported.as_ref(), version.as_deref());
         is_certain &= is_confirmed;
         if level < NEWEST {
-            behind.push(OutdatedMember {
+            outdated.push(OutdatedMember {
                 name: peer.name,
                 level,
                 version,
             });
         }
     }
-    core.compatibility.update(behind);
+    core.compatibility.update(outdated);
     is_certain
 }
 
@@ -142,10 +142,10 @@ fn version_since(
     node: &str,
     report_revision: Option<Revision>,
 ) -> Option<String> {
-    let at_node = workers.iter().filter(|(object, worker)| {
+    let node_workers = workers.iter().filter(|(object, worker)| {
         worker.node.as_deref() == Some(node) && Some(object.version) > report_revision
     });
-    let (_, latest) = at_node.max_by_key(|(object, _)| object.version)?;
+    let (_, latest) = node_workers.max_by_key(|(object, _)| object.version)?;
     let version = latest.more.get("version").and_then(Value::as_str);
     version.map(str::to_owned)
 }
@@ -164,18 +164,18 @@ mod tests {
         assert_eq!(
             level(Some(&report), None),
             (2, true),
-            "it runs no workflows"
+            "the node runs no workflows"
         );
         assert_eq!(
             level(Some(&report), Some("0.1.0")).0,
             1,
-            "it was rolled back"
+            "the node was rolled back"
         );
         assert_eq!(level(None, Some("0.1.0")), (1, true));
         assert_eq!(
             level(None, None),
             (1, false),
-            "it may not have reported yet"
+            "the node may not have reported yet"
         );
     }
 
@@ -199,12 +199,12 @@ mod tests {
         };
         // The node once ran an older version under another worker ID.
         let workers = [worker("old", 5, "0.1.0"), worker("new", 9, "0.2.0")];
-        let since = |report_revision: Option<u64>| {
+        let version_after = |report_revision: Option<u64>| {
             version_since(&workers, "a", report_revision.map(Revision))
         };
-        assert_eq!(since(Some(7)).as_deref(), Some("0.2.0"));
-        assert_eq!(since(None).as_deref(), Some("0.2.0"));
-        assert_eq!(since(Some(9)), None, "it runs no workflows");
+        assert_eq!(version_after(Some(7)).as_deref(), Some("0.2.0"));
+        assert_eq!(version_after(None).as_deref(), Some("0.2.0"));
+        assert_eq!(version_after(Some(9)), None, "the node runs no workflows");
         assert_eq!(version_since(&workers, "b", None), None);
         let downgraded = [worker("new", 12, "0.1.0")];
         let found = version_since(&downgraded, "a", Some(Revision(9)));

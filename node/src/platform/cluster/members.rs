@@ -22,7 +22,7 @@ use crate::platform::{
 };
 
 /// A voter that has been silent for this long counts as down. The web UI uses the same threshold.
-const HEARD_MAX: Duration = ClusterOverview::HEARD_MAX;
+const SILENCE_MAX: Duration = ClusterOverview::HEARD_MAX;
 
 /// How long a member may take to respond before it counts as unreachable.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -79,7 +79,7 @@ async fn poll_members(core: &PlatformContext) -> ClusterOverview {
             Some(_) => Some(0),
             None => member
                 .heard_ms_ago
-                .filter(|ago| Duration::from_millis(*ago) >= HEARD_MAX),
+                .filter(|ago| Duration::from_millis(*ago) >= SILENCE_MAX),
         };
     });
     join_all(polls.collect::<Vec<_>>()).await;
@@ -91,7 +91,7 @@ pub(crate) async fn local_view(core: &PlatformContext) -> ClusterOverview {
     let writable = core.store().health().writable;
     let workers = core.registry().workers().await.unwrap_or_default();
     let workers: Vec<WorkerRecord> = workers.into_iter().map(|(_, worker)| worker).collect();
-    let (leader, term, survives, members) = match &core.metadata.raft {
+    let (leader, term, tolerated_failures, members) = match &core.metadata.raft {
         Some(raft) => raft_membership(raft, &workers),
         None => (None, None, 0, database_membership(core, &workers)),
     };
@@ -100,7 +100,7 @@ pub(crate) async fn local_view(core: &PlatformContext) -> ClusterOverview {
         leader,
         term,
         writable,
-        survives,
+        survives: tolerated_failures,
         members,
     }
 }
@@ -113,11 +113,11 @@ fn raft_membership(raft: &RaftStore, workers: &[WorkerRecord]) -> MembershipView
     let leader = leader.map(|leader| leader.name.clone());
     let voters = status.members.iter().filter(|member| member.voter);
     let is_responsive = |member: &&hermod_storage::RaftMemberStatus| {
-        member.silent.is_some_and(|silent| silent < HEARD_MAX)
+        member.silent.is_some_and(|silence| silence < SILENCE_MAX)
     };
     // Only members known to be up count toward fault tolerance.
     let responsive = voters.clone().filter(is_responsive).count();
-    let survives = responsive.saturating_sub(voters.count() / 2 + 1);
+    let tolerated_failures = responsive.saturating_sub(voters.count() / 2 + 1);
     let members = status.members.iter().map(|member| {
         let id = hex(member.id);
         let worker = workers
@@ -130,12 +130,17 @@ fn raft_membership(raft: &RaftStore, workers: &[WorkerRecord]) -> MembershipView
             name: member.name.clone(),
             address: member.address.clone(),
             voter: member.voter,
-            heard_ms_ago: member.silent.map(|silent| silent.as_millis() as u64),
+            heard_ms_ago: member.silent.map(|silence| silence.as_millis() as u64),
             id,
         }
     });
-    let survives = u32::try_from(survives).unwrap_or(0);
-    (leader, Some(status.term), survives, members.collect())
+    let tolerated_failures = u32::try_from(tolerated_failures).unwrap_or(0);
+    (
+        leader,
+        Some(status.term),
+        tolerated_failures,
+        members.collect(),
+    )
 }
 
 /// Lists the nodes that share a database. Their fault tolerance depends on the database.
@@ -148,7 +153,7 @@ fn database_membership(core: &PlatformContext, workers: &[WorkerRecord]) -> Vec<
             address: string_field(worker, "address").unwrap_or_default(),
             role: "client".to_owned(),
             voter: false,
-            heard_ms_ago: worker.seen_ms.map(|seen| now_ms.saturating_sub(seen)),
+            heard_ms_ago: worker.seen_ms.map(|seen_ms| now_ms.saturating_sub(seen_ms)),
             version: string_field(worker, "version"),
             disk: worker_record::disk(worker),
         })

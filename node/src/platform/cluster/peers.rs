@@ -89,8 +89,8 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) async fn node_name(core: &PlatformContext, node: u64) -> String {
     let id = hex(node);
     let workers = core.registry().workers().await.unwrap_or_default();
-    let found = workers
+    let worker_entry = workers
         .into_iter()
         .find(|(_, worker)| worker.node.as_deref() == Some(&*id));
-    found.map_or(id, |(_, worker)| worker.name)
+    worker_entry.map_or(id, |(_, worker)| worker.name)
 }

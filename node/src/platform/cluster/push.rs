@@ -60,28 +60,28 @@ impl PushForwarder {
     }
 
     pub(crate) async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
-        let unknown = ForwardOutcome::OwnerUnknown {
+        let owner_unknown = ForwardOutcome::OwnerUnknown {
             retry_after: RETRY_AFTER,
         };
         let endpoint = WorkflowEndpoint::Path(request.protocol, request.path.clone());
         let Some(workflow) = self.paths.workflow(&endpoint) else {
             let is_stopped = self.paths.is_stopped(&endpoint);
             return if is_stopped {
-                unknown
+                owner_unknown
             } else {
                 ForwardOutcome::Nobody
             };
         };
         let Some(lease) = self.core.lease(&workflow).await else {
-            return unknown;
+            return owner_unknown;
         };
         let owner = lease.live_owner(self.core.store().now_ms());
         let Some(owner) = owner.filter(|owner| owner.node != self.core.owner.node) else {
             // The workflow is starting on this node, or has no owner.
-            return unknown;
+            return owner_unknown;
         };
         let Some(peer) = peers::find(&self.core, owner.node).await else {
-            return unknown;
+            return owner_unknown;
         };
         let timeout = Duration::from_millis(request.deadline_ms);
         let envelope = ForwardedPushEnvelope {
@@ -104,7 +104,7 @@ impl PushForwarder {
                 Ok(response) => ForwardOutcome::Answer(response),
                 Err(_) => ForwardOutcome::OutcomeUnknown,
             },
-            Err(RpcError::Refused { .. }) => unknown,
+            Err(RpcError::Refused { .. }) => owner_unknown,
             Err(RpcError::Unreachable { .. }) => ForwardOutcome::OwnerUnreachable,
             Err(RpcError::Unknown { .. }) => ForwardOutcome::OutcomeUnknown,
         }
@@ -114,7 +114,7 @@ impl PushForwarder {
 /// Handles push requests forwarded by other nodes.
 pub(crate) struct ForwardedPushHandler {
     // Weak, to avoid a reference cycle through the forwarder that the server backend holds.
-    pub(crate) view: Weak<ServerBackend>,
+    pub(crate) backend: Weak<ServerBackend>,
     pub(crate) leases: Arc<LeaseKeeper>,
 }
 
@@ -128,8 +128,8 @@ impl RpcHandler for ForwardedPushHandler {
             return Err("the workflow has moved; no part of this request was stored".to_owned());
         }
         request.deadline_ms = request.deadline_ms.min(timeout.as_millis() as u64);
-        let view = self.view.upgrade().ok_or("the node is stopping")?;
-        let response = handle_forwarded(&*view, request).await;
+        let backend = self.backend.upgrade().ok_or("the node is stopping")?;
+        let response = handle_forwarded(&*backend, request).await;
         postcard::to_allocvec(&response)
             .map(Bytes::from)
             .map_err(|error| error.to_string())

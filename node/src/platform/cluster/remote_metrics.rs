@@ -45,7 +45,7 @@ impl RemoteMetrics {
         // I9: concurrent scrapes share one collection.
         let mut latest = self.latest.lock().await;
         let scrapes = match &*latest {
-            Some((ended, scrapes)) if *ended > requested_at => scrapes.clone(),
+            Some((finished_at, scrapes)) if *finished_at > requested_at => scrapes.clone(),
             _ => {
                 let scrapes = Arc::new(collect(core).await);
                 *latest = Some((Instant::now(), scrapes.clone()));
@@ -151,7 +151,7 @@ fn add_families<'a>(
                 // Label values may contain spaces; sample values do not.
                 let (series, value) = line.rsplit_once(' ').unwrap_or((line, ""));
                 family.samples += &match series.strip_suffix('}') {
-                    Some(open) => format!("{open},{label}}} {value}\n"),
+                    Some(unclosed) => format!("{unclosed},{label}}} {value}\n"),
                     None => format!("{series}{{{label}}} {value}\n"),
                 };
             }

@@ -47,7 +47,8 @@ pub(crate) enum NodeRuntimeRequest {
     Sink {
         workflow: String,
         sink: String,
-        order: SinkControlCommand,
+        #[serde(rename = "order")]
+        command: SinkControlCommand,
     },
     /// Lists the messages in a workflow's buffer on the node.
     Messages {
@@ -57,7 +58,8 @@ pub(crate) enum NodeRuntimeRequest {
     /// Resends retained messages of a workflow running on the node.
     SendAgain {
         workflow: String,
-        which: ResendMessagesRequest,
+        #[serde(rename = "which")]
+        selection: ResendMessagesRequest,
     },
     /// A job request.
     Job(job::NodeJobRequest),
@@ -83,8 +85,8 @@ impl From<dead_letters::LocalDeadLetterRequest> for NodeRequest {
 }
 
 impl From<NodeRuntimeRequest> for NodeRequest {
-    fn from(work: NodeRuntimeRequest) -> Self {
-        Self::Work(work)
+    fn from(request: NodeRuntimeRequest) -> Self {
+        Self::Work(request)
     }
 }
 
@@ -124,14 +126,14 @@ pub(crate) async fn call_peer<T: DeserializeOwned>(
         };
         PlatformError::new(kind, format!("node `{}` did not respond", peer.name))
     })?;
-    let unreadable = |error: serde_json::Error| {
+    let invalid_response = |error: serde_json::Error| {
         let message = format!("invalid response from node `{}`: {error}", peer.name);
         PlatformError::new(PlatformErrorKind::Unavailable, message)
     };
     let response: Result<serde_json::Value, NodeErrorResponse> =
-        serde_json::from_slice(&body).map_err(unreadable)?;
+        serde_json::from_slice(&body).map_err(invalid_response)?;
     match response {
-        Ok(value) => serde_json::from_value(value).map_err(unreadable),
+        Ok(value) => serde_json::from_value(value).map_err(invalid_response),
         Err(remote_error) => {
             let kind = match remote_error.kind.as_str() {
                 "missing" => PlatformErrorKind::Missing,

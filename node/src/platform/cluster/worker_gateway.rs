@@ -59,7 +59,7 @@ pub(crate) struct RemoteWorkerGateway {
 
 struct GatewayState {
     identity: NodeTlsIdentity,
-    answering: RpcTunnelServer,
+    tunnel_server: RpcTunnelServer,
 }
 
 impl fmt::Debug for RemoteWorkerGateway {
@@ -105,10 +105,10 @@ impl RemoteWorkerGateway {
             core: self.core.clone(),
             store: RemoteStoreServer::new(self.core.store().clone(), RESTRICTED_KINDS),
         };
-        let answering = RpcTunnelServer::new(&identity, Arc::new(handler));
+        let tunnel_server = RpcTunnelServer::new(&identity, Arc::new(handler));
         Ok(self.state.get_or_init(|| GatewayState {
             identity,
-            answering,
+            tunnel_server,
         }))
     }
 
@@ -118,11 +118,11 @@ impl RemoteWorkerGateway {
         connection: BoxedIo,
         identity: &NodeTlsIdentity,
     ) -> anyhow::Result<()> {
-        let line =
+        let tunnel =
             RpcTunnelClient::open("a worker", connection, ConnectionSide::Accepted, identity)
                 .await?;
         let core = &self.core;
-        let greeting = WorkerHandshake {
+        let handshake = WorkerHandshake {
             node: core.node_hex(),
             address: core.metadata.address(),
         };
@@ -131,14 +131,14 @@ impl RemoteWorkerGateway {
             from: core.owner.node,
             to: 0,
             topic: RpcTopic::Meet,
-            body: serde_json::to_vec(&greeting)?.into(),
+            body: serde_json::to_vec(&handshake)?.into(),
         };
-        let response = line.call(call, HANDSHAKE_TIMEOUT).await?;
+        let response = tunnel.call(call, HANDSHAKE_TIMEOUT).await?;
         let worker: WorkerHandshake = serde_json::from_slice(&response)?;
         let node = worker.id();
         let node = node.ok_or_else(|| anyhow::anyhow!("the worker did not identify itself"))?;
         tracing::info!(node = worker.node, "worker connected");
-        core.metadata.relay.register(node, line).await;
+        core.metadata.relay.register(node, tunnel).await;
         tracing::info!(node = worker.node, "worker disconnected");
         Ok(())
     }
@@ -175,21 +175,21 @@ impl WorkerGateway for RemoteWorkerGateway {
         file.exists().then_some(file)
     }
 
-    async fn serve(&self, connection: BoxedIo, calls: CallDirection, stop: CancellationToken) {
+    async fn serve(&self, connection: BoxedIo, direction: CallDirection, stop: CancellationToken) {
         let Ok(state) = self.open() else { return };
-        let served = match calls {
+        let result = match direction {
             CallDirection::ByWorker => {
-                let answered = state
-                    .answering
+                let session = state
+                    .tunnel_server
                     .over(connection, ConnectionSide::Accepted, stop);
-                answered.await.map_err(Into::into)
+                session.await.map_err(Into::into)
             }
             CallDirection::ByPlatform => stop
                 .run_until_cancelled(self.register_connection(connection, &state.identity))
                 .await
                 .unwrap_or(Ok(())),
         };
-        if let Err(error) = served {
+        if let Err(error) = result {
             tracing::debug!(%error, "worker connection closed");
         }
     }

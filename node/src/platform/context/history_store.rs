@@ -28,7 +28,8 @@ pub(crate) enum NodeHistoryRequest {
         scope: HistoryScope,
         from_ms: u64,
         until_ms: u64,
-        grain: MetricResolution,
+        #[serde(rename = "grain")]
+        resolution: MetricResolution,
     },
     /// Events in a time range.
     Events {
@@ -44,7 +45,7 @@ pub(crate) struct NodeHistoryService {
     path: PathBuf,
     store: OnceCell<HistoryStore>,
     /// Workflows started since the last sample.
-    arrivals: Mutex<Vec<(WorkflowStartRecord, Workflow)>>,
+    pending_starts: Mutex<Vec<(WorkflowStartRecord, Workflow)>>,
 }
 
 impl NodeHistoryService {
@@ -52,20 +53,26 @@ impl NodeHistoryService {
         Self {
             path: directory.join(FILE),
             store: OnceCell::new(),
-            arrivals: Mutex::default(),
+            pending_starts: Mutex::default(),
         }
     }
 
     /// Records that a workflow has started on this node.
-    pub(crate) fn record_start(&self, arrival: WorkflowStartRecord, workflow: &Workflow) {
-        let mut arrivals = self.arrivals.lock().unwrap_or_else(PoisonError::into_inner);
-        arrivals.push((arrival, workflow.clone()));
+    pub(crate) fn record_start(&self, start: WorkflowStartRecord, workflow: &Workflow) {
+        let mut pending_starts = self
+            .pending_starts
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        pending_starts.push((start, workflow.clone()));
     }
 
     /// Takes the workflows started since the last call.
     pub(crate) fn take_started(&self) -> Vec<(WorkflowStartRecord, Workflow)> {
-        let mut arrivals = self.arrivals.lock().unwrap_or_else(PoisonError::into_inner);
-        std::mem::take(&mut *arrivals)
+        let mut pending_starts = self
+            .pending_starts
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        std::mem::take(&mut *pending_starts)
     }
 
     /// Opens the database, unless it is already open.
@@ -85,7 +92,7 @@ impl NodeHistoryService {
         &self,
         request: NodeHistoryRequest,
     ) -> Result<serde_json::Value, PlatformError> {
-        let failed = |error: HistoryStoreError| {
+        let unavailable = |error: HistoryStoreError| {
             PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
         };
         match request {
@@ -93,7 +100,7 @@ impl NodeHistoryService {
                 scope,
                 from_ms,
                 until_ms,
-                grain: resolution,
+                resolution,
             } => to_json(
                 &match self.store.get() {
                     Some(store) => {
@@ -103,7 +110,7 @@ impl NodeHistoryService {
                     }
                     None => Ok(MetricsTimeSeries::empty(from_ms, until_ms, resolution)),
                 }
-                .map_err(failed)?,
+                .map_err(unavailable)?,
             ),
             NodeHistoryRequest::Events {
                 workflow,
@@ -113,12 +120,12 @@ impl NodeHistoryService {
             } => to_json(
                 &match self.store.get() {
                     Some(store) => {
-                        let times = (from_ms, until_ms);
-                        store.events(workflow.as_deref(), times, limit).await
+                        let time_range = (from_ms, until_ms);
+                        store.events(workflow.as_deref(), time_range, limit).await
                     }
                     None => Ok(Vec::new()),
                 }
-                .map_err(failed)?,
+                .map_err(unavailable)?,
             ),
         }
     }

@@ -23,13 +23,13 @@ const CATALOG: ConnectorCatalog = ConnectorCatalog {
 /// Returns all connectors as the API lists them while an older member is in the cluster: without
 /// the keys added to new documents, which that member would reject.
 pub(crate) fn compatible_connectors() -> &'static [ConnectorDescriptor] {
-    static PLAIN: OnceLock<Vec<ConnectorDescriptor>> = OnceLock::new();
-    PLAIN.get_or_init(|| {
-        let mut plain = connectors().to_vec();
-        for connector in &mut plain {
+    static COMPATIBLE: OnceLock<Vec<ConnectorDescriptor>> = OnceLock::new();
+    COMPATIBLE.get_or_init(|| {
+        let mut compatible = connectors().to_vec();
+        for connector in &mut compatible {
             hermod_sdk::remove_new_defaults(&mut connector.schema);
         }
-        plain
+        compatible
     })
 }
 
@@ -117,33 +117,33 @@ pub(crate) fn check_with_unknown_keys(
     Result<ValidatedWorkflow, Vec<DocumentDiagnostic>>,
     Vec<ConfigProblem>,
 ) {
-    let (checked, unknown_keys) = ValidatedWorkflow::ignoring_unknown_keys(bundle, &CATALOG);
-    let checked = checked.map_err(|problems| {
+    let (validated, unknown_keys) = ValidatedWorkflow::ignoring_unknown_keys(bundle, &CATALOG);
+    let validated = validated.map_err(|problems| {
         problems
             .iter()
-            .map(|problem| to_problem_at(problem, false))
+            .map(|problem| to_diagnostic(problem, false))
             .collect()
     });
-    (checked, unknown_keys)
+    (validated, unknown_keys)
 }
 
 /// Returns all errors and warnings for a bundle. Secrets may be encrypted.
 pub(crate) fn validate(bundle: &Value) -> Vec<DocumentDiagnostic> {
     let mut bundle = bundle.clone();
     replace_secrets(&mut bundle);
-    let (checked, unknown_keys) = check_with_unknown_keys(&bundle);
-    let mut diagnostics = match checked {
-        Ok(checked) => {
-            let warnings = checked.warnings.iter();
+    let (validated, unknown_keys) = check_with_unknown_keys(&bundle);
+    let mut diagnostics = match validated {
+        Ok(validated) => {
+            let warnings = validated.warnings.iter();
             let mut diagnostics: Vec<DocumentDiagnostic> = warnings
-                .map(|warning| to_problem_at(warning, true))
+                .map(|warning| to_diagnostic(warning, true))
                 .collect();
-            diagnostics.extend(run_embedded_tests(&bundle, &checked));
+            diagnostics.extend(run_embedded_tests(&bundle, &validated));
             diagnostics
         }
         Err(problems) => problems,
     };
-    diagnostics.extend(unknown_keys.iter().map(|key| to_problem_at(key, false)));
+    diagnostics.extend(unknown_keys.iter().map(|key| to_diagnostic(key, false)));
     if let Some(message) = pin_problem(&bundle) {
         diagnostics.push(DocumentDiagnostic {
             pointer: "/workflow".to_owned(),
@@ -156,21 +156,21 @@ pub(crate) fn validate(bundle: &Value) -> Vec<DocumentDiagnostic> {
 
 /// Runs a workflow's embedded tests. Failures are warnings, unless the workflow requires its tests
 /// to pass.
-fn run_embedded_tests(bundle: &Value, checked: &ValidatedWorkflow) -> Vec<DocumentDiagnostic> {
+fn run_embedded_tests(bundle: &Value, validated: &ValidatedWorkflow) -> Vec<DocumentDiagnostic> {
     let Some(workflow) = bundle["workflow"].as_object() else {
         return Vec::new();
     };
     // Tests can take seconds, and must not block other requests.
-    match tokio::task::block_in_place(|| hermod_engine::run_tests(workflow, &checked.plan)) {
+    match tokio::task::block_in_place(|| hermod_engine::run_tests(workflow, &validated.plan)) {
         Ok(tests) => {
             let problems = tests.problems();
             problems
-                .map(|problem| to_problem_at(&problem, !tests.must_pass))
+                .map(|problem| to_diagnostic(&problem, !tests.must_pass))
                 .collect()
         }
         Err(problems) => problems
             .iter()
-            .map(|problem| to_problem_at(problem, false))
+            .map(|problem| to_diagnostic(problem, false))
             .collect(),
     }
 }
@@ -188,17 +188,17 @@ pub(crate) fn validate_connection(
         .iter()
         .map(|key| json!({"id": &*key.id, "type": "stdout", "config": {}}))
         .collect();
-    let (side, pointer) = match direction {
+    let (section, pointer) = match direction {
         ConnectorDirection::Source => ("sources", "/sources/0"),
         ConnectorDirection::Sink => ("sinks", "/sinks/0"),
     };
-    let diagnostics = validate(&minimal_bundle(side, &document, &members));
+    let diagnostics = validate(&minimal_bundle(section, &document, &members));
     diagnostics
         .into_iter()
         .filter_map(|problem| {
-            let rest = problem.pointer.strip_prefix(pointer)?.to_owned();
+            let relative_pointer = problem.pointer.strip_prefix(pointer)?.to_owned();
             Some(DocumentDiagnostic {
-                pointer: rest,
+                pointer: relative_pointer,
                 ..problem
             })
         })
@@ -215,19 +215,19 @@ pub(crate) fn member_keys(direction: ConnectorDirection, document: &Value) -> BT
 
 /// Wraps a source or sink in a minimal workflow with a stub at the other end. `members` are the
 /// sinks that a sink writes through.
-fn minimal_bundle(side: &str, document: &Value, members: &[Value]) -> Value {
+fn minimal_bundle(section: &str, document: &Value, members: &[Value]) -> Value {
     let id = document.get("id").cloned().unwrap_or_else(|| "one".into());
-    let other = if side == "sources" {
+    let stub = if section == "sources" {
         json!({"id": "other", "type": "stdout", "config": {}})
     } else {
         json!({"id": "other", "type": "generator", "config": {"count": 1}})
     };
-    let (source, sink) = if side == "sources" {
-        (document.clone(), other)
+    let (source, sink) = if section == "sources" {
+        (document.clone(), stub)
     } else {
-        (other, document.clone())
+        (stub, document.clone())
     };
-    let (source_id, sink_id) = if side == "sources" {
+    let (source_id, sink_id) = if section == "sources" {
         (id, json!("other"))
     } else {
         (json!("other"), id)
@@ -260,18 +260,18 @@ pub(crate) fn configure(
     document: &Value,
     members: &[Value],
 ) -> Result<ProbeTarget, String> {
-    let side = match direction {
+    let section = match direction {
         ConnectorDirection::Source => "sources",
         ConnectorDirection::Sink => "sinks",
     };
-    let checked = check(&minimal_bundle(side, document, members)).map_err(|problems| {
+    let validated = check(&minimal_bundle(section, document, members)).map_err(|problems| {
         let lines: Vec<_> = problems
             .iter()
             .map(|problem| format!("{}: {}", problem.pointer, problem.message))
             .collect();
         lines.join("; ")
     })?;
-    let plan = checked.plan;
+    let plan = validated.plan;
     Ok(match direction {
         ConnectorDirection::Source => ProbeTarget::Source(plan.source.opener),
         ConnectorDirection::Sink => {
@@ -305,11 +305,11 @@ pub(crate) fn stream(sink: &Map<String, Value>) -> Option<String> {
 pub(crate) fn complete_new(
     direction: ConnectorDirection,
     document: &mut Map<String, Value>,
-    before: Option<&Map<String, Value>>,
+    previous: Option<&Map<String, Value>>,
 ) {
     let kind = document.get("type").and_then(Value::as_str);
     if let Some(schema) = kind.and_then(|kind| schema(direction, kind)) {
-        hermod_sdk::apply_new_defaults(document, schema, before);
+        hermod_sdk::apply_new_defaults(document, schema, previous);
     }
 }
 
@@ -317,11 +317,11 @@ pub(crate) fn complete_new(
 pub(crate) fn replace_secrets(value: &mut Value) {
     match value {
         Value::Object(members) => {
-            let hidden = members.len() == 1
+            let is_secret = members.len() == 1
                 && members
                     .keys()
                     .all(|name| name == "$sealed" || name == "$secret");
-            if hidden {
+            if is_secret {
                 *value = PLACEHOLDER.into();
                 return;
             }
@@ -334,7 +334,7 @@ pub(crate) fn replace_secrets(value: &mut Value) {
     }
 }
 
-pub(crate) fn to_problem_at(problem: &ConfigProblem, warning: bool) -> DocumentDiagnostic {
+pub(crate) fn to_diagnostic(problem: &ConfigProblem, warning: bool) -> DocumentDiagnostic {
     DocumentDiagnostic {
         pointer: problem.pointer.clone(),
         message: problem.message.clone(),

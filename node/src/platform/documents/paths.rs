@@ -81,9 +81,9 @@ pub(crate) struct EndpointDirectory {
     routes: RwLock<EndpointRoutes>,
     index: Mutex<EndpointIndex>,
     /// Held from checking a claim until it is saved.
-    claiming: Arc<Mutex<()>>,
+    claim_lock: Arc<Mutex<()>>,
     /// Start time of the last on-demand refresh.
-    caught_up: Mutex<Option<Instant>>,
+    last_catch_up: Mutex<Option<Instant>>,
 }
 
 impl EndpointDirectory {
@@ -135,7 +135,7 @@ impl EndpointDirectory {
         if !proposal.may_have_endpoints() {
             return Ok(None);
         }
-        let claim = self.claiming.clone().lock_owned().await;
+        let claim = self.claim_lock.clone().lock_owned().await;
         // Without a quorum the save fails anyway, and validation can rely on the local replica.
         if !matches!(
             timeout(CATCH_UP_TIMEOUT, wait_for_latest(registry)).await,
@@ -160,7 +160,7 @@ impl EndpointDirectory {
         index.refresh(registry).await?;
         let mut routes = EndpointRoutes::default();
         for (id, workflow) in &index.workflows {
-            for (_, endpoint) in workflow.endpoints(|key| index.part(key)) {
+            for (_, endpoint) in workflow.endpoints(|key| index.connector(key)) {
                 if workflow.is_active {
                     let ids = routes.active.entry(endpoint.clone()).or_default();
                     ids.insert(id.clone());
@@ -178,7 +178,7 @@ impl EndpointDirectory {
     /// the next refresh.
     async fn catch_up(&self, registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
         let requested_at = Instant::now();
-        let mut last_refresh = self.caught_up.lock().await;
+        let mut last_refresh = self.last_catch_up.lock().await;
         if last_refresh.is_some_and(|last_refresh| last_refresh >= requested_at) {
             return Ok(());
         }
@@ -231,7 +231,10 @@ impl EndpointDirectory {
 
 /// Waits until this node's replica of the store has applied everything that is committed.
 async fn wait_for_latest(registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
-    let any = ObjectKey::new(ObjectKind::Setting, "");
-    registry.store().get(&any, ReadConsistency::Latest).await?;
+    let any_key = ObjectKey::new(ObjectKind::Setting, "");
+    registry
+        .store()
+        .get(&any_key, ReadConsistency::Latest)
+        .await?;
     Ok(())
 }

@@ -94,13 +94,13 @@ pub(crate) async fn probe(
 /// permission and its fix is more useful than the error, which is returned only if the check finds
 /// no fault.
 async fn check_prerequisites<F>(
-    connected: Result<(), ConnectorError>,
+    connect_result: Result<(), ConnectorError>,
     check: impl FnOnce() -> F,
 ) -> Result<Vec<PreflightFinding>, ConnectorError>
 where
     F: Future<Output = Result<Vec<PreflightFinding>, ConnectorError>>,
 {
-    let Err(error) = connected else {
+    let Err(error) = connect_result else {
         return check().await;
     };
     if error.kind() != ErrorKind::Auth {

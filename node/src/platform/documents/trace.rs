@@ -17,21 +17,21 @@ pub(crate) fn trace_message(
 ) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>> {
     let mut workflow = workflow.clone();
     catalog::replace_secrets(&mut workflow);
-    let traced = hermod_engine::trace(&workflow, message);
-    let traced = traced.map_err(|problems| {
+    let trace = hermod_engine::trace(&workflow, message);
+    let trace = trace.map_err(|problems| {
         let problems = problems.iter();
         problems
-            .map(|problem| catalog::to_problem_at(problem, false))
+            .map(|problem| catalog::to_diagnostic(problem, false))
             .collect::<Vec<_>>()
     })?;
     Ok(WorkflowTraceView {
-        steps: traced.steps.into_iter().map(step).collect(),
-        sinks: traced.sinks.iter().map(ToString::to_string).collect(),
-        more: traced.more,
+        steps: trace.steps.into_iter().map(to_trace_step).collect(),
+        sinks: trace.sinks.iter().map(ToString::to_string).collect(),
+        more: trace.more,
     })
 }
 
-fn step(step: DryRunStep) -> TraceStep {
+fn to_trace_step(step: DryRunStep) -> TraceStep {
     let outcome = match (step.kind, &step.failure) {
         ("sink", _) => TraceOutcome::Delivered,
         (_, Some(_)) => TraceOutcome::Failed,
@@ -43,7 +43,7 @@ fn step(step: DryRunStep) -> TraceStep {
         node: step.node.to_string(),
         kind: step.kind.to_owned(),
         input: MessageView::of(&step.input),
-        outputs: step.outputs.iter().map(output).collect(),
+        outputs: step.outputs.iter().map(to_trace_output).collect(),
         outcome,
         error: step.failure.map(|message| TraceError {
             message,
@@ -52,7 +52,7 @@ fn step(step: DryRunStep) -> TraceStep {
     }
 }
 
-fn output(output: &DryRunOutput) -> TraceOutput {
+fn to_trace_output(output: &DryRunOutput) -> TraceOutput {
     TraceOutput {
         edge: output.edge.as_ref().map(ToString::to_string),
         branch: output.branch.map(str::to_owned),

@@ -38,16 +38,16 @@ pub(crate) async fn create_store(
         );
         return Err(CommandError::new(ErrorCode::StoreMismatch, message));
     }
-    let store_failed = |error: StoreError| CommandError::new(ErrorCode::Store, error);
+    let to_store_error = |error: StoreError| CommandError::new(ErrorCode::Store, error);
     match server::dialect(&config.db_type) {
         Some(dialect) => {
             let created = SqlStore::found(dialect, &config.db_conn, &archive.state, None).await;
-            created.map_err(store_failed)?;
+            created.map_err(to_store_error)?;
         }
         None if config.db_type == "sqlite" => {
             let options = sqlite::options(config, directory)?;
             let created = SqliteStore::found(options, &archive.state, None).await;
-            created.map_err(store_failed)?;
+            created.map_err(to_store_error)?;
         }
         None => {
             let location = store_dir(directory);
@@ -92,17 +92,19 @@ pub(crate) fn store_key(config: &NodeConfig) -> Result<StoreKey, CommandError> {
 /// not be decrypted.
 pub(crate) fn rekey(
     archive: &mut StoreArchive,
-    old: &StoreKey,
-    new: &StoreKey,
+    old_key: &StoreKey,
+    new_key: &StoreKey,
 ) -> Result<(usize, usize), EncryptionError> {
-    let counts = archive.rekey(old, new)?;
+    let counts = archive.rekey(old_key, new_key)?;
     let (now_ms, version) = (archive.state.now_ms(), archive.state.revision());
     archive.replace(StoreObject {
         key: ObjectKey::new(ObjectKind::Setting, key::SETTING),
         version,
         created_ms: now_ms,
         changed_ms: now_ms,
-        document: json!({"fingerprint": new.fingerprint()}).to_string().into(),
+        document: json!({"fingerprint": new_key.fingerprint()})
+            .to_string()
+            .into(),
     });
     Ok(counts)
 }
@@ -115,16 +117,16 @@ pub(crate) fn rekey(
 pub(crate) async fn rekey_store(
     config: &NodeConfig,
     directory: &DataDir,
-    new: &StoreKey,
+    new_key: &StoreKey,
 ) -> Result<(usize, usize), CommandError> {
     let directory = directory.path();
-    let old = store_key(config)?;
+    let old_key = store_key(config)?;
     let rekey_failed = |error: EncryptionError| CommandError::new(ErrorCode::Store, error);
     let store_failed = |error: StoreError| CommandError::new(ErrorCode::Store, error);
     let mut counts = (0, 0);
     let mut edit = |state: MetadataState| {
         let mut archive = StoreArchive::new("", state);
-        counts = rekey(&mut archive, &old, new)?;
+        counts = rekey(&mut archive, &old_key, new_key)?;
         Ok(archive.state)
     };
     if let Some(dialect) = server::dialect(&config.db_type) {
@@ -185,13 +187,13 @@ impl PendingStoreKey {
     pub(crate) fn generate(directory: &Path) -> Result<Self, CommandError> {
         let key =
             StoreKey::generate().map_err(|error| CommandError::new(ErrorCode::Store, error))?;
-        let location = directory.join(key::FILE);
-        let path = shell::unused_path(&location, "new");
+        let destination = directory.join(key::FILE);
+        let path = shell::unused_path(&destination, "new");
         key.save(&path).map_err(store_error)?;
         Ok(Self {
             key,
             path,
-            destination: location,
+            destination,
         })
     }
 
@@ -207,22 +209,20 @@ impl PendingStoreKey {
     /// Replaces the current key file, keeping a backup next to it, and returns its path.
     pub(crate) fn activate(self) -> Result<PathBuf, CommandError> {
         let Self {
-            path,
-            destination: location,
-            ..
+            path, destination, ..
         } = self;
-        let backed_up = if location.exists() {
-            std::fs::hard_link(&location, shell::unused_path(&location, "before"))
+        let backed_up = if destination.exists() {
+            std::fs::hard_link(&destination, shell::unused_path(&destination, "before"))
         } else {
             Ok(())
         };
         backed_up
-            .and_then(|()| std::fs::rename(&path, &location))
-            .and_then(|()| data_dir::sync_parent(&location))
+            .and_then(|()| std::fs::rename(&path, &destination))
+            .and_then(|()| data_dir::sync_parent(&destination))
             .map_err(|error| {
                 let message = format!("`{}`: {error}", path.display());
                 CommandError::new(ErrorCode::DirectoryUnusable, message)
             })?;
-        Ok(location)
+        Ok(destination)
     }
 }

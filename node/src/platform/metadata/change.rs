@@ -38,11 +38,11 @@ const SHARED_STORE_ERROR: &str = "other nodes use this metadata store and would 
 pub(crate) struct DatabaseSettings {
     /// The configuration of the store in use.
     config: NodeConfig,
-    saving: Mutex<()>,
+    save_lock: Mutex<()>,
 }
 
 /// An existing store found in a database.
-struct FoundStore {
+struct ExistingStore {
     id: String,
     revision: u64,
 }
@@ -59,7 +59,7 @@ fn with_store(config: &NodeConfig, (db_type, db_conn): (String, String)) -> Node
     }
 }
 
-fn file_text(config: &NodeConfig) -> String {
+fn render_settings(config: &NodeConfig) -> String {
     database::render(&config.db_type, config.store_conn())
 }
 
@@ -67,7 +67,7 @@ impl DatabaseSettings {
     pub(crate) fn new(config: &NodeConfig) -> Self {
         Self {
             config: config.clone(),
-            saving: Mutex::new(()),
+            save_lock: Mutex::new(()),
         }
     }
 
@@ -86,7 +86,7 @@ impl DatabaseSettings {
     /// Returns the saved change that takes effect at the next restart.
     pub(crate) fn pending(&self) -> Option<DatabaseChange> {
         let saved = self.saved()?;
-        if file_text(&saved) == file_text(&self.config) {
+        if render_settings(&saved) == render_settings(&self.config) {
             return None;
         }
         let effect = match database::previous(&self.config.data_dir) {
@@ -114,7 +114,7 @@ impl DatabaseSettings {
         metadata: &NodeMetadata,
         requested: &StoreConnectionSettings,
     ) -> Result<DatabaseChange, PlatformError> {
-        let _one_at_a_time = self.saving.lock().await;
+        let _one_at_a_time = self.save_lock.lock().await;
         let target = self.resolve(requested)?;
         let effect = self.effect(metadata, &target, true).await?;
         let directory = &self.config.data_dir;
@@ -126,10 +126,14 @@ impl DatabaseSettings {
         // In this order, a crash in between never leaves `db_config.yaml` pointing to an empty
         // store without its source.
         let written = if effect == DatabaseEffect::Copy {
-            write_line(directory, database::PREVIOUS_FILE, &file_text(&self.config))
-                .and_then(|()| write_line(directory, database::FILE, &file_text(&target)))
+            write_line(
+                directory,
+                database::PREVIOUS_FILE,
+                &render_settings(&self.config),
+            )
+            .and_then(|()| write_line(directory, database::FILE, &render_settings(&target)))
         } else {
-            database::remember(directory, &file_text(&target))
+            database::remember(directory, &render_settings(&target))
         };
         written.map_err(|error| {
             let message = format!("cannot write `{}`: {error}", database::FILE);
@@ -140,13 +144,16 @@ impl DatabaseSettings {
 
     /// Resolves a request to a full configuration.
     fn resolve(&self, requested: &StoreConnectionSettings) -> Result<NodeConfig, PlatformError> {
-        let (kind, given) = (requested.kind.trim(), requested.conn.trim());
+        let (kind, requested_conn) = (requested.kind.trim(), requested.conn.trim());
         let target = |conn: &str| with_store(&self.config, (kind.to_owned(), conn.to_owned()));
         let Some(dialect) = server::dialect(kind) else {
             return match kind {
                 "raft" => Ok(target("")),
-                "sqlite" if given.is_empty() || SqliteStoreOptions::parse(given).is_ok() => {
-                    Ok(target(given))
+                "sqlite"
+                    if requested_conn.is_empty()
+                        || SqliteStoreOptions::parse(requested_conn).is_ok() =>
+                {
+                    Ok(target(requested_conn))
                 }
                 // I10: the parser's own error quotes the string, which may be a URL with a password.
                 "sqlite" => Err(invalid("for `sqlite`, `conn` must be the path of a file")),
@@ -155,15 +162,17 @@ impl DatabaseSettings {
                 )),
             };
         };
-        if !given.contains(MASK) || mask_connection_string(dialect, given) != given {
-            return Ok(target(given));
+        if !requested_conn.contains(MASK)
+            || mask_connection_string(dialect, requested_conn) != requested_conn
+        {
+            return Ok(target(requested_conn));
         }
         // I10: a stored password is reused only with the exact connection string that it was saved
         // with.
         let mut stored = self.saved().into_iter().chain([self.config.clone()]);
         let is_match = |candidate: &NodeConfig| {
             server::dialect(&candidate.db_type) == Some(dialect)
-                && redacted_conn(candidate) == given
+                && redacted_conn(candidate) == requested_conn
         };
         match stored.find(is_match) {
             Some(candidate) => Ok(target(&candidate.db_conn)),
@@ -180,15 +189,15 @@ impl DatabaseSettings {
         create: bool,
     ) -> Result<DatabaseEffect, PlatformError> {
         let revision_in_use = metadata.store.health().revision.0;
-        let found = timeout(TEST_TIMEOUT, inspect(target, false)).await;
-        let found = found.map_err(|_| invalid("the connection test timed out"))??;
-        if file_text(target) == file_text(&self.config) {
+        let existing = timeout(TEST_TIMEOUT, inspect(target, false)).await;
+        let existing = existing.map_err(|_| invalid("the connection test timed out"))??;
+        if render_settings(target) == render_settings(&self.config) {
             return Ok(DatabaseEffect::Unchanged);
         }
-        if let Some(found) = found.filter(|found| found.revision > 0) {
+        if let Some(existing) = existing.filter(|existing| existing.revision > 0) {
             let in_use = metadata.database.as_ref();
-            let is_in_use = in_use.is_some_and(|database| database.id() == found.id);
-            if is_in_use && found.revision >= revision_in_use {
+            let is_in_use = in_use.is_some_and(|database| database.id() == existing.id);
+            if is_in_use && existing.revision >= revision_in_use {
                 return Ok(DatabaseEffect::Reconnect);
             }
             let message = "this database already holds another Hermod store, or an outdated copy of this one; choose an empty database";
@@ -229,7 +238,10 @@ impl DatabaseSettings {
 }
 
 /// Connects to a database and returns the store in it, if there is one.
-async fn inspect(target: &NodeConfig, create: bool) -> Result<Option<FoundStore>, PlatformError> {
+async fn inspect(
+    target: &NodeConfig,
+    create: bool,
+) -> Result<Option<ExistingStore>, PlatformError> {
     let failed = |reason: String| invalid(format!("cannot use the database: {reason}"));
     let (id, store): (String, Box<dyn Store>) = match server::dialect(&target.db_type) {
         Some(dialect) => match SqlStore::open(dialect, &target.db_conn, create).await {
@@ -249,7 +261,7 @@ async fn inspect(target: &NodeConfig, create: bool) -> Result<Option<FoundStore>
     };
     let revision = store.health().revision.0;
     store.close().await;
-    Ok(Some(FoundStore { id, revision }))
+    Ok(Some(ExistingStore { id, revision }))
 }
 
 fn sqlite_options(target: &NodeConfig, create: bool) -> Result<SqliteStoreOptions, String> {
@@ -298,7 +310,7 @@ pub(crate) async fn apply_pending_move(
         return Ok(config.clone());
     };
     let (previous, saved) = (with_store(config, previous), with_store(config, saved));
-    if file_text(config) != file_text(&saved) {
+    if render_settings(config) != render_settings(&saved) {
         tracing::warn!(
             "the database change saved in `db_config.yaml` is not applied because `db_type` or `db_conn` is set by a flag, a variable or `hermod.toml`; remove that setting and restart"
         );
@@ -311,10 +323,10 @@ pub(crate) async fn apply_pending_move(
             database::PREVIOUS_FILE
         ))
     })?;
-    let moved = copy(&source, &previous, config, directory).await;
+    let copied = copy(&source, &previous, config, directory).await;
     source.close().await;
     let (from, to) = (&previous.db_type, &config.db_type);
-    match moved {
+    match copied {
         Ok(()) => {
             tracing::info!(from, to, "metadata copied to the new store");
             Ok(config.clone())
@@ -341,23 +353,23 @@ async fn copy(
     directory: &DataDir,
 ) -> Result<(), CommandError> {
     let path = directory.path();
-    let refuse_shared = async || match is_shared(source, path).await {
+    let ensure_not_shared = async || match is_shared(source, path).await {
         Ok(false) => Ok(()),
         Ok(true) => Err(CommandError::new(ErrorCode::Store, SHARED_STORE_ERROR)),
         Err(error) => Err(CommandError::new(ErrorCode::Store, error)),
     };
     // Check before, because a group with other members might never become ready, and after, because
     // only then is its membership certain.
-    refuse_shared().await?;
+    ensure_not_shared().await?;
     source.ready(previous, path).await?;
-    refuse_shared().await?;
+    ensure_not_shared().await?;
     let state = source.store.copy().await.map_err(store_error)?;
     let mut archive = StoreArchive::new(source.id(), state);
     archive.settle();
-    let raft = store_dir(path);
-    if target.db_type == "raft" && raft.exists() {
+    let raft_dir = store_dir(path);
+    if target.db_type == "raft" && raft_dir.exists() {
         // Left over from an earlier move away from Raft.
-        std::fs::rename(&raft, shell::unused_path(&raft, "before")).map_err(store_error)?;
+        std::fs::rename(&raft_dir, shell::unused_path(&raft_dir, "before")).map_err(store_error)?;
     }
     create_store(target, directory, &archive).await?;
     // A node accidentally started on the old store then rejects changes, instead of saving them

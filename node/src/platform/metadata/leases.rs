@@ -37,13 +37,13 @@ pub(crate) struct LeaseKeeper {
     held: Mutex<HashMap<String, HeldLease>>,
     /// Whether a lease was abandoned because the store did not respond, and it has not responded
     /// since.
-    given_up: AtomicBool,
+    has_abandoned: AtomicBool,
 }
 
 struct HeldLease {
     epoch: u64,
     /// The first epoch of this node's uninterrupted ownership.
-    since: u64,
+    first_epoch: u64,
     /// When the last successful request was sent, according to [`boot_time`].
     requested_at: Duration,
     lost: CancellationToken,
@@ -109,7 +109,7 @@ impl LeaseKeeper {
             worker: worker.to_owned(),
             metrics: LeaseMetrics::register(registry, worker)?,
             held: Mutex::default(),
-            given_up: AtomicBool::new(false),
+            has_abandoned: AtomicBool::new(false),
         })
     }
 
@@ -122,7 +122,7 @@ impl LeaseKeeper {
             ttl_ms: self.ttl.as_millis() as u64,
         };
         let results = self.store.submit(vec![acquire]).await?;
-        self.given_up.store(false, Ordering::Relaxed);
+        self.has_abandoned.store(false, Ordering::Relaxed);
         let grant = match results.into_iter().next() {
             Some(OperationOutcome::Granted(grant)) => grant,
             Some(OperationOutcome::Refused(OperationRejection::Held(_))) => return Ok(None),
@@ -143,13 +143,13 @@ impl LeaseKeeper {
             self.metrics.stolen.with_label_values(&worker).inc();
         }
         let lost = CancellationToken::new();
-        let held = HeldLease {
+        let lease = HeldLease {
             epoch: grant.epoch,
-            since: grant.since,
+            first_epoch: grant.since,
             requested_at,
             lost: lost.clone(),
         };
-        if let Some(previous) = self.lock().insert(name.to_owned(), held) {
+        if let Some(previous) = self.lock().insert(name.to_owned(), lease) {
             // Work under the previous epoch must stop.
             previous.lost.cancel();
         }
@@ -183,7 +183,7 @@ impl LeaseKeeper {
     pub(crate) fn covers(&self, name: &str, epoch: u64) -> bool {
         let held = self.lock();
         held.get(name)
-            .is_some_and(|held| (held.since..=held.epoch).contains(&epoch))
+            .is_some_and(|held| (held.first_epoch..=held.epoch).contains(&epoch))
     }
 
     /// Returns the number of leases held, and whether all were renewed in time. An abandoned lease
@@ -192,10 +192,10 @@ impl LeaseKeeper {
         let now = boot_time();
         let held = self.lock();
         let is_late = |lease: &HeldLease| now.saturating_sub(lease.requested_at) > self.ttl * 3 / 4;
-        let given_up = self.given_up.load(Ordering::Relaxed);
+        let has_abandoned = self.has_abandoned.load(Ordering::Relaxed);
         (
             count_workflow_leases(&held),
-            !given_up && !held.values().any(is_late),
+            !has_abandoned && !held.values().any(is_late),
         )
     }
 
@@ -215,7 +215,7 @@ impl LeaseKeeper {
                 })
                 .map(|(name, held)| (name.clone(), held.epoch))
                 .collect();
-            if due.is_empty() && self.given_up.load(Ordering::Relaxed) {
+            if due.is_empty() && self.has_abandoned.load(Ordering::Relaxed) {
                 self.probe_store().await;
             }
             for chunk in due.chunks(RENEWALS_MAX) {
@@ -233,9 +233,9 @@ impl LeaseKeeper {
             owner: self.owner.clone(),
             epoch: 0,
         };
-        let requested_at = self.store.submit(vec![release]);
-        if let Ok(Ok(_)) = tokio::time::timeout(self.ttl / 5, requested_at).await {
-            self.given_up.store(false, Ordering::Relaxed);
+        let response = self.store.submit(vec![release]);
+        if let Ok(Ok(_)) = tokio::time::timeout(self.ttl / 5, response).await {
+            self.has_abandoned.store(false, Ordering::Relaxed);
         }
     }
 
@@ -254,7 +254,7 @@ impl LeaseKeeper {
             Ok(Err(error)) => return self.record_renewal_failure(due, &error),
             Err(_) => return self.record_renewal_failure(due, &"timed out"),
         };
-        self.given_up.store(false, Ordering::Relaxed);
+        self.has_abandoned.store(false, Ordering::Relaxed);
         let mut held = self.lock();
         for ((name, epoch), answer) in due.iter().zip(results) {
             let Some(lease) = held.get_mut(name).filter(|lease| lease.epoch == *epoch) else {
@@ -314,7 +314,7 @@ impl LeaseKeeper {
                 tracing::error!(lease, "abandoning lease that could not be renewed in time");
             }
             if !lost.is_empty() {
-                self.given_up.store(true, Ordering::Relaxed);
+                self.has_abandoned.store(true, Ordering::Relaxed);
                 self.update_gauge();
             }
         }
@@ -335,10 +335,10 @@ impl LeaseKeeper {
 
 /// Counts workflow leases, excluding those on the worker's own ID and on singleton tasks.
 fn count_workflow_leases(held: &HashMap<String, HeldLease>) -> usize {
-    let work = held
+    let workflow_leases = held
         .keys()
         .filter(|name| workflow_id_from_lease(name).is_some());
-    work.count()
+    workflow_leases.count()
 }
 
 /// Maximum number of renewals per command.
@@ -368,15 +368,15 @@ mod tests {
         let store = Arc::new(MemoryStore::new());
         let (ours, theirs) = (leases(&store, 1), leases(&store, 2));
         let first = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
-        let again = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
-        assert!(ours.covers("l", first) && ours.covers("l", again));
-        assert!(!ours.covers("l", again + 1) && !theirs.covers("l", again));
+        let second = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
+        assert!(ours.covers("l", first) && ours.covers("l", second));
+        assert!(!ours.covers("l", second + 1) && !theirs.covers("l", second));
         ours.release("l").await;
-        assert!(!ours.covers("l", again));
-        let other = theirs.acquire("l").await.unwrap().unwrap().grant.epoch;
+        assert!(!ours.covers("l", second));
+        let their_epoch = theirs.acquire("l").await.unwrap().unwrap().grant.epoch;
         theirs.release("l").await;
         let last = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
         assert!(ours.covers("l", last));
-        assert!(!ours.covers("l", again) && !ours.covers("l", other));
+        assert!(!ours.covers("l", second) && !ours.covers("l", their_epoch));
     }
 }

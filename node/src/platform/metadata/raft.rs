@@ -49,7 +49,7 @@ impl ClusterTransport {
             CommandError::new(ErrorCode::AddressUnusable, super::format_chain(error))
         })?;
         let bound = listener.local_addr();
-        let address = advertised(config, name, bound)?;
+        let address = advertised_address(config, name, bound)?;
         tasks.spawn("cluster listener", listener.run(tasks.cancelled().clone()));
         tracing::info!(%bound, address, "listening for cluster traffic");
         Ok(Some(Self {
@@ -62,7 +62,7 @@ impl ClusterTransport {
 
 /// Returns the address to advertise: `cluster_address`, this node's entry in `peers`, or the bound
 /// address.
-fn advertised(
+fn advertised_address(
     config: &NodeConfig,
     name: &str,
     bound: std::net::SocketAddr,

@@ -20,40 +20,43 @@ pub(crate) struct RelayChannel {
 }
 
 impl RelayChannel {
-    pub(crate) fn new(others: Arc<dyn RpcChannel>) -> Self {
-        let lines = RwLock::default();
+    pub(crate) fn new(fallback: Arc<dyn RpcChannel>) -> Self {
+        let connections = RwLock::default();
         Self {
-            fallback: others,
-            connections: lines,
+            fallback,
+            connections,
         }
     }
 
     /// Registers a connection to a node, and waits until it closes.
-    pub(crate) async fn register(&self, node: u64, line: RpcTunnelClient) {
-        let line = Arc::new(line);
+    pub(crate) async fn register(&self, node: u64, tunnel: RpcTunnelClient) {
+        let tunnel = Arc::new(tunnel);
         let lock = || {
             self.connections
                 .write()
                 .unwrap_or_else(PoisonError::into_inner)
         };
-        lock().insert(node, line.clone());
-        line.ended().await;
-        let mut lines = lock();
+        lock().insert(node, tunnel.clone());
+        tunnel.ended().await;
+        let mut connections = lock();
         // The node may have reconnected meanwhile.
-        if lines
+        if connections
             .get(&node)
-            .is_some_and(|current| Arc::ptr_eq(current, &line))
+            .is_some_and(|current| Arc::ptr_eq(current, &tunnel))
         {
-            lines.remove(&node);
+            connections.remove(&node);
         }
     }
 
     fn find(&self, node: u64) -> Option<Arc<RpcTunnelClient>> {
-        let lines = self
+        let connections = self
             .connections
             .read()
             .unwrap_or_else(PoisonError::into_inner);
-        lines.get(&node).filter(|line| !line.is_closed()).cloned()
+        connections
+            .get(&node)
+            .filter(|tunnel| !tunnel.is_closed())
+            .cloned()
     }
 }
 
@@ -66,7 +69,7 @@ impl RpcChannel for RelayChannel {
         timeout: Duration,
     ) -> Result<Bytes, RpcError> {
         match self.find(call.to) {
-            Some(line) => line.call(call, timeout).await,
+            Some(tunnel) => tunnel.call(call, timeout).await,
             None => self.fallback.call(address, call, timeout).await,
         }
     }

@@ -87,7 +87,7 @@ impl RemotePlatform {
     /// Connects to the platform and opens its store.
     pub(super) async fn open(config: &NodeConfig, name: &str) -> Result<Self, CommandError> {
         let dialers = [CallDirection::ByWorker, CallDirection::ByPlatform]
-            .map(|calls| PlatformDialer::new(&config.platform_url, calls).map(Arc::new));
+            .map(|direction| PlatformDialer::new(&config.platform_url, direction).map(Arc::new));
         let [outbound, inbound] = dialers;
         let (outbound, inbound) = (outbound?, inbound?);
         let started = Instant::now();
@@ -125,9 +125,9 @@ impl RemotePlatform {
             .dial(PLATFORM)
             .await
             .map_err(|error| retryable(&error))?;
-        let line =
+        let tunnel =
             RpcTunnelClient::open(PLATFORM, connection, ConnectionSide::Dialled, &identity).await;
-        let line = line.map_err(|error| match error.kind() {
+        let tunnel = tunnel.map_err(|error| match error.kind() {
             // Both sides prove that they know the token.
             io::ErrorKind::InvalidData => {
                 PlatformConnectError::Fatal(token_required("the configured token does not match"))
@@ -141,7 +141,7 @@ impl RemotePlatform {
             topic: RpcTopic::Meet,
             body: Bytes::new(),
         };
-        let response = line.call(call.clone(), HANDSHAKE_TIMEOUT).await;
+        let response = tunnel.call(call.clone(), HANDSHAKE_TIMEOUT).await;
         let response = response.map_err(|error| retryable(&error))?;
         let platform: PlatformIdentity =
             serde_json::from_slice(&response).map_err(|error| retryable(&error))?;
@@ -196,10 +196,10 @@ impl RemotePlatform {
             gateway_address: self.gateway_address.clone(),
         };
         router.route(&[RpcTopic::Meet], Arc::new(handshake));
-        let answering = RpcTunnelServer::new(&self.identity, router);
+        let tunnel_server = RpcTunnelServer::new(&self.identity, router);
         let (dialer, stop) = (self.dialer.clone(), tasks.cancelled().clone());
         tasks.spawn("platform call server", async move {
-            stop.run_until_cancelled(serve_calls(&dialer, &answering, &stop))
+            stop.run_until_cancelled(serve_calls(&dialer, &tunnel_server, &stop))
                 .await
                 .unwrap_or_default();
         });
@@ -209,13 +209,13 @@ impl RemotePlatform {
 /// Serves calls, reconnecting whenever the connection closes.
 async fn serve_calls(
     dialer: &PlatformDialer,
-    answering: &RpcTunnelServer,
+    tunnel_server: &RpcTunnelServer,
     stop: &CancellationToken,
 ) {
     loop {
         let served = async {
             let connection = dialer.dial(PLATFORM).await?;
-            answering
+            tunnel_server
                 .over(connection, ConnectionSide::Dialled, stop.clone())
                 .await
         };
@@ -287,12 +287,12 @@ struct HandshakeHandler {
 #[async_trait]
 impl RpcHandler for HandshakeHandler {
     async fn handle(&self, call: RpcRequest, _: Duration) -> Result<Bytes, String> {
-        let greeting: WorkerHandshake =
+        let handshake: WorkerHandshake =
             serde_json::from_slice(&call.body).map_err(|error| error.to_string())?;
         *self
             .gateway_address
             .write()
-            .unwrap_or_else(PoisonError::into_inner) = greeting.address;
+            .unwrap_or_else(PoisonError::into_inner) = handshake.address;
         let response = WorkerHandshake {
             node: hex(self.node),
             address: None,

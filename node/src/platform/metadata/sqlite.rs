@@ -21,7 +21,7 @@ pub(super) fn options(
     let mut options = SqliteStoreOptions::parse(config.store_conn()).map_err(config_error)?;
     options.path = resolve_path(directory, &options.path);
     options.busy_timeout = config.sqlite_busy_timeout;
-    make_parent(&options.path).map_err(|error| {
+    create_parent_dir(&options.path).map_err(|error| {
         let message = format!("directory of `{}`: {error}", options.path.display());
         CommandError::new(ErrorCode::Store, message)
     })?;
@@ -67,7 +67,7 @@ pub(super) fn resolve_path(directory: &Path, path: &Path) -> PathBuf {
     resolved
 }
 
-fn make_parent(path: &Path) -> io::Result<()> {
+fn create_parent_dir(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => {
             DirBuilder::new().recursive(true).mode(0o700).create(parent)

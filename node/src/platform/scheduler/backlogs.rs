@@ -19,13 +19,16 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, Pl
         .all(ObjectKind::Backlog)
         .await
         .map_err(|error| from_registry_error(&error))?;
-    let barred = registry
+    let lost_markers = registry
         .all(ObjectKind::Barred)
         .await
         .map_err(|error| from_registry_error(&error))?;
-    let barred: HashSet<_> = barred.into_iter().map(|object| object.key.id).collect();
+    let lost_markers: HashSet<_> = lost_markers
+        .into_iter()
+        .map(|object| object.key.id)
+        .collect();
     let now_ms = core.store().now_ms();
-    let mut all = Vec::new();
+    let mut backlogs = Vec::new();
     for object in disks {
         let Ok(disk) = serde_json::from_slice::<ReportedDisk>(&object.document) else {
             continue;
@@ -35,18 +38,18 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, Pl
             let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
             let is_owner = owner.is_some_and(|owner| hex(owner.node) == *object.key.id);
             let key = lost_marker_key(&stream.workflow, &stream.stream);
-            all.push(StreamBacklog {
+            backlogs.push(StreamBacklog {
                 node: disk.name.clone(),
                 messages: Some(stream.end.saturating_sub(stream.cursor)),
                 reported_ms: Some(disk.reported_ms),
-                stranded: stream.set_aside || !is_owner,
-                barred: barred.contains(&key.id),
+                stranded: stream.is_orphaned || !is_owner,
+                barred: lost_markers.contains(&key.id),
                 workflow: stream.workflow,
                 stream: stream.stream,
             });
         }
     }
-    Ok(all)
+    Ok(backlogs)
 }
 
 /// Declares an orphaned backlog lost, so that nothing waits for it anymore.

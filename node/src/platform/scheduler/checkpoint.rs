@@ -20,11 +20,13 @@ pub(crate) struct StoredSourceCheckpoint {
     /// The position in the newest encoding, if `position` uses an older one for older members. They
     /// drop this field when they write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) newest: Option<String>,
+    #[serde(rename = "newest")]
+    pub(crate) newest_position: Option<String>,
     /// The base64-encoded operator state at the position, if another node can resume from it. Older
     /// members drop this field when they write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) remembered: Option<String>,
+    #[serde(rename = "remembered")]
+    pub(crate) operator_state: Option<String>,
     /// Epoch of the lease under which it was saved.
     pub(crate) epoch: u64,
 }
@@ -35,7 +37,7 @@ impl StoredSourceCheckpoint {
     /// # Errors
     /// Fails if it cannot be decoded. Starting over instead would redeliver everything.
     pub(crate) fn position(&self) -> Result<Option<Position>, String> {
-        let Some(text) = self.newest.as_ref().or(self.position.as_ref()) else {
+        let Some(text) = self.newest_position.as_ref().or(self.position.as_ref()) else {
             return Ok(None);
         };
         let bytes = BASE64.decode(text).map_err(|error| error.to_string())?;
@@ -48,7 +50,7 @@ impl StoredSourceCheckpoint {
     /// # Errors
     /// Fails if it cannot be decoded. Starting over instead would lose the accumulated state.
     pub(crate) fn operator_state(&self) -> Result<Option<Bytes>, String> {
-        let bytes = self.remembered.as_ref().map(|text| BASE64.decode(text));
+        let bytes = self.operator_state.as_ref().map(|text| BASE64.decode(text));
         let bytes = bytes.transpose().map_err(|error| error.to_string())?;
         Ok(bytes.map(Bytes::from))
     }
@@ -73,10 +75,10 @@ pub(crate) async fn has_saved_state(
         return false;
     };
     let key = checkpoint_key(workflow, source);
-    let found = core.store().get(&key, ReadConsistency::Local);
+    let stored = core.store().get(&key, ReadConsistency::Local);
     let checkpoint =
-        found.await.ok().flatten().and_then(|object| {
+        stored.await.ok().flatten().and_then(|object| {
             serde_json::from_slice::<StoredSourceCheckpoint>(&object.document).ok()
         });
-    checkpoint.is_some_and(|checkpoint| checkpoint.remembered.is_some())
+    checkpoint.is_some_and(|checkpoint| checkpoint.operator_state.is_some())
 }

@@ -46,9 +46,11 @@ pub(crate) async fn owner(core: &PlatformContext, workflow: &str) -> WorkflowOwn
 /// ones.
 pub(crate) async fn reported(
     core: &PlatformContext,
-    only: Option<&[&str]>,
+    workflow_ids: Option<&[&str]>,
 ) -> BTreeMap<String, StoredWorkflowStatus> {
-    let objects = objects(core, ObjectKind::Status, only).await.into_iter();
+    let objects = objects(core, ObjectKind::Status, workflow_ids)
+        .await
+        .into_iter();
     let reported = objects.filter_map(|object| StoredWorkflowStatus::read(&object));
     reported
         .map(|reported| (reported.status.workflow.clone(), reported))
@@ -59,26 +61,29 @@ pub(crate) async fn reported(
 async fn objects(
     core: &PlatformContext,
     kind: ObjectKind,
-    only: Option<&[&str]>,
+    workflow_ids: Option<&[&str]>,
 ) -> Vec<StoreObject> {
-    let Some(ids) = only else {
+    let Some(ids) = workflow_ids else {
         return core.registry().all(kind).await.unwrap_or_default();
     };
-    let mut objects_found = Vec::new();
+    let mut found = Vec::new();
     for id in ids {
         let object = core
             .store()
             .get(&ObjectKey::new(kind, *id), ReadConsistency::Local)
             .await;
-        objects_found.extend(object.ok().flatten());
+        found.extend(object.ok().flatten());
     }
-    objects_found
+    found
 }
 
 /// Returns the workflows that have a live lease.
-async fn leased_workflows(core: &PlatformContext, only: Option<&[&str]>) -> HashSet<String> {
+async fn leased_workflows(
+    core: &PlatformContext,
+    workflow_ids: Option<&[&str]>,
+) -> HashSet<String> {
     let now_ms = core.store().now_ms();
-    let leases = match only {
+    let leases = match workflow_ids {
         Some(ids) => {
             let names: Vec<_> = ids
                 .iter()
@@ -100,25 +105,25 @@ async fn leased_workflows(core: &PlatformContext, only: Option<&[&str]>) -> Hash
 /// unassigned.
 pub(crate) async fn explain_unassigned(
     core: &PlatformContext,
-    all: &mut BTreeMap<String, StoredWorkflowStatus>,
-    only: Option<&[&str]>,
+    statuses: &mut BTreeMap<String, StoredWorkflowStatus>,
+    workflow_ids: Option<&[&str]>,
 ) {
-    let leased = leased_workflows(core, only).await;
-    let mut unassigned = objects(core, ObjectKind::Workflow, only).await;
+    let leased = leased_workflows(core, workflow_ids).await;
+    let mut unassigned = objects(core, ObjectKind::Workflow, workflow_ids).await;
     unassigned.retain(|object| !leased.contains(&*object.key.id));
     if !unassigned.is_empty() {
         let pool = WorkerPool::read(core).await;
         for object in &unassigned {
             let id = &*object.key.id;
-            let last_report = all.get(id);
+            let last_report = statuses.get(id);
             if let Some(status) = unassigned::waiting_status(core, &pool, object, last_report).await
             {
-                all.insert(id.to_owned(), status.into());
+                statuses.insert(id.to_owned(), status.into());
             }
         }
     }
     let heartbeats = last_heartbeats(core).await;
-    for (id, reported) in all {
+    for (id, reported) in statuses {
         let (status, is_leased) = (&mut reported.status, leased.contains(id));
         invalidate_if_unleased(status, is_leased);
         // Owners report every change, so a status is current as of its owner's last heartbeat.

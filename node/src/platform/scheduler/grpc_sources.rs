@@ -47,7 +47,7 @@ pub(crate) async fn check(
     workflow: &Map<String, Value>,
 ) -> Result<(), String> {
     let ingress = server.grpc_ingress();
-    let Some(obstacle) = unreachable_reason(ingress) else {
+    let Some(reason) = unreachable_reason(ingress) else {
         return Ok(());
     };
     // An unreadable bundle is reported when the workflow starts.
@@ -56,8 +56,8 @@ pub(crate) async fn check(
         return Ok(());
     }
     if ingress != GrpcIngress::Off && server.is_alone().await {
-        return Err(obstacle);
+        return Err(reason);
     }
-    tracing::warn!(workflow = id, "{obstacle}");
+    tracing::warn!(workflow = id, "{reason}");
     Ok(())
 }

@@ -38,7 +38,8 @@ struct SourceResourceRecord {
     workflow: String,
     source: String,
     /// The source's description of the resource.
-    what: String,
+    #[serde(rename = "what")]
+    description: String,
     generation: u64,
     /// The source's document, with secrets encrypted.
     document: Value,
@@ -56,15 +57,15 @@ impl SourceResourceRecord {
     fn key(&self) -> ObjectKey {
         // The hash only disambiguates names that are too long or contain a `/`. The name itself is
         // read from the record.
-        let digest = Sha256::digest(self.what.as_bytes());
-        let number = digest
+        let digest = Sha256::digest(self.description.as_bytes());
+        let hash = digest
             .first_chunk::<8>()
             .copied()
             .map_or(0, u64::from_be_bytes);
         let (workflow, source) = (&self.workflow, &self.source);
         ObjectKey::new(
             ObjectKind::Setting,
-            format!("{PREFIX}{workflow}/{source}/{number:016x}"),
+            format!("{PREFIX}{workflow}/{source}/{hash:016x}"),
         )
     }
 }
@@ -81,13 +82,13 @@ pub(crate) async fn record(
     generation: u64,
 ) -> Result<(), String> {
     let sources = bundle.get("sources").and_then(Value::as_array);
-    for (source, what) in resources_of(&plan.source, &plan.id, generation) {
+    for (source, description) in resources_of(&plan.source, &plan.id, generation) {
         let mut sources = sources.into_iter().flatten();
-        let document = sources.find(|one| one["id"] == *source);
+        let document = sources.find(|candidate| candidate["id"] == *source);
         let resource = SourceResourceRecord {
             workflow: plan.id.to_string(),
             source: source.to_string(),
-            what: what.to_string(),
+            description: description.to_string(),
             generation,
             document: document.cloned().unwrap_or_default(),
         };
@@ -107,12 +108,12 @@ async fn record_one(core: &PlatformContext, resource: &SourceResourceRecord) -> 
     if existing.ok().flatten().is_some_and(is_recorded) {
         return Ok(());
     }
-    let put = StoreTransaction::new().put(
+    let transaction = StoreTransaction::new().put(
         resource.key(),
         ObjectPrecondition::Any,
         json!(resource).to_string(),
     );
-    let committed = core.registry().commit(put).await;
+    let committed = core.registry().commit(transaction).await;
     committed.map(drop).map_err(|error| error.to_string())
 }
 
@@ -150,8 +151,8 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
             .await;
         let records = records.unwrap_or_default();
         for object in &records {
-            let is_paused = |(until, _): &(Instant, Duration)| *until > Instant::now();
-            if backoffs.get(&object.key).is_some_and(is_paused) {
+            let is_backing_off = |(until, _): &(Instant, Duration)| *until > Instant::now();
+            if backoffs.get(&object.key).is_some_and(is_backing_off) {
                 continue;
             }
             let Ok(resource) = serde_json::from_slice::<SourceResourceRecord>(&object.document)
@@ -165,7 +166,7 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
             if is_used_by_another_workflow(&records, &resource) {
                 tracing::warn!(
                     workflow = resource.workflow,
-                    what = resource.what,
+                    what = resource.description,
                     "keeping source resource because another workflow uses the same name"
                 );
                 delete_record(core, object, &resource).await;
@@ -179,12 +180,12 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
                 Err(error) => {
                     let previous = backoffs
                         .get(&object.key)
-                        .map_or(CLEANUP_INTERVAL, |(_, wait)| *wait);
-                    let wait = (previous * 2).min(BACKOFF_MAX);
-                    backoffs.insert(object.key.clone(), (Instant::now() + wait, wait));
+                        .map_or(CLEANUP_INTERVAL, |(_, delay)| *delay);
+                    let delay = (previous * 2).min(BACKOFF_MAX);
+                    backoffs.insert(object.key.clone(), (Instant::now() + delay, delay));
                     tracing::warn!(
                         workflow = resource.workflow,
-                        what = resource.what,
+                        what = resource.description,
                         error,
                         "cannot remove source resource; retrying"
                     );
@@ -212,15 +213,17 @@ async fn is_needed(core: &PlatformContext, resource: &SourceResourceRecord) -> b
     let Ok(bundle) = core.decrypt_bundle(bundle) else {
         return true;
     };
-    let Ok(checked) = catalog::check(&bundle) else {
+    let Ok(validated) = catalog::check(&bundle) else {
         return true;
     };
     let created = resources_of(
-        &checked.plan.source,
+        &validated.plan.source,
         &resource.workflow,
         resource.generation,
     );
-    created.iter().any(|(_, what)| **what == *resource.what)
+    created
+        .iter()
+        .any(|(_, description)| **description == *resource.description)
 }
 
 /// Returns whether another workflow uses a resource of the same name. A slot that was handed over
@@ -229,7 +232,9 @@ fn is_used_by_another_workflow(records: &[StoreObject], resource: &SourceResourc
     let mut resources = records
         .iter()
         .filter_map(|object| serde_json::from_slice::<SourceResourceRecord>(&object.document).ok());
-    resources.any(|other| other.what == resource.what && other.workflow != resource.workflow)
+    resources.any(|other| {
+        other.description == resource.description && other.workflow != resource.workflow
+    })
 }
 
 async fn remove(core: &PlatformContext, resource: &SourceResourceRecord) -> Result<(), String> {
@@ -262,7 +267,7 @@ async fn delete_record(
     match core.registry().commit(transaction).await {
         Ok(_) => tracing::info!(
             workflow = resource.workflow,
-            what = resource.what,
+            what = resource.description,
             "stopped tracking source resource"
         ),
         // Either the resource was re-created meanwhile, or the next pass deletes the record.

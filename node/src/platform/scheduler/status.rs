@@ -32,9 +32,9 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
     source.more.report = report(workflow);
     source.more.error_kind = workflow.source_error_kind().map(str::to_owned);
     status.source = Some(source);
-    let more = workflow.delivered().into_iter().zip(workflow.flows());
-    let more = more.zip(workflow.sink_error_kinds());
-    let sinks = engine_status.sinks.iter().zip(more);
+    let sink_details = workflow.delivered().into_iter().zip(workflow.flows());
+    let sink_details = sink_details.zip(workflow.sink_error_kinds());
+    let sinks = engine_status.sinks.iter().zip(sink_details);
     let sinks = sinks.map(|(sink, ((delivered, flow), error_kind))| {
         let mut sink = ExtendedSinkState::from(platform::SinkState {
             id: sink.id.to_string(),

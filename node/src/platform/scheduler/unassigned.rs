@@ -33,10 +33,10 @@ pub(crate) enum UnassignedReason {
         "no workers are registered; start a node with `--mode=worker`, or this one with `--mode=standalone`"
     )]
     NoWorker,
-    #[error("no worker is alive; `{worker}` {heard}: restart it or start another")]
+    #[error("no worker is alive; `{worker}` {last_heartbeat}: restart it or start another")]
     NoneAlive {
         worker: String,
-        heard: LastHeartbeat,
+        last_heartbeat: LastHeartbeat,
     },
     #[error(
         "worker `{worker}` and all other live workers are draining; run \
@@ -51,11 +51,11 @@ pub(crate) enum UnassignedReason {
     )]
     PinUnknown { worker: String },
     #[error(
-        "it is pinned to worker `{worker}`, which {heard}; restart that worker, or change `worker_id`"
+        "it is pinned to worker `{worker}`, which {last_heartbeat}; restart that worker, or change `worker_id`"
     )]
     PinnedWorkerDown {
         worker: String,
-        heard: LastHeartbeat,
+        last_heartbeat: LastHeartbeat,
     },
     #[error(
         "it is pinned to worker `{worker}`, which is draining; run \
@@ -63,12 +63,12 @@ pub(crate) enum UnassignedReason {
     )]
     PinnedWorkerDraining { worker: String },
     #[error(
-        "its operator state exists only on worker `{worker}`, which {heard}; restart that \
+        "its operator state exists only on worker `{worker}`, which {last_heartbeat}; restart that \
          worker, or discard the state by setting `worker_id` to another one"
     )]
     StateOwnerDown {
         worker: String,
-        heard: LastHeartbeat,
+        last_heartbeat: LastHeartbeat,
     },
     #[error("it belongs to worker index {} of {}, and no live worker has that index; start one with \
      `--worker-id {} --total-workers {}`", .0.id, .0.total, .0.id, .0.total)]
@@ -130,7 +130,7 @@ impl WorkerPool {
     }
 
     fn last_heartbeat(&self, worker: &WorkerRecord) -> LastHeartbeat {
-        let ago = |seen| CoarseDuration::between(seen, self.now_ms);
+        let ago = |seen_ms| CoarseDuration::between(seen_ms, self.now_ms);
         LastHeartbeat(worker.seen_ms.map(ago))
     }
 
@@ -159,29 +159,31 @@ impl WorkerPool {
                 worker: worker(draining),
             });
         }
-        let last = self.workers.iter().max_by_key(|worker| worker.seen_ms);
-        Some(last.map_or(UnassignedReason::NoWorker, |last| {
-            UnassignedReason::NoneAlive {
-                worker: worker(last),
-                heard: self.last_heartbeat(last),
-            }
-        }))
+        let most_recent = self.workers.iter().max_by_key(|worker| worker.seen_ms);
+        Some(
+            most_recent.map_or(UnassignedReason::NoWorker, |most_recent| {
+                UnassignedReason::NoneAlive {
+                    worker: worker(most_recent),
+                    last_heartbeat: self.last_heartbeat(most_recent),
+                }
+            }),
+        )
     }
 
     /// Returns why a pinned workflow is unassigned.
     fn pinned_reason(&self, worker: String) -> UnassignedReason {
-        let Some(found) = self.workers.iter().find(|candidate| candidate.id == worker) else {
+        let Some(record) = self.workers.iter().find(|candidate| candidate.id == worker) else {
             return UnassignedReason::PinUnknown { worker };
         };
-        if self.is_live(found) {
+        if self.is_live(record) {
             return UnassignedReason::AwaitingWorker { worker };
         }
-        if self.is_draining(found) {
+        if self.is_draining(record) {
             return UnassignedReason::PinnedWorkerDraining { worker };
         }
         UnassignedReason::PinnedWorkerDown {
             worker,
-            heard: self.last_heartbeat(found),
+            last_heartbeat: self.last_heartbeat(record),
         }
     }
 
@@ -189,20 +191,26 @@ impl WorkerPool {
     fn local_state_reason(&self, node: u64) -> UnassignedReason {
         let node = hex(node);
         let mut workers = self.workers.iter();
-        let Some(found) = workers.find(|candidate| candidate.node.as_deref() == Some(&*node))
+        let Some(record) = workers.find(|candidate| candidate.node.as_deref() == Some(&*node))
         else {
-            let (worker, heard) = (node, LastHeartbeat(None));
-            return UnassignedReason::StateOwnerDown { worker, heard };
+            let (worker, last_heartbeat) = (node, LastHeartbeat(None));
+            return UnassignedReason::StateOwnerDown {
+                worker,
+                last_heartbeat,
+            };
         };
-        let worker = found.id.clone();
-        if self.is_live(found) {
+        let worker = record.id.clone();
+        if self.is_live(record) {
             return UnassignedReason::AwaitingWorker { worker };
         }
-        if self.is_draining(found) {
+        if self.is_draining(record) {
             return UnassignedReason::PinnedWorkerDraining { worker };
         }
-        let heard = self.last_heartbeat(found);
-        UnassignedReason::StateOwnerDown { worker, heard }
+        let last_heartbeat = self.last_heartbeat(record);
+        UnassignedReason::StateOwnerDown {
+            worker,
+            last_heartbeat,
+        }
     }
 
     /// Returns why a workflow is unassigned.
@@ -226,18 +234,18 @@ impl WorkerPool {
             .iter()
             .filter(|candidate| self.is_live(candidate))
             .collect();
-        let shares = live
+        let shards = live
             .iter()
             .filter_map(|worker| Some((worker, shard(worker)?)));
-        let shares: Vec<_> = shares.collect();
-        let by_shard = shares.iter().find(|(_, share)| share.contains(workflow));
+        let shards: Vec<_> = shards.collect();
+        let by_shard = shards.iter().find(|(_, share)| share.contains(workflow));
         let ids: Vec<_> = live.iter().map(|worker| worker.id.clone()).collect();
         let by_hash = assignment::assign(workflow, &ids, &HashSet::new(), None);
         // A statically sharded worker takes nothing outside its shard.
-        let by_hash = by_hash.filter(|id| shares.iter().all(|(worker, _)| worker.id != *id));
-        let next = by_shard.map(|(worker, _)| &*worker.id).or(by_hash);
-        let Some(worker) = next.map(str::to_owned) else {
-            let total = shares.first().map_or(1, |(_, share)| share.total);
+        let by_hash = by_hash.filter(|id| shards.iter().all(|(worker, _)| worker.id != *id));
+        let next_owner = by_shard.map(|(worker, _)| &*worker.id).or(by_hash);
+        let Some(worker) = next_owner.map(str::to_owned) else {
+            let total = shards.first().map_or(1, |(_, share)| share.total);
             return UnassignedReason::NoWorkerForShard(WorkerShard::for_workflow(workflow, total));
         };
         let previous = lease.filter(|lease| lease.owner.is_some());
@@ -327,13 +335,17 @@ pub(crate) async fn waiting_status(
         pool.unassigned_reason(id, pin, lease.as_ref(), has_local_state)
     };
     let mut status = super::status::new(id, WorkflowState::Waiting, pool.now_ms);
-    if let Some(StoredWorkflowStatus { status: last, .. }) = reported {
+    if let Some(StoredWorkflowStatus {
+        status: last_status,
+        ..
+    }) = reported
+    {
         // The last reported backlog and blocking errors still apply.
-        status.buffered = last.buffered;
-        status.next = last.next;
-        status.dead_letters = last.dead_letters;
-        status.source.clone_from(&last.source);
-        status.sinks.clone_from(&last.sinks);
+        status.buffered = last_status.buffered;
+        status.next = last_status.next;
+        status.dead_letters = last_status.dead_letters;
+        status.source.clone_from(&last_status.source);
+        status.sinks.clone_from(&last_status.sinks);
     }
     status.reason = Some(reason.to_string());
     Some(status)

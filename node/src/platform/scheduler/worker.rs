@@ -93,16 +93,16 @@ impl WorkerHandle {
 /// The worker of this process.
 pub(crate) struct WorkflowWorker {
     core: Arc<PlatformContext>,
-    view: Arc<ServerBackend>,
+    backend: Arc<ServerBackend>,
     reporter: Arc<WorkerReporter>,
     desired: DesiredStateReader,
     running: HashMap<String, OwnedWorkflow>,
     failed: HashMap<String, FailedWorkflow>,
     busy: HashSet<String>,
-    work: JoinSet<WorkerTaskOutcome>,
+    tasks: JoinSet<WorkerTaskOutcome>,
     /// The workflow that each task in `work` operates on.
     task_workflows: HashMap<Id, String>,
-    ended: (mpsc::Sender<WorkflowExit>, mpsc::Receiver<WorkflowExit>),
+    exits: (mpsc::Sender<WorkflowExit>, mpsc::Receiver<WorkflowExit>),
     orphans: orphans::OrphanDrainer,
     limiter: LifecycleLimiter,
     durations: HistogramVec,
@@ -113,7 +113,7 @@ pub(crate) struct WorkflowWorker {
 impl WorkflowWorker {
     pub(crate) fn new(
         core: Arc<PlatformContext>,
-        view: Arc<ServerBackend>,
+        backend: Arc<ServerBackend>,
         paths: Arc<EndpointDirectory>,
         metrics: &WorkerMetrics,
     ) -> Self {
@@ -122,15 +122,15 @@ impl WorkflowWorker {
             desired: DesiredStateReader::new(core.clone(), paths),
             orphans: orphans::OrphanDrainer::new(core.clone()),
             limiter: LifecycleLimiter::new(),
-            view,
+            backend,
             reporter,
             running: HashMap::new(),
             failed: HashMap::new(),
             busy: HashSet::new(),
-            work: JoinSet::new(),
+            tasks: JoinSet::new(),
             task_workflows: HashMap::new(),
             // Each workflow ends once per run; the capacity allows all of them to end at once.
-            ended: mpsc::channel(1024),
+            exits: mpsc::channel(1024),
             durations: metrics.durations(),
             errors: metrics.errors(),
             failures: metrics.failed(),
@@ -151,8 +151,8 @@ impl WorkflowWorker {
         stop: CancellationToken,
         tasks: TaskGroup,
     ) {
-        let reporting = CancellationToken::new();
-        tasks.spawn("reports", self.reporter.clone().run(reporting.clone()));
+        let stop_reporting = CancellationToken::new();
+        tasks.spawn("reports", self.reporter.clone().run(stop_reporting.clone()));
         let mut watch = self.core.store().watch();
         while !stop.is_cancelled() {
             let started = Instant::now();
@@ -162,8 +162,8 @@ impl WorkflowWorker {
                 () = stop.cancelled() => {}
                 () = changed(&mut watch) => tokio::time::sleep(DEBOUNCE).await,
                 () = tokio::time::sleep(RECONCILE_INTERVAL) => {}
-                Some(outcome) = self.work.join_next_with_id() => self.on_task_done(outcome),
-                Some((id, epoch, ended)) = self.ended.1.recv() => self.on_end(id, epoch, ended),
+                Some(outcome) = self.tasks.join_next_with_id() => self.on_task_done(outcome),
+                Some((id, epoch, exit)) = self.exits.1.recv() => self.on_end(id, epoch, exit),
                 () = any_lost(&self.running) => {}
             }
             tokio::select! {
@@ -174,16 +174,16 @@ impl WorkflowWorker {
         }
         self.stop().await;
         claim.release(&self.core).await;
-        reporting.cancel();
+        stop_reporting.cancel();
     }
 
     /// Processes all pending task results and workflow exits.
     fn drain_queues(&mut self) {
-        while let Some(outcome) = self.work.try_join_next_with_id() {
+        while let Some(outcome) = self.tasks.try_join_next_with_id() {
             self.on_task_done(outcome);
         }
-        while let Ok((id, epoch, ended)) = self.ended.1.try_recv() {
-            self.on_end(id, epoch, ended);
+        while let Ok((id, epoch, exit)) = self.exits.1.try_recv() {
+            self.on_end(id, epoch, exit);
         }
     }
 
@@ -212,7 +212,7 @@ impl WorkflowWorker {
                 self.errors.with_label_values(&[&*self.core.guid]).inc();
             }
         }
-        self.view.set_failures(self.failed.len());
+        self.backend.set_failures(self.failed.len());
         let failures = self.failures.with_label_values(&[&*self.core.guid]);
         failures.set(self.failed.len() as i64);
         timer.observe_duration();
@@ -241,7 +241,7 @@ impl WorkflowWorker {
                 "lease lost; aborting workflow on this node"
             );
             running.workflow.abort();
-            self.view.remove(&running.workflow);
+            self.backend.remove(&running.workflow);
             self.reporter.forget(&id);
             let engine = self.core.engine.clone();
             self.spawn_task(id.clone(), async move {
@@ -259,24 +259,24 @@ impl WorkflowWorker {
         task: impl Future<Output = WorkerTaskOutcome> + Send + 'static,
     ) {
         self.busy.insert(id.clone());
-        let task = self.work.spawn(task);
+        let task = self.tasks.spawn(task);
         self.task_workflows.insert(task.id(), id);
     }
 
     fn stop_undesired(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
-        let unwanted: Vec<_> = self
+        let undesired: Vec<_> = self
             .running
             .iter()
             .filter(|(id, running)| {
                 !self.busy.contains(*id)
                     && desired.get(*id).is_none_or(|desired| {
                         !running.desired.is_same(desired)
-                            || (running.is_draining && !desired.drains)
+                            || (running.is_draining && !desired.should_drain)
                     })
             })
             .map(|(id, _)| id.clone())
             .collect();
-        for id in unwanted {
+        for id in undesired {
             if let Some(running) = self.running.remove(&id) {
                 let why = match desired.get(&id) {
                     Some(_) => "its definition changed, so it will restart",
@@ -314,14 +314,18 @@ impl WorkflowWorker {
     /// Starts draining the workflows that are marked to stop once their backlog is delivered.
     fn drain_requested(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
         for (id, running) in &mut self.running {
-            if desired.get(id).is_some_and(|desired| desired.drains) {
+            if desired.get(id).is_some_and(|desired| desired.should_drain) {
                 running.drain(&self.core);
             }
         }
     }
 
     fn begin_stop(&mut self, id: String, running: OwnedWorkflow, timeout: Duration) {
-        let (core, view, reporter) = (self.core.clone(), self.view.clone(), self.reporter.clone());
+        let (core, backend, reporter) = (
+            self.core.clone(),
+            self.backend.clone(),
+            self.reporter.clone(),
+        );
         let limiter = self.limiter.clone();
         self.spawn_task(id.clone(), async move {
             let drained = running.workflow.drain(timeout).await;
@@ -333,13 +337,13 @@ impl WorkflowWorker {
                     "timed out delivering messages; the remaining messages are kept"
                 );
             }
-            view.remove(&running.workflow);
+            backend.remove(&running.workflow);
             let inactive = InactiveStatus {
                 state: WorkflowState::Stopped,
                 reason: None,
                 revision: running.desired.revision,
                 epoch: running.epoch,
-                last: Some(final_status(&core, &running.workflow)),
+                last_status: Some(final_status(&core, &running.workflow)),
             };
             let _permit = limiter.lease().await;
             reporter.report_end(&id, inactive).await;
@@ -365,17 +369,17 @@ impl WorkflowWorker {
                 self.on_start_failed(&id, desired, reason);
                 continue;
             }
-            let start = start::WorkflowStarter {
+            let starter = start::WorkflowStarter {
                 core: self.core.clone(),
                 reporter: self.reporter.clone(),
-                view: self.view.clone(),
-                ended: self.ended.0.clone(),
+                backend: self.backend.clone(),
+                exits: self.exits.0.clone(),
                 limiter: self.limiter.clone(),
             };
             self.spawn_task(id.clone(), async move {
-                let (core, server) = (&start.core, &start.view);
+                let (core, server) = (&starter.core, &starter.backend);
                 match super::grpc_sources::check(core, server, &id, desired.document()).await {
-                    Ok(()) => start.run(id, desired).await,
+                    Ok(()) => starter.run(id, desired).await,
                     Err(reason) => WorkerTaskOutcome::NotStarted(id, desired, reason),
                 }
             });
@@ -419,12 +423,12 @@ impl WorkflowWorker {
             hermod_api::ErrorCode::WorkflowStart.text(),
             desired.revision,
         );
-        let again_in = self.schedule_restart(id, desired);
+        let restart_delay = self.schedule_restart(id, desired);
         tracing::error!(
             code,
             workflow = id,
             reason,
-            again_in_s = again_in.as_secs(),
+            again_in_s = restart_delay.as_secs(),
             "cannot start workflow"
         );
         let inactive = InactiveStatus {
@@ -432,7 +436,7 @@ impl WorkflowWorker {
             reason: Some(reason),
             revision,
             epoch: 0,
-            last: None,
+            last_status: None,
         };
         self.reporter.set_inactive(id, inactive);
     }
@@ -441,21 +445,21 @@ impl WorkflowWorker {
     fn schedule_restart(&mut self, id: &str, desired: DesiredWorkflow) -> Duration {
         let attempts = self.failed.get(id).map_or(0, |failed| failed.attempts) + 1;
         let factor = 1 << (attempts - 1).min(10);
-        let wait = RESTART_BACKOFF
+        let delay = RESTART_BACKOFF
             .0
             .saturating_mul(factor)
             .min(RESTART_BACKOFF.1);
         let failed = FailedWorkflow {
             desired,
             attempts,
-            retry_at: Instant::now() + wait,
+            retry_at: Instant::now() + delay,
         };
         self.failed.insert(id.to_owned(), failed);
-        wait
+        delay
     }
 
     /// Handles a workflow that ended on its own.
-    fn on_end(&mut self, id: String, epoch: u64, ended: WorkflowOutcome) {
+    fn on_end(&mut self, id: String, epoch: u64, outcome: WorkflowOutcome) {
         // A stopped workflow is no longer tracked, and one that lost its lease is handled
         // separately.
         let is_superseded =
@@ -466,9 +470,9 @@ impl WorkflowWorker {
         let Some(running) = self.running.remove(&id) else {
             return;
         };
-        self.view.remove(&running.workflow);
-        let (revision, drains) = (running.desired.revision, running.is_draining);
-        let (state, reason) = match ended {
+        self.backend.remove(&running.workflow);
+        let (revision, was_draining) = (running.desired.revision, running.is_draining);
+        let (state, reason) = match outcome {
             WorkflowOutcome::Completed => (WorkflowState::Completed, None),
             WorkflowOutcome::Stopped => (WorkflowState::Stopped, None),
             WorkflowOutcome::Failed { error } => (WorkflowState::Failed, Some(error)),
@@ -476,12 +480,12 @@ impl WorkflowWorker {
         let has_failed = state == WorkflowState::Failed;
         if has_failed {
             let code = hermod_api::ErrorCode::WorkflowFailed.text();
-            let again_in = self.schedule_restart(&id, running.desired);
+            let restart_delay = self.schedule_restart(&id, running.desired);
             tracing::error!(
                 code,
                 workflow = id,
                 reason,
-                again_in_s = again_in.as_secs(),
+                again_in_s = restart_delay.as_secs(),
                 "workflow failed"
             );
         } else {
@@ -492,7 +496,7 @@ impl WorkflowWorker {
             reason,
             revision,
             epoch,
-            last: Some(final_status(&self.core, &running.workflow)),
+            last_status: Some(final_status(&self.core, &running.workflow)),
         };
         self.desired.record_end(&id, &inactive);
         if has_failed {
@@ -504,7 +508,7 @@ impl WorkflowWorker {
             if !has_failed {
                 reporter.report_end(&id, inactive).await;
             }
-            if drains && !has_failed {
+            if was_draining && !has_failed {
                 let audit = AuditAction::of_node("workflow.drained");
                 if let Err(error) = core.registry().end_drain(&id, &audit).await {
                     // The workflow is restarted, finds nothing to deliver, and reports completion
@@ -526,7 +530,7 @@ impl WorkflowWorker {
             let timeout = self.core.drain_timeout;
             self.begin_stop(id, running, timeout);
         }
-        while let Some(outcome) = self.work.join_next_with_id().await {
+        while let Some(outcome) = self.tasks.join_next_with_id().await {
             if let Ok((_, WorkerTaskOutcome::Started(id, running))) = outcome {
                 let timeout = self.core.drain_timeout;
                 self.begin_stop(id, *running, timeout);

@@ -97,9 +97,9 @@ impl ClusterContext for PlatformClusterContext {
         let (owned, renewed) = if self.core.mode.has_worker() {
             self.core.leases.state()
         } else {
-            let checked = tokio::time::timeout(LEASE_CHECK_TIMEOUT, workflow_leases(&self.core));
-            let checked = checked.await.ok().and_then(Result::ok);
-            checked.unwrap_or((0, false))
+            let result = tokio::time::timeout(LEASE_CHECK_TIMEOUT, workflow_leases(&self.core));
+            let result = result.await.ok().and_then(Result::ok);
+            result.unwrap_or((0, false))
         };
         LeaseState {
             owned,

@@ -51,9 +51,9 @@ fn write_archive(archive: &StoreArchive, path: &Path) -> std::io::Result<()> {
         .create_new(true)
         .mode(0o600)
         .open(path)?;
-    let mut out = std::io::BufWriter::new(file);
-    archive.write(&mut out)?;
-    out.into_inner()?.sync_all()
+    let mut writer = std::io::BufWriter::new(file);
+    archive.write(&mut writer)?;
+    writer.into_inner()?.sync_all()
 }
 
 /// The node's control socket handler.
@@ -171,19 +171,19 @@ impl PlatformControlHandler {
 
     /// Exports the whole store to a file in the data directory, for the caller to pick up.
     async fn copy_store(&self, hold: bool) -> Result<Value, CommandError> {
-        let (store, failed) = (self.core.store(), |error| {
+        let (store, store_failed) = (self.core.store(), |error| {
             CommandError::new(ErrorCode::Store, error)
         });
         if hold {
-            registry::hold(&**store).await.map_err(failed)?;
+            registry::hold(&**store).await.map_err(store_failed)?;
         }
-        let state = store.copy().await.map_err(failed)?;
+        let state = store.copy().await.map_err(store_failed)?;
         let name = format!("{EXPORT_PREFIX}-{:016x}", rand::random::<u64>());
         let (revision, destination) = (state.revision().0, self.directory.join(&name));
         let archive = StoreArchive::new(self.core.metadata.id(), state);
         let path = destination.clone();
-        let writing = tokio::task::spawn_blocking(move || write_archive(&archive, &path)).await;
-        let written = writing.map_err(std::io::Error::other).flatten();
+        let write_task = tokio::task::spawn_blocking(move || write_archive(&archive, &path)).await;
+        let written = write_task.map_err(std::io::Error::other).flatten();
         written.map_err(|error| {
             CommandError::new(
                 ErrorCode::DirectoryUnusable,
@@ -280,10 +280,10 @@ impl PlatformControlHandler {
             if backlog.messages() == 0 && !backlog.is_orphaned() {
                 continue;
             }
-            let barred = self.is_declared_lost(&backlog).await?;
+            let is_lost = self.is_declared_lost(&backlog).await?;
             rows.push(json!({
                 "workflow": backlog.workflow, "stream": backlog.stream,
-                "messages": backlog.messages(), "set_aside": backlog.is_orphaned(), "barred": barred,
+                "messages": backlog.messages(), "set_aside": backlog.is_orphaned(), "barred": is_lost,
             }));
         }
         Ok(Value::Array(rows))
@@ -325,9 +325,9 @@ impl PlatformControlHandler {
     }
 
     fn find_orphaned(&self, stream: &str) -> Result<BufferBacklog, CommandError> {
-        let found = self.core.engine.backlogs().into_iter();
-        let mut found = found.filter(|backlog| backlog.stream == stream);
-        match found.next() {
+        let backlogs = self.core.engine.backlogs().into_iter();
+        let mut backlogs = backlogs.filter(|backlog| backlog.stream == stream);
+        match backlogs.next() {
             Some(backlog) if backlog.is_orphaned() => Ok(backlog),
             Some(backlog) => {
                 let workflow = &backlog.workflow;
@@ -345,8 +345,8 @@ impl PlatformControlHandler {
 
     async fn is_declared_lost(&self, backlog: &BufferBacklog) -> Result<bool, CommandError> {
         let key = lost_marker_key(&backlog.workflow, &backlog.stream);
-        let found = self.core.store().get(&key, ReadConsistency::Latest).await;
-        found
+        let marker = self.core.store().get(&key, ReadConsistency::Latest).await;
+        marker
             .map(|object| object.is_some())
             .map_err(|error| CommandError::new(ErrorCode::Store, error))
     }

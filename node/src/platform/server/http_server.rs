@@ -37,7 +37,7 @@ pub(crate) fn api(
     if !core.mode.has_api() {
         return Ok(None);
     }
-    let view = ApiBackend {
+    let backend = ApiBackend {
         core: core.clone(),
         handler,
         server,
@@ -55,7 +55,7 @@ pub(crate) fn api(
     };
     let mut hsts = HstsOptions::default();
     hsts.include_subdomains = config.hsts_include_subdomains;
-    let services = PlatformServices::new(Arc::new(view));
+    let services = PlatformServices::new(Arc::new(backend));
     let api = RestApi::with_services(options, hsts, core.registry().clone(), services);
     api.map(Some)
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error))
@@ -65,7 +65,7 @@ pub(crate) fn api(
 pub(crate) async fn server(
     config: &NodeConfig,
     core: &PlatformContext,
-    view: Arc<ServerBackend>,
+    backend: Arc<ServerBackend>,
     api: Option<RestApi>,
     gateway: Option<Arc<RemoteWorkerGateway>>,
 ) -> Result<(Server<ServerBackend>, NodeEndpoints), CommandError> {
@@ -78,13 +78,13 @@ pub(crate) async fn server(
     options.connections_max = config.connections_max;
     let grpc = GrpcIngress::for_platform(config).await;
     options.grpc = grpc.address();
-    view.set_grpc_ingress(grpc);
+    backend.set_grpc_ingress(grpc);
     let mut limits = ServerLimits::default();
     limits.idle_timeout = config.idle_timeout;
     let mut listeners = node::listener_options(config)?;
     listeners.workers = gateway.map(|gateway| gateway as Arc<dyn WorkerGateway>);
     let tls = listeners.tls.clone();
-    let server = Server::with_listeners(options, limits, listeners, view, api).await;
+    let server = Server::with_listeners(options, limits, listeners, backend, api).await;
     let server = server.map_err(node::bind_error)?;
     let endpoints = NodeEndpoints::from_server(&server, config, tls.as_ref());
     core.metadata

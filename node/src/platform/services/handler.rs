@@ -69,14 +69,14 @@ impl NodeRequestHandler {
         request: NodeRequest,
     ) -> Result<serde_json::Value, PlatformError> {
         let core = &self.core;
-        let work = match request {
+        let runtime_request = match request {
             NodeRequest::DeadLetters(request) => {
                 let is_owned_elsewhere = core.modifies_foreign_workflow(&request).await;
                 return core.dead_letters.handle(request, is_owned_elsewhere).await;
             }
-            NodeRequest::Work(work) => work,
+            NodeRequest::Work(runtime_request) => runtime_request,
         };
-        match work {
+        match runtime_request {
             NodeRuntimeRequest::Cluster => to_json(&members::local_view(core).await),
             NodeRuntimeRequest::Metrics => to_json(&core.engine.metrics_text()),
             NodeRuntimeRequest::Status { workflow } => to_json(&self.status(&workflow)),
@@ -89,7 +89,7 @@ impl NodeRequestHandler {
             NodeRuntimeRequest::Sink {
                 workflow,
                 sink,
-                order,
+                command: order,
             } => to_json(&sink_controls::apply_command(
                 core, &workflow, &sink, &order,
             )?),
@@ -98,7 +98,7 @@ impl NodeRequestHandler {
             }
             NodeRuntimeRequest::SendAgain {
                 workflow,
-                which: selection,
+                selection,
             } => to_json(&retained::resend(core, &workflow, &selection).await?),
             NodeRuntimeRequest::Job(request) => self.jobs.handle(request).await,
             NodeRuntimeRequest::History(request) => core.history.handle(request).await,
@@ -108,18 +108,18 @@ impl NodeRequestHandler {
     /// Sends a request to every node, including this one, and reports which nodes responded.
     pub(crate) async fn broadcast<T: DeserializeOwned>(
         &self,
-        only: Option<&str>,
+        only_node: Option<&str>,
         request: impl Into<NodeRequest>,
     ) -> Result<(Vec<(String, T)>, Vec<NodeResponseStatus>), PlatformError> {
         let request = request.into();
         let mut responses = Vec::new();
         let mut nodes = Vec::new();
         let peers = peers::all(&self.core).await;
-        let is_selected = |name: &str| only.is_none_or(|only| only == name);
+        let is_selected = |name: &str| only_node.is_none_or(|only_node| only_node == name);
         let exists =
             is_selected(&self.core.name) || peers.iter().any(|peer| is_selected(&peer.name));
         if !exists {
-            let message = format!("node `{}` does not exist", only.unwrap_or_default());
+            let message = format!("node `{}` does not exist", only_node.unwrap_or_default());
             return Err(PlatformError::new(PlatformErrorKind::Missing, message));
         }
         if is_selected(&self.core.name) {
@@ -143,7 +143,7 @@ impl NodeRequestHandler {
             nodes.push(node_response(&peer.name, result.is_ok()));
             match result {
                 Ok(response) => responses.push((peer.name.clone(), response)),
-                Err(error) if only.is_some() => return Err(error),
+                Err(error) if only_node.is_some() => return Err(error),
                 Err(error) => tracing::debug!(node = peer.name, %error, "node did not respond"),
             }
         }
@@ -185,19 +185,21 @@ pub(crate) async fn list_retained(
     workflow: &str,
     query: &MessageQuery,
 ) -> Result<BufferedMessagePage, PlatformError> {
-    let work = NodeRuntimeRequest::Messages {
+    let request = NodeRuntimeRequest::Messages {
         workflow: workflow.to_owned(),
         query: query.clone(),
     };
     let node = query.node.as_deref();
-    let (responses, nodes) = handler.broadcast::<BufferedMessagePage>(node, work).await?;
+    let (responses, nodes) = handler
+        .broadcast::<BufferedMessagePage>(node, request)
+        .await?;
     let mut page = BufferedMessagePage {
         nodes,
         ..BufferedMessagePage::default()
     };
-    for (_, part) in responses {
-        page.data.extend(part.data);
-        page.parts.extend(part.parts);
+    for (_, node_page) in responses {
+        page.data.extend(node_page.data);
+        page.parts.extend(node_page.parts);
     }
     page.data
         .sort_by_key(|retained| std::cmp::Reverse(retained.message.at_ms));

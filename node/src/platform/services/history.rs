@@ -70,7 +70,9 @@ pub(crate) async fn run(
     let (mut last_sample, mut last_compaction) = (None, None);
     loop {
         let is_stopping = stop.is_cancelled();
-        let is_due = |last: Option<Instant>, every| last.is_none_or(|at| at.elapsed() >= every);
+        let is_due = |last: Option<Instant>, interval| {
+            last.is_none_or(|last_run| last_run.elapsed() >= interval)
+        };
         if is_stopping || sampler.needs_fast_sampling() || is_due(last_sample, SAMPLE_INTERVAL) {
             last_sample = Some(Instant::now());
             sampler.sample(history.take_started());
@@ -124,9 +126,9 @@ impl HistorySampler {
         self.running.len() <= FAST_SAMPLING_WORKFLOWS_MAX && self.recorder.has_open_events()
     }
 
-    fn sample(&mut self, arrivals: Vec<(WorkflowStartRecord, Workflow)>) {
-        for (arrival, workflow) in arrivals {
-            self.recorder.arrived(arrival);
+    fn sample(&mut self, started: Vec<(WorkflowStartRecord, Workflow)>) {
+        for (start_record, workflow) in started {
+            self.recorder.arrived(start_record);
             self.running.push(workflow);
         }
         // In start order, so that the later of two runs of a workflow takes precedence.
@@ -221,14 +223,16 @@ pub(crate) async fn metrics(
         scope: query.scope.clone(),
         from_ms,
         until_ms,
-        grain: resolution,
+        resolution,
     };
     let node = query.node.as_deref();
-    let work = NodeRuntimeRequest::History(request);
-    let (responses, nodes) = handler.broadcast::<MetricsTimeSeries>(node, work).await?;
+    let runtime_request = NodeRuntimeRequest::History(request);
+    let (responses, nodes) = handler
+        .broadcast::<MetricsTimeSeries>(node, runtime_request)
+        .await?;
     let mut series = MetricsTimeSeries::empty(from_ms, until_ms, resolution);
-    for (_, part) in responses {
-        series.add(&part, &query.scope);
+    for (_, node_series) in responses {
+        series.add(&node_series, &query.scope);
     }
     Ok(MetricsHistoryResponse {
         course: series,
@@ -247,8 +251,10 @@ pub(crate) async fn events(
         until_ms: query.until_ms,
         limit: query.limit,
     };
-    let work = NodeRuntimeRequest::History(request);
-    let (responses, nodes) = handler.broadcast::<Vec<HistoryEvent>>(None, work).await?;
+    let runtime_request = NodeRuntimeRequest::History(request);
+    let (responses, nodes) = handler
+        .broadcast::<Vec<HistoryEvent>>(None, runtime_request)
+        .await?;
     let data = responses
         .into_iter()
         .flat_map(|(_, events)| events)

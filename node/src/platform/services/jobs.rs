@@ -73,14 +73,14 @@ impl JobService {
     /// Handles a job request.
     pub(crate) async fn handle(&self, request: NodeJobRequest) -> Result<Value, PlatformError> {
         match request {
-            NodeJobRequest::Step(step) => to_json(
+            NodeJobRequest::Step(slice) => to_json(
                 &self
                     .slices
-                    .execute(*step, DeadLetterJobOptions::default())
+                    .execute(*slice, DeadLetterJobOptions::default())
                     .await?,
             ),
-            NodeJobRequest::StepWith { step, more } => {
-                to_json(&self.slices.execute(*step, more).await?)
+            NodeJobRequest::StepWith { slice, options } => {
+                to_json(&self.slices.execute(*slice, options).await?)
             }
             NodeJobRequest::Cancel { job } => {
                 self.cancel(&job).await;
@@ -93,19 +93,19 @@ impl JobService {
     pub(crate) async fn start(
         self: &Arc<Self>,
         job: &platform::DeadLetterJob,
-        more: &DeadLetterJobOptions,
+        options: &DeadLetterJobOptions,
         entry: AuditEntryDraft,
     ) -> Result<(), PlatformError> {
         let nodes = self.nodes(job.which.node.as_deref()).await?;
         let handle = JobHandle::default();
         {
-            let mut all = self.lock();
-            if all.len() >= JOBS_MAX {
+            let mut active = self.lock();
+            if active.len() >= JOBS_MAX {
                 let message =
                     format!("this node is already running {JOBS_MAX} jobs; wait for one to finish");
                 return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
             }
-            all.insert(job.id.clone(), handle.clone());
+            active.insert(job.id.clone(), handle.clone());
         }
         let record = job.record();
         let saved = self.core.registry().add_job(&job.id, &record, entry);
@@ -113,19 +113,19 @@ impl JobService {
             self.lock().remove(&job.id);
             return Err(from_registry_error(&error));
         }
-        let (jobs, run) = (
+        let (jobs, coordinator) = (
             self.clone(),
             JobCoordinator::new(
                 self.clone(),
                 job.clone().into(),
-                more.clone(),
+                options.clone(),
                 nodes,
                 &handle,
             ),
         );
         self.core.tasks.spawn("job", async move {
-            let id = run.id().to_owned();
-            run.run().await;
+            let id = coordinator.id().to_owned();
+            coordinator.run().await;
             jobs.lock().remove(&id);
             handle.finished.cancel();
         });
@@ -133,15 +133,15 @@ impl JobService {
     }
 
     /// Returns the sorted names of the nodes that a job covers.
-    async fn nodes(&self, only: Option<&str>) -> Result<Vec<String>, PlatformError> {
+    async fn nodes(&self, only_node: Option<&str>) -> Result<Vec<String>, PlatformError> {
         let peers = peers::all(&self.core).await.into_iter();
         let mut names: Vec<_> = peers.map(|peer| peer.name).collect();
         names.push(self.core.name.clone());
-        names.retain(|name| only.is_none_or(|only| only == name));
+        names.retain(|name| only_node.is_none_or(|only_node| only_node == name));
         names.sort();
-        match only {
-            Some(only) if names.is_empty() => {
-                let message = format!("node `{only}` does not exist");
+        match only_node {
+            Some(only_node) if names.is_empty() => {
+                let message = format!("node `{only_node}` does not exist");
                 Err(PlatformError::new(PlatformErrorKind::Missing, message))
             }
             _ => Ok(names),
@@ -152,23 +152,23 @@ impl JobService {
     async fn request_slice(
         &self,
         node: &str,
-        step: &JobSliceRequest,
-        more: &DeadLetterJobOptions,
+        slice: &JobSliceRequest,
+        options: &DeadLetterJobOptions,
     ) -> Result<Option<SliceOutcome>, PlatformError> {
         if node == self.core.name {
-            return self.slices.execute(step.clone(), more.clone()).await;
+            return self.slices.execute(slice.clone(), options.clone()).await;
         }
         let peers = peers::all(&self.core).await;
         let Some(peer) = peers.iter().find(|peer| peer.name == node) else {
             let message = format!("node `{node}` is no longer in the cluster");
             return Err(PlatformError::new(PlatformErrorKind::Unavailable, message));
         };
-        let step = Box::new(step.clone());
-        let request = if *more == DeadLetterJobOptions::default() {
-            NodeJobRequest::Step(step)
+        let slice = Box::new(slice.clone());
+        let request = if *options == DeadLetterJobOptions::default() {
+            NodeJobRequest::Step(slice)
         } else {
-            let more = more.clone();
-            NodeJobRequest::StepWith { step, more }
+            let options = options.clone();
+            NodeJobRequest::StepWith { slice, options }
         };
         let request = rpc::NodeRuntimeRequest::Job(request);
         rpc::call_peer(&self.core, peer, request).await

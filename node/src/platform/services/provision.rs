@@ -106,14 +106,14 @@ async fn provision_once(
     core: &PlatformContext,
     directory: &WorkflowDirectory,
 ) -> Result<Vec<String>, ProvisionError> {
-    let listed = history::legacy_workflow_ids(core.registry()).await?;
+    let legacy_ids = history::legacy_workflow_ids(core.registry()).await?;
     let mut ids = Vec::new();
     // A document may claim a path that a later one releases, so retry a rejected document once at
     // the end.
     let mut queue: VecDeque<_> = directory
         .documents
         .iter()
-        .map(|item| (item, true))
+        .map(|entry| (entry, true))
         .collect();
     while let Some((document, may_retry)) = queue.pop_front() {
         let (file, valid) = document;
@@ -124,7 +124,7 @@ async fn provision_once(
             id: &id,
             file: file.display().to_string(),
             bundle: &valid.bundle,
-            listed: &listed,
+            legacy_ids: &legacy_ids,
         };
         match provisioner.apply().await {
             Ok(()) => {}
@@ -153,7 +153,7 @@ async fn provision_once(
         ids.push(id);
     }
     if directory.is_complete {
-        report_removed_files(core, &ids, listed).await?;
+        report_removed_files(core, &ids, legacy_ids).await?;
     }
     Ok(ids)
 }
@@ -162,23 +162,27 @@ async fn provision_once(
 async fn report_removed_files(
     core: &PlatformContext,
     ids: &[String],
-    listed: BTreeSet<String>,
+    legacy_ids: BTreeSet<String>,
 ) -> Result<(), registry::RegistryError> {
     let registry = core.registry();
     let records = ProvisionRecord::all(registry).await?;
-    let is_gone = |id: &String| !ids.contains(id);
+    let is_removed = |id: &String| !ids.contains(id);
     // Workflows provisioned before provisioning records existed.
-    let listed = listed.into_iter().filter(is_gone);
-    let listed = listed.filter(|id| !records.contains_key(id));
-    let listed = listed.map(|id| (id, ProvisionRecord::default(), ObjectPrecondition::Absent));
-    let mut gone: Vec<_> = listed.collect();
+    let legacy_ids = legacy_ids.into_iter().filter(is_removed);
+    let legacy_ids = legacy_ids.filter(|id| !records.contains_key(id));
+    let legacy_ids =
+        legacy_ids.map(|id| (id, ProvisionRecord::default(), ObjectPrecondition::Absent));
+    let mut removed: Vec<_> = legacy_ids.collect();
     for (id, (mut record, version)) in records {
-        if is_gone(&id) && record.forget_worker(&core.guid) {
-            gone.push((id, record, ObjectPrecondition::Version(version)));
+        if is_removed(&id) && record.forget_worker(&core.guid) {
+            removed.push((id, record, ObjectPrecondition::Version(version)));
         }
     }
-    for (id, record, expect) in gone {
-        match registry.commit(record.write(&id, expect)).await {
+    for (id, record, precondition) in removed {
+        match registry
+            .commit(record.save_transaction(&id, precondition))
+            .await
+        {
             // On a conflict, the node that won logs it.
             Ok(_) | Err(registry::RegistryError::Conflict { .. }) => {}
             Err(error) => return Err(error),
@@ -205,7 +209,7 @@ struct DocumentProvisioner<'a> {
     file: String,
     bundle: &'a Value,
     /// Workflows provisioned before provisioning records existed.
-    listed: &'a BTreeSet<String>,
+    legacy_ids: &'a BTreeSet<String>,
 }
 
 /// The baseline for deciding whether a part of a document has changed.
@@ -269,14 +273,17 @@ impl DocumentProvisioner<'_> {
         bundle["workflow"]["id"] = self.id.into();
         let claim = self.core.paths.claim(self.core.registry(), &bundle).await;
         claim.map_err(|conflicts| {
-            let messages: Vec<_> = conflicts.into_iter().map(|item| item.message).collect();
+            let messages: Vec<_> = conflicts
+                .into_iter()
+                .map(|conflict| conflict.message)
+                .collect();
             ProvisionError::EndpointTaken(messages.join("; "))
         })
     }
 
     async fn attempt(&self) -> Result<(), ProvisionError> {
         let registry = self.core.registry();
-        let (mut record, expect) = ProvisionRecord::read(registry, self.id).await?;
+        let (mut record, precondition) = ProvisionRecord::read(registry, self.id).await?;
         let fingerprint = fingerprint_document(self.key, self.bundle);
         let baseline = match record.classify(&self.core.guid, &fingerprint) {
             FileChange::Unchanged => return self.log_drift(&record).await,
@@ -286,28 +293,31 @@ impl DocumentProvisioner<'_> {
                         workflow = self.id,
                         file = self.file,
                         newer = record.file,
-                        "the file says what another node's file has said before a newer form; the newer one stays"
+                        "this file matches an older version already provisioned from another \
+                         node; keeping the newer version"
                     );
                 }
                 record.record_seen(&self.core.guid, &fingerprint);
-                registry.commit(record.write(self.id, expect)).await?;
+                registry
+                    .commit(record.save_transaction(self.id, precondition))
+                    .await?;
                 return Ok(());
             }
             FileChange::Changed => ProvisionBaseline::Record,
             FileChange::Unknown => ProvisionBaseline::History(
-                InferredProvisionState::read(registry, self.id, self.listed).await?,
+                InferredProvisionState::read(registry, self.id, self.legacy_ids).await?,
             ),
         };
         self.ensure_compatible()?;
-        let present = registry.latest(ObjectKind::Workflow, self.id).await?;
-        let deleted = present.is_none()
+        let current = registry.latest(ObjectKind::Workflow, self.id).await?;
+        let deleted = current.is_none()
             && matches!(&baseline, ProvisionBaseline::History(history) if history.was_declared);
-        let present = present.map(|present| (present.version, present.document));
-        let document = present.as_ref().map(|(_, document)| document);
+        let current = current.map(|current| (current.version, current.document));
+        let document = current.as_ref().map(|(_, document)| document);
         let changes = self.changes(&record, &baseline, document).await?;
         record.record_provisioned(&self.file, &fingerprint, changes.fingerprints.clone());
         record.record_seen(&self.core.guid, &fingerprint);
-        let record_update = record.write(self.id, expect);
+        let record_update = record.save_transaction(self.id, precondition);
         if deleted || is_up_to_date(&changes, document) {
             registry.commit(record_update).await?;
             return self.log_drift(&record).await;
@@ -320,7 +330,7 @@ impl DocumentProvisioner<'_> {
         }
         let message = self.version_message(&changes).await?;
         let draft = WorkflowWrite {
-            expect: present.map_or(ObjectPrecondition::Absent, |(version, _)| {
+            expect: current.map_or(ObjectPrecondition::Absent, |(version, _)| {
                 ObjectPrecondition::Version(version)
             }),
             document: changes.workflow,
@@ -344,22 +354,22 @@ impl DocumentProvisioner<'_> {
         &self,
         record: &ProvisionRecord,
         baseline: &ProvisionBaseline,
-        present: Option<&Map<String, Value>>,
+        current: Option<&Map<String, Value>>,
     ) -> Result<ProvisionChanges, ProvisionError> {
         let declared = object(self.bundle.get(WORKFLOW));
         let mut workflow = declared.clone();
-        let connections = connection::read(self.core, self.bundle, &mut workflow, present).await?;
+        let connections = connection::read(self.core, self.bundle, &mut workflow, current).await?;
         let fingerprints = PartFingerprints {
             declared: fingerprint_document(self.key, &normalized(&declared).into()),
             stored: fingerprint_document(self.key, &normalized(&workflow).into()),
         };
         let recorded = record.part(WORKFLOW);
-        let found =
-            present.map(|present| fingerprint_document(self.key, &normalized(present).into()));
+        let current_fingerprint =
+            current.map(|current| fingerprint_document(self.key, &normalized(current).into()));
         let (is_changed, is_edited) = match baseline {
             ProvisionBaseline::Record => (
                 fingerprints.is_changed(recorded),
-                fingerprints.is_edited(recorded, found.as_ref()),
+                fingerprints.is_edited(recorded, current_fingerprint.as_ref()),
             ),
             ProvisionBaseline::History(history) => {
                 (history.is_changed(&workflow), history.is_edited)
@@ -372,12 +382,12 @@ impl DocumentProvisioner<'_> {
         if is_changed && is_edited {
             changes.replaced.push(WORKFLOW.to_owned());
         }
-        let fingerprints = fingerprints.updated(recorded, found.as_ref(), is_changed);
+        let fingerprints = fingerprints.updated(recorded, current_fingerprint.as_ref(), is_changed);
         changes
             .fingerprints
             .insert(WORKFLOW.to_owned(), fingerprints);
-        changes.workflow = match present {
-            Some(present) if !is_changed => normalized(present),
+        changes.workflow = match current {
+            Some(current) if !is_changed => normalized(current),
             _ => workflow,
         };
         let referenced = ConnectorReferences::of(&changes.workflow);
@@ -389,19 +399,19 @@ impl DocumentProvisioner<'_> {
             .collect();
         let is_used = |key: &ObjectKey| referenced.names(key) || members.contains(key);
         for connection in connections.iter().filter(|item| is_used(&item.key)) {
-            self.connection(connection, record, baseline, &mut changes)
+            self.add_connection_change(connection, record, baseline, &mut changes)
                 .await?;
         }
         // A changed file also resets whether the workflow is active.
         let is_changed = matches!(baseline, ProvisionBaseline::Record) || changes.changed_parts > 0;
-        let was_active = present.map(|present| present.get("active") == Some(&Value::Bool(true)));
+        let was_active = current.map(|current| current.get("active") == Some(&Value::Bool(true)));
         let active = was_active.filter(|_| !is_changed);
         let active = active.unwrap_or(declared.get("active") != Some(&Value::Bool(false)));
         changes.workflow.insert("active".to_owned(), active.into());
         Ok(changes)
     }
 
-    async fn connection(
+    async fn add_connection_change(
         &self,
         connection: &ProvisionedConnection,
         record: &ProvisionRecord,
@@ -415,23 +425,23 @@ impl DocumentProvisioner<'_> {
             stored: fingerprint_document(self.key, &document),
         };
         let recorded = record.part(&connection.part);
-        let stored = connection::stored(self.core, key).await?;
-        let found = stored
+        let stored = connection::read_stored(self.core, key).await?;
+        let current_fingerprint = stored
             .as_ref()
             .map(|(_, stored)| fingerprint_document(self.key, stored));
         let (is_changed, is_edited) = match baseline {
-            _ if found.is_none() => (true, false),
-            _ if found.as_ref() == Some(&fingerprints.stored) => (false, false),
+            _ if current_fingerprint.is_none() => (true, false),
+            _ if current_fingerprint.as_ref() == Some(&fingerprints.stored) => (false, false),
             ProvisionBaseline::Record => (
                 fingerprints.is_changed(recorded),
-                fingerprints.is_edited(recorded, found.as_ref()),
+                fingerprints.is_edited(recorded, current_fingerprint.as_ref()),
             ),
             ProvisionBaseline::History(history) => {
                 let is_changed = history.is_connection_changed(self.core.registry(), key);
                 (is_changed.await?, !history.was_declared)
             }
         };
-        let fingerprints = fingerprints.updated(recorded, found.as_ref(), is_changed);
+        let fingerprints = fingerprints.updated(recorded, current_fingerprint.as_ref(), is_changed);
         changes
             .fingerprints
             .insert(connection.part.clone(), fingerprints);
@@ -444,15 +454,15 @@ impl DocumentProvisioner<'_> {
         }
         let after = connection.redacted(&document);
         let mut audit = AuditAction::of_node("connection.provision").with("after", after);
-        let mut expect = ObjectPrecondition::Absent;
+        let mut precondition = ObjectPrecondition::Absent;
         if let Some((version, stored)) = &stored {
             audit = audit.with("before", connection.redacted(stored));
-            expect = ObjectPrecondition::Version(*version);
+            precondition = ObjectPrecondition::Version(*version);
         }
         changes.parts.push(ConnectorWrite {
             key: key.clone(),
             document: connection.encrypted(self.core)?,
-            expect,
+            expect: precondition,
             audit,
         });
         Ok(())
@@ -460,14 +470,14 @@ impl DocumentProvisioner<'_> {
 
     /// Returns the version message, and logs a warning if manual edits are overwritten.
     async fn version_message(&self, changes: &ProvisionChanges) -> Result<String, ProvisionError> {
-        let from = format!("{}{}", history::FROM, self.file);
+        let origin = format!("{}{}", history::FROM_FILE_PREFIX, self.file);
         if changes.replaced.is_empty() {
-            return Ok(from);
+            return Ok(origin);
         }
         let versions = self.core.registry().versions(self.id).await?;
         let version = |part: &String| match versions.first() {
-            Some(last) if part == WORKFLOW => {
-                format!("version {} by `{}`", last.version, last.author)
+            Some(latest) if part == WORKFLOW => {
+                format!("version {} by `{}`", latest.version, latest.author)
             }
             _ => part.clone(),
         };
@@ -480,22 +490,22 @@ impl DocumentProvisioner<'_> {
             "the file has changed and overwrites manual edits; earlier versions remain in the \
              workflow's version history, and earlier sources and sinks in the audit log"
         );
-        Ok(format!("{from}; replaces {replaced}"))
+        Ok(format!("{origin}; replaces {replaced}"))
     }
 
     /// Logs how a workflow has drifted from its unchanged file.
     async fn log_drift(&self, record: &ProvisionRecord) -> Result<(), ProvisionError> {
-        let present = self
+        let current = self
             .core
             .registry()
             .find(ObjectKind::Workflow, self.id)
             .await?;
-        let declared = self.bundle.pointer("/workflow/active") != Some(&Value::Bool(false));
-        let left = match &present {
+        let declared_active = self.bundle.pointer("/workflow/active") != Some(&Value::Bool(false));
+        let left = match &current {
             None => "deleted",
-            Some(present) if declared && !present.is("active") => "stopped",
-            Some(present) => {
-                let stored = fingerprint_document(self.key, &normalized(&present.document).into());
+            Some(current) if declared_active && !current.is("active") => "stopped",
+            Some(current) => {
+                let stored = fingerprint_document(self.key, &normalized(&current.document).into());
                 let recorded = record.part(WORKFLOW);
                 if recorded.is_none_or(|recorded| recorded.stored == stored) {
                     return Ok(());
@@ -514,12 +524,12 @@ impl DocumentProvisioner<'_> {
 }
 
 /// Returns whether the store is already up to date.
-fn is_up_to_date(changes: &ProvisionChanges, present: Option<&Map<String, Value>>) -> bool {
-    let Some(present) = present else {
+fn is_up_to_date(changes: &ProvisionChanges, current: Option<&Map<String, Value>>) -> bool {
+    let Some(current) = current else {
         return false;
     };
-    let is_same = normalized(present) == normalized(&changes.workflow);
-    is_same && changes.parts.is_empty() && present.get("active") == changes.workflow.get("active")
+    let is_same = normalized(current) == normalized(&changes.workflow);
+    is_same && changes.parts.is_empty() && current.get("active") == changes.workflow.get("active")
 }
 
 /// Returns a workflow document without the store's change metadata and the `active` flag.

@@ -27,20 +27,20 @@ pub(crate) async fn list_local(
     };
     let (log, id) = (core.log.clone(), workflow.to_owned());
     // Blocks on disk I/O.
-    let found = tokio::task::spawn_blocking(move || browse(&log, &id, &filter)).await;
-    let found = found
+    let page = tokio::task::spawn_blocking(move || browse(&log, &id, &filter)).await;
+    let page = page
         .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))?;
-    let Some(found) = found else {
+    let Some(page) = page else {
         return Ok(BufferedMessagePage::default());
     };
     let contains = query.contains.as_deref().unwrap_or_default();
-    let messages = found
+    let messages = page
         .messages
         .into_iter()
         .map(|retained| BufferedMessageView {
             node: core.name.clone(),
             seq: retained.seq,
-            epoch: found.epoch,
+            epoch: page.epoch,
             message: MessageView::of(&retained.message).masked(),
         });
     // I10: masked values must not be discoverable through search either.
@@ -56,9 +56,9 @@ pub(crate) async fn list_local(
         data: messages.collect(),
         parts: vec![BufferScanPosition {
             node: core.name.clone(),
-            next: found.next,
-            first: Some(found.first),
-            oldest_ms: found.oldest_ms.map(i64::cast_unsigned),
+            next: page.next,
+            first: Some(page.first),
+            oldest_ms: page.oldest_ms.map(i64::cast_unsigned),
         }],
         nodes: Vec::new(),
     })

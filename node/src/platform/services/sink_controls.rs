@@ -78,14 +78,14 @@ pub(crate) fn apply_command(
     core: &PlatformContext,
     workflow: &str,
     sink: &str,
-    order: &SinkControlCommand,
+    command: &SinkControlCommand,
 ) -> Result<(), PlatformError> {
     let running = core.engine.workflow(workflow);
     let running = running.filter(super::taps::is_running);
     let running = running.ok_or_else(|| {
         PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
     })?;
-    let exists = match order {
+    let exists = match command {
         SinkControlCommand::Try => running.retry_sink(sink),
         SinkControlCommand::Skip(until) => running.skip_sink(sink, *until),
         _ => {

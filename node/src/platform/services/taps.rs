@@ -73,11 +73,11 @@ impl TapViewerRegistry {
         viewer.last_poll = Instant::now();
         let sample = viewer.tap.take();
         drop(viewers);
-        let messages = sample.messages.iter().map(|seen| to_api(epoch, seen));
+        let messages = sample.messages.iter().map(|sampled| to_api(epoch, sampled));
         let contains = query.contains.as_deref().unwrap_or_default();
         Ok(TapPollResponse {
             epoch,
-            // I10: what is masked is not to be found by searching either.
+            // I10: masked values must not be discoverable through search either.
             messages: messages
                 .filter(|tapped| tapped.message.contains(contains))
                 .collect(),
@@ -122,17 +122,17 @@ pub(crate) fn is_running(workflow: &Workflow) -> bool {
     }
 }
 
-fn to_api(epoch: u64, seen: &SampledEdgeMessage) -> TappedMessage {
+fn to_api(epoch: u64, sampled: &SampledEdgeMessage) -> TappedMessage {
     TappedMessage {
-        seq: seen.number,
-        number: seen.seq,
+        seq: sampled.number,
+        number: sampled.seq,
         epoch,
-        at_ms: u64::try_from(seen.time_ms).unwrap_or(0),
-        message: MessageView::of(&seen.message).masked(),
-        entered: seen
+        at_ms: u64::try_from(sampled.time_ms).unwrap_or(0),
+        message: MessageView::of(&sampled.message).masked(),
+        entered: sampled
             .entered
             .as_ref()
-            .map(|entered| MessageView::of(entered).masked()),
+            .map(|original| MessageView::of(original).masked()),
     }
 }
 

@@ -23,13 +23,13 @@ pub(super) async fn export(
     registry: Registry,
     stop: CancellationToken,
 ) {
-    let since = nanoseconds(SystemTime::now());
+    let start_ns = nanoseconds(SystemTime::now());
     let mut is_running = true;
     while is_running {
         // Export one last time at shutdown.
         is_running = sleep_unless_stopped(METRICS_INTERVAL, &stop).await;
         let period = CollectionPeriod {
-            start_ns: since,
+            start_ns,
             end_ns: nanoseconds(SystemTime::now()),
         };
         let families = registry.gather();

@@ -25,13 +25,13 @@ const BATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn export(
     mut exporter: OtlpExporter,
-    mut collected: Receiver<MessageSpan>,
+    mut receiver: Receiver<MessageSpan>,
     stop: CancellationToken,
 ) {
     let mut spans = Vec::new();
     loop {
         let is_stopping = !sleep_unless_stopped(BATCH_INTERVAL, &stop).await;
-        while let Ok(span) = collected.try_recv() {
+        while let Ok(span) = receiver.try_recv() {
             spans.push(encode_span(span));
             if spans.len() == BATCH_LEN {
                 send(&mut exporter, std::mem::take(&mut spans)).await;
@@ -97,6 +97,6 @@ fn encode_span(span: MessageSpan) -> wire::OtlpSpan {
 }
 
 pub(super) fn nanoseconds(time: SystemTime) -> u64 {
-    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    since.as_nanos() as u64
+    let since_epoch = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    since_epoch.as_nanos() as u64
 }

@@ -9,8 +9,8 @@ use crate::documents::write;
 
 #[test]
 fn apply_updates_only_changed_objects() {
-    let platform = ClientFixture::signed_in();
-    let directory = platform.path().join("bundles");
+    let fixture = ClientFixture::signed_in();
+    let directory = fixture.path().join("bundles");
     fs::create_dir(&directory).unwrap();
     let mut bundle = bundle();
     bundle["workflow"]["active"] = json!(true);
@@ -21,28 +21,28 @@ fn apply_updates_only_changed_objects() {
         objects.iter().map(result_of).collect()
     };
 
-    let stdout = platform.ok(&["apply", "-f", "bundles", "--dry-run"]);
+    let stdout = fixture.ok(&["apply", "-f", "bundles", "--dry-run"]);
     assert!(
         stdout.contains("workflow `orders`: would be created"),
         "{stdout}"
     );
-    assert_eq!(platform.json(&["workflow", "list"]), json!({"data": []}));
+    assert_eq!(fixture.json(&["workflow", "list"]), json!({"data": []}));
 
-    let report = platform.json(&["apply", "-f", "bundles"]);
+    let report = fixture.json(&["apply", "-f", "bundles"]);
     assert_eq!(results(&report), ["created"; 3], "{report}");
-    let shown = platform.json(&["workflow", "show", "orders"]);
+    let shown = fixture.json(&["workflow", "show", "orders"]);
     assert_eq!(shown["active"], false, "nothing runs until it is started");
-    let report = platform.json(&["apply", "-f", "bundles"]);
+    let report = fixture.json(&["apply", "-f", "bundles"]);
     assert_eq!(results(&report), ["unchanged"; 3], "{report}");
     assert_eq!(
-        platform.json(&["workflow", "show", "orders"])["etag"],
+        fixture.json(&["workflow", "show", "orders"])["etag"],
         shown["etag"]
     );
 
     bundle["sinks"][0]["config"]["filename"] = json!("other.ndjson");
     bundle["workflow"]["max_retries"] = json!(3);
     write(&directory, "orders.json", &bundle);
-    let stdout = platform.ok(&["apply", "-f", "bundles", "--dry-run"]);
+    let stdout = fixture.ok(&["apply", "-f", "bundles", "--dry-run"]);
     for line in [
         "source `hook`: unchanged",
         "sink `file`: would be updated",
@@ -53,58 +53,58 @@ fn apply_updates_only_changed_objects() {
         assert!(stdout.contains(line), "{line} in {stdout}");
     }
     assert_eq!(
-        platform.json(&["workflow", "show", "orders"])["etag"],
+        fixture.json(&["workflow", "show", "orders"])["etag"],
         shown["etag"]
     );
-    let report = platform.json(&["apply", "-f", "bundles", "--start", "--message", "three"]);
+    let report = fixture.json(&["apply", "-f", "bundles", "--start", "--message", "three"]);
     assert_eq!(
         results(&report),
         ["unchanged", "updated", "updated"],
         "{report}"
     );
     assert_eq!(report["objects"][2]["started"], true);
-    let report = platform.json(&["apply", "-f", "bundles", "--start"]);
+    let report = fixture.json(&["apply", "-f", "bundles", "--start"]);
     assert_eq!(results(&report), ["unchanged"; 3], "{report}");
     assert_eq!(
         report["objects"][2]["started"], false,
-        "it is already running"
+        "the workflow is already running"
     );
-    let versions = platform.json(&["workflow", "versions", "orders"]);
+    let versions = fixture.json(&["workflow", "versions", "orders"]);
     assert_eq!(versions["data"][0]["message"], "three", "{versions}");
 
     // Applying an exported workflow changes nothing.
-    let exported = platform.ok(&["workflow", "export", "orders"]);
+    let exported = fixture.ok(&["workflow", "export", "orders"]);
     fs::write(directory.join("orders.json"), exported).unwrap();
-    let report = platform.json(&["apply", "-f", "bundles"]);
+    let report = fixture.json(&["apply", "-f", "bundles"]);
     assert_eq!(results(&report), ["unchanged"; 3], "{report}");
 }
 
 #[test]
 fn i10_apply_redacts_secrets_and_honors_keep_secrets() {
-    let platform = ClientFixture::signed_in();
+    let fixture = ClientFixture::signed_in();
     let mut bundle = bundle();
     bundle["sources"][0]["config"]["secret"] = json!("hunter2-hunter2");
-    platform.write("orders.json", &bundle);
-    let json_output = platform.ok(&["apply", "-f", "orders.json", "--output", "json"]);
+    fixture.write("orders.json", &bundle);
+    let json_output = fixture.ok(&["apply", "-f", "orders.json", "--output", "json"]);
     assert!(!json_output.contains("hunter2"), "{json_output}");
-    let stdout = platform.ok(&["apply", "-f", "orders.json", "--dry-run"]);
+    let stdout = fixture.ok(&["apply", "-f", "orders.json", "--dry-run"]);
     assert!(
         stdout.contains("/config/secret: secret (cannot be compared)"),
         "{stdout}"
     );
-    let stdout = platform.ok(&["apply", "-f", "orders.json", "--keep-secrets"]);
+    let stdout = fixture.ok(&["apply", "-f", "orders.json", "--keep-secrets"]);
     assert!(stdout.contains("source `hook`: unchanged"), "{stdout}");
 
     // Set a new secret reference, then replace the reference with a literal secret.
     bundle["sources"][0]["config"]["secret"] = json!("${env:SOME_SECRET}");
-    platform.write("orders.json", &bundle);
-    platform.ok(&["apply", "-f", "orders.json"]);
-    let stdout = platform.ok(&["apply", "-f", "orders.json"]);
+    fixture.write("orders.json", &bundle);
+    fixture.ok(&["apply", "-f", "orders.json"]);
+    let stdout = fixture.ok(&["apply", "-f", "orders.json"]);
     assert!(stdout.contains("source `hook`: unchanged"), "{stdout}");
     bundle["sources"][0]["config"]["secret"] = json!("hunter3-hunter3");
-    platform.write("orders.json", &bundle);
+    fixture.write("orders.json", &bundle);
     for output_format in ["table", "json"] {
-        let stdout = platform.ok(&[
+        let stdout = fixture.ok(&[
             "apply",
             "-f",
             "orders.json",
@@ -117,6 +117,6 @@ fn i10_apply_redacts_secrets_and_honors_keep_secrets() {
             "{stdout}"
         );
     }
-    let stdout = platform.ok(&["source", "show", "hook"]);
+    let stdout = fixture.ok(&["source", "show", "hook"]);
     assert!(stdout.contains("${env:SOME_SECRET}"), "{stdout}");
 }

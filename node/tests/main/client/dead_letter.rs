@@ -9,9 +9,9 @@ use crate::{
 };
 
 /// Waits until there are `count` dead letters and returns their sequence numbers.
-fn wait_for_dead_letters(platform: &ClientFixture, count: usize) -> Vec<u64> {
+fn wait_for_dead_letters(fixture: &ClientFixture, count: usize) -> Vec<u64> {
     wait_for("dead letters", || {
-        let list = platform.json(&["dlq", "list", "--workflow", "orders"]);
+        let list = fixture.json(&["dlq", "list", "--workflow", "orders"]);
         let dead_letters = list["data"].as_array().unwrap();
         let seqs: Vec<_> = dead_letters
             .iter()
@@ -23,41 +23,41 @@ fn wait_for_dead_letters(platform: &ClientFixture, count: usize) -> Vec<u64> {
 
 #[test]
 fn dead_letters_are_listed_shown_replayed_and_discarded_over_the_api() {
-    let platform = ClientFixture::signed_in();
-    platform.write("orders.json", &bundle());
-    platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
+    let fixture = ClientFixture::signed_in();
+    fixture.write("orders.json", &bundle());
+    fixture.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
     wait_for("the webhook to accept messages", || {
-        let response = http::post(platform.node.address, "in", b"0\nx");
+        let response = http::post(fixture.node.address, "in", b"0\nx");
         (response.status == 200).then_some(())
     });
     for number in 1..4 {
         // The sink's line-based format rejects a payload that contains a newline.
         let text = format!("{number}\nx");
         assert_eq!(
-            http::post(platform.node.address, "in", text.as_bytes()).status,
+            http::post(fixture.node.address, "in", text.as_bytes()).status,
             200
         );
     }
-    let seqs = wait_for_dead_letters(&platform, 4);
+    let seqs = wait_for_dead_letters(&fixture, 4);
     let seqs: Vec<_> = seqs.iter().map(u64::to_string).collect();
-    let table = platform.ok(&["dlq", "list"]);
+    let table = fixture.ok(&["dlq", "list"]);
     assert!(
         table.contains("sink file")
             && table.contains("matching dead letters in workflow `orders`: 4"),
         "{table}"
     );
-    let shown: Value = serde_json::from_str(&platform.ok(&["dlq", "show", &seqs[1]])).unwrap();
+    let shown: Value = serde_json::from_str(&fixture.ok(&["dlq", "show", &seqs[1]])).unwrap();
     assert!(shown["message"].to_string().contains("1\\nx"), "{shown}");
-    let none = platform.json(&["dlq", "list", "--kind", "nothing-of-the-kind"]);
-    assert_eq!(none["data"], json!([]));
+    let no_matches = fixture.json(&["dlq", "list", "--kind", "nothing-of-the-kind"]);
+    assert_eq!(no_matches["data"], json!([]));
 
-    let printed = platform.ok(&["dlq", "discard", &seqs[0]]);
+    let printed = fixture.ok(&["dlq", "discard", &seqs[0]]);
     assert!(printed.contains("1 discarded"), "{printed}");
     // The workflow is still running, so the replayed messages are rejected again.
-    let printed = platform.ok(&["dlq", "replay", &seqs[1], &seqs[2]]);
+    let printed = fixture.ok(&["dlq", "replay", &seqs[1], &seqs[2]]);
     assert!(printed.contains("2 replayed"), "{printed}");
-    wait_for_dead_letters(&platform, 3);
-    let printed = platform.ok(&[
+    wait_for_dead_letters(&fixture, 3);
+    let printed = fixture.ok(&[
         "dlq",
         "discard",
         "--all",
@@ -67,29 +67,30 @@ fn dead_letters_are_listed_shown_replayed_and_discarded_over_the_api() {
         "file",
     ]);
     assert!(printed.contains("3 discarded"), "{printed}");
-    wait_for_dead_letters(&platform, 0);
+    wait_for_dead_letters(&fixture, 0);
 }
 
 #[test]
 fn dlq_reads_local_data_directory_unless_server_is_given() {
-    let platform = ClientFixture::signed_in();
-    let node = platform.path().join("node");
+    let fixture = ClientFixture::signed_in();
+    let node_dir = fixture.path().join("node");
     let cli = |arguments: &[&str]| {
-        let mut command = hermod(&node);
+        let mut command = hermod(&node_dir);
         // Use the login saved in the parent directory.
-        command.env("XDG_CONFIG_HOME", platform.path().join("config"));
+        command.env("XDG_CONFIG_HOME", fixture.path().join("config"));
         command.args(arguments);
         command
     };
-    let local = json!({"workflow": null, "open": 0, "letters": [], "next": null, "damaged": []});
+    let local_listing =
+        json!({"workflow": null, "open": 0, "letters": [], "next": null, "damaged": []});
     let list = ["dlq", "list", "--output", "json"];
     let output = cli(&list).output().unwrap();
     assert_eq!(
         serde_json::from_slice::<Value>(&output.stdout).unwrap(),
-        local
+        local_listing
     );
 
-    let server = ["--server", &platform.url];
+    let server = ["--server", &fixture.url];
     let output = cli(&[&list[..], &server].concat()).output().unwrap();
     assert!(
         text(&output.stderr).contains("the server has no workflows"),
@@ -97,7 +98,7 @@ fn dlq_reads_local_data_directory_unless_server_is_given() {
         text(&output.stderr)
     );
     let output = cli(&list)
-        .env("HERMOD_SERVER", &platform.url)
+        .env("HERMOD_SERVER", &fixture.url)
         .output()
         .unwrap();
     assert!(
@@ -107,19 +108,19 @@ fn dlq_reads_local_data_directory_unless_server_is_given() {
     );
     let with_data_dir = [&list[..], &["--data-dir", "data"]].concat();
     let output = cli(&with_data_dir)
-        .env("HERMOD_SERVER", &platform.url)
+        .env("HERMOD_SERVER", &fixture.url)
         .output()
         .unwrap();
     assert_eq!(
         serde_json::from_slice::<Value>(&output.stdout).unwrap(),
-        local
+        local_listing
     );
     // Without a data directory, the command falls back to the saved login.
-    let printed = platform.fails(2, &["dlq", "list"]);
+    let printed = fixture.fails(2, &["dlq", "list"]);
     assert!(printed.contains("the server has no workflows"), "{printed}");
 
-    let both = [&with_data_dir[..], &server].concat();
-    let output = cli(&both).output().unwrap();
+    let with_data_dir_and_server = [&with_data_dir[..], &server].concat();
+    let output = cli(&with_data_dir_and_server).output().unwrap();
     assert_eq!(output.status.code(), Some(2), "{}", text(&output.stderr));
     let output = cli(&[&list[..], &["--node", "n"]].concat())
         .output()

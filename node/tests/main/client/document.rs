@@ -12,39 +12,39 @@ use crate::{
 
 #[test]
 fn creates_starts_watches_and_stops_workflow() {
-    let platform = ClientFixture::signed_in();
-    platform.write("orders.json", &bundle());
-    let printed = platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
+    let fixture = ClientFixture::signed_in();
+    fixture.write("orders.json", &bundle());
+    let printed = fixture.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
     assert!(
         printed.contains("created workflow `orders` and requested its start"),
         "{printed}"
     );
     wait_for("a running workflow", || {
-        let status = platform.json(&["workflow", "status", "orders"]);
+        let status = fixture.json(&["workflow", "status", "orders"]);
         (status["state"] == "running").then_some(())
     });
-    let table = platform.ok(&["workflow", "status"]);
+    let table = fixture.ok(&["workflow", "status"]);
     assert!(
         table.starts_with("WORKFLOW") && table.contains("running"),
         "{table}"
     );
     assert_eq!(
-        http::post(platform.node.address, "in", b"{\"n\":1}").status,
+        http::post(fixture.node.address, "in", b"{\"n\":1}").status,
         200
     );
 
-    let mut watch = hermod(platform.path())
+    let mut watch = hermod(fixture.path())
         .args([
             "workflow", "status", "orders", "--watch", "--output", "json",
         ])
-        .stdout(fs::File::create(platform.path().join("watched")).unwrap())
+        .stdout(fs::File::create(fixture.path().join("watched")).unwrap())
         .spawn()
         .unwrap();
-    let watched = || fs::read_to_string(platform.path().join("watched")).unwrap();
+    let watched = || fs::read_to_string(fixture.path().join("watched")).unwrap();
     wait_for("the first status", || {
         watched().contains("\"running\"").then_some(())
     });
-    platform.ok(&["workflow", "stop", "orders"]);
+    fixture.ok(&["workflow", "stop", "orders"]);
     wait_for("a status change", || {
         watched().contains("\"stopped\"").then_some(())
     });
@@ -55,31 +55,31 @@ fn creates_starts_watches_and_stops_workflow() {
         assert_eq!(status["workflow"], "orders");
     }
 
-    let list = platform.json(&["workflow", "list"]);
+    let list = fixture.json(&["workflow", "list"]);
     assert_eq!(list["data"][0]["active"], false);
     wait_for("the workflow to be deleted", || {
-        let deleted = platform.run(&["workflow", "delete", "orders", "--discard"]);
+        let deleted = fixture.run(&["workflow", "delete", "orders", "--discard"]);
         deleted.status.success().then_some(())
     });
-    let printed = platform.fails(2, &["workflow", "show", "orders"]);
+    let printed = fixture.fails(2, &["workflow", "show", "orders"]);
     assert!(printed.contains("HMD-0132"), "{printed}");
-    platform.ok(&["source", "delete", "hook"]);
-    assert_eq!(platform.json(&["source", "list"]), json!({"data": []}));
+    fixture.ok(&["source", "delete", "hook"]);
+    assert_eq!(fixture.json(&["source", "list"]), json!({"data": []}));
 }
 
 #[test]
 fn rejects_update_based_on_stale_version() {
-    let platform = ClientFixture::signed_in();
-    platform.write("orders.json", &bundle());
-    platform.ok(&["workflow", "create", "-f", "orders.json"]);
-    let shown = platform.ok(&["workflow", "show", "orders"]);
+    let fixture = ClientFixture::signed_in();
+    fixture.write("orders.json", &bundle());
+    fixture.ok(&["workflow", "create", "-f", "orders.json"]);
+    let shown = fixture.ok(&["workflow", "show", "orders"]);
     let mut mine: Value = serde_json::from_str(&shown).unwrap();
     let mut theirs = mine.clone();
     theirs["max_retries"] = json!(7);
     mine["max_retries"] = json!(9);
-    platform.write("theirs.json", &theirs);
-    platform.write("mine.json", &mine);
-    let printed = platform.ok(&[
+    fixture.write("theirs.json", &theirs);
+    fixture.write("mine.json", &mine);
+    let printed = fixture.ok(&[
         "workflow",
         "update",
         "-f",
@@ -91,38 +91,38 @@ fn rejects_update_based_on_stale_version() {
         printed.contains("saved workflow `orders` as version 2"),
         "{printed}"
     );
-    let printed = platform.fails(1, &["workflow", "update", "-f", "mine.json"]);
+    let printed = fixture.fails(1, &["workflow", "update", "-f", "mine.json"]);
     assert!(
         printed.contains("HMD-0124") && printed.contains("fetch the object again"),
         "{printed}"
     );
-    let now = platform.json(&["workflow", "show", "orders"]);
-    assert_eq!(now["max_retries"], 7);
+    let current = fixture.json(&["workflow", "show", "orders"]);
+    assert_eq!(current["max_retries"], 7);
 
     // Without an `etag`, the update unconditionally overwrites the stored document.
     mine.as_object_mut().unwrap().remove("etag");
-    platform.write("mine.json", &mine);
-    platform.ok(&["workflow", "update", "-f", "mine.json"]);
-    let versions = platform.json(&["workflow", "versions", "orders"]);
+    fixture.write("mine.json", &mine);
+    fixture.ok(&["workflow", "update", "-f", "mine.json"]);
+    let versions = fixture.json(&["workflow", "versions", "orders"]);
     assert_eq!(versions["data"][1]["message"], "seven", "{versions}");
-    platform.ok(&["workflow", "rollback", "orders", "2"]);
+    fixture.ok(&["workflow", "rollback", "orders", "2"]);
     assert_eq!(
-        platform.json(&["workflow", "show", "orders"])["max_retries"],
+        fixture.json(&["workflow", "show", "orders"])["max_retries"],
         7
     );
-    let old = platform.json(&["workflow", "show", "orders", "--version", "3"]);
+    let old = fixture.json(&["workflow", "show", "orders", "--version", "3"]);
     assert_eq!(old["document"]["max_retries"], 9, "{old}");
 
-    let sink = platform.json(&["sink", "show", "file"]);
-    platform.write("sink.json", &sink);
-    platform.ok(&["sink", "update", "-f", "sink.json"]);
-    let printed = platform.fails(1, &["sink", "update", "-f", "sink.json"]);
+    let sink = fixture.json(&["sink", "show", "file"]);
+    fixture.write("sink.json", &sink);
+    fixture.ok(&["sink", "update", "-f", "sink.json"]);
+    let printed = fixture.fails(1, &["sink", "update", "-f", "sink.json"]);
     assert!(printed.contains("HMD-0124"), "{printed}");
 }
 
 #[test]
 fn reports_file_errors_with_line_numbers_and_changes_nothing() {
-    let platform = ClientFixture::signed_in();
+    let fixture = ClientFixture::signed_in();
     let yaml = "\
 workflow:
   id: orders
@@ -137,8 +137,8 @@ sources:
     config:
       paht: in
 ";
-    fs::write(platform.path().join("bad.yaml"), yaml).unwrap();
-    let printed = platform.fails(2, &["apply", "-f", "bad.yaml"]);
+    fs::write(fixture.path().join("bad.yaml"), yaml).unwrap();
+    let printed = fixture.fails(2, &["apply", "-f", "bad.yaml"]);
     assert!(printed.contains("error HMD-0125"), "{printed}");
     assert!(
         printed.contains("bad.yaml:12: /sources/0/config/paht"),
@@ -148,34 +148,34 @@ sources:
         printed.contains("bad.yaml:5: /workflow/nodes/1/ref_id"),
         "{printed}"
     );
-    assert_eq!(platform.json(&["source", "list"]), json!({"data": []}));
-    let printed = platform.fails(2, &["workflow", "create", "-f", "bad.yaml"]);
+    assert_eq!(fixture.json(&["source", "list"]), json!({"data": []}));
+    let printed = fixture.fails(2, &["workflow", "create", "-f", "bad.yaml"]);
     assert!(
         printed.contains("bad.yaml:12: /sources/0/config/paht"),
         "{printed}"
     );
-    let output = platform.run(&["workflow", "validate", "-f", "bad.yaml"]);
+    let output = fixture.run(&["workflow", "validate", "-f", "bad.yaml"]);
     assert_eq!(output.status.code(), Some(2));
     let printed = text(&output.stdout);
     assert!(printed.contains("bad.yaml:12: "), "{printed}");
 
     let source_yaml = "id: hook\n\ntype: webhook\nconfig:\n  path: [1]\n";
-    fs::write(platform.path().join("source.yaml"), source_yaml).unwrap();
-    let printed = platform.fails(2, &["source", "create", "-f", "source.yaml"]);
+    fs::write(fixture.path().join("source.yaml"), source_yaml).unwrap();
+    let printed = fixture.fails(2, &["source", "create", "-f", "source.yaml"]);
     assert!(printed.contains("source.yaml:5: /config/path"), "{printed}");
 
-    fs::write(platform.path().join("broken.yaml"), "workflow: [\n").unwrap();
-    let printed = platform.fails(2, &["apply", "-f", "broken.yaml", "bad.yaml"]);
+    fs::write(fixture.path().join("broken.yaml"), "workflow: [\n").unwrap();
+    let printed = fixture.fails(2, &["apply", "-f", "broken.yaml", "bad.yaml"]);
     assert!(
         printed.contains("HMD-0002") && printed.contains("broken.yaml:"),
         "{printed}"
     );
     fs::write(
-        platform.path().join("none.yaml"),
+        fixture.path().join("none.yaml"),
         "workflow: {nodes: []}\nsink: []\n",
     )
     .unwrap();
-    let printed = platform.fails(2, &["apply", "-f", "none.yaml"]);
+    let printed = fixture.fails(2, &["apply", "-f", "none.yaml"]);
     assert!(
         printed.contains("none.yaml:1: /workflow: `id` is required"),
         "{printed}"
@@ -185,12 +185,12 @@ sources:
         "{printed}"
     );
 
-    let mut one = bundle();
-    platform.write("one.json", &one);
-    one["workflow"]["id"] = json!("two");
-    one["sources"][0]["config"]["path"] = json!("elsewhere");
-    platform.write("two.json", &one);
-    let printed = platform.fails(2, &["apply", "-f", "one.json", "two.json"]);
+    let mut document = bundle();
+    fixture.write("one.json", &document);
+    document["workflow"]["id"] = json!("two");
+    document["sources"][0]["config"]["path"] = json!("elsewhere");
+    fixture.write("two.json", &document);
+    let printed = fixture.fails(2, &["apply", "-f", "one.json", "two.json"]);
     assert!(
         printed.contains("source `hook` is defined differently in `one.json`"),
         "{printed}"
@@ -199,18 +199,18 @@ sources:
 
 #[test]
 fn test_command_reports_whether_sink_works() {
-    let platform = ClientFixture::signed_in();
-    platform.write(
+    let fixture = ClientFixture::signed_in();
+    fixture.write(
         "sink.json",
         &json!({"id": "file", "type": "file", "config": {"filename": "out.ndjson"}}),
     );
-    platform.ok(&["sink", "create", "-f", "sink.json"]);
-    let printed = platform.ok(&["sink", "test", "file"]);
+    fixture.ok(&["sink", "create", "-f", "sink.json"]);
+    let printed = fixture.ok(&["sink", "test", "file"]);
     assert!(printed.contains("sink test passed"), "{printed}");
     let unreachable =
         json!({"id": "away", "type": "http", "config": {"url": "http://127.0.0.1:1/"}});
-    platform.write("away.json", &unreachable);
-    let output = platform.run(&["sink", "test", "-f", "away.json"]);
+    fixture.write("away.json", &unreachable);
+    let output = fixture.run(&["sink", "test", "-f", "away.json"]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     assert!(
         text(&output.stdout).contains("sink test failed"),
@@ -218,7 +218,7 @@ fn test_command_reports_whether_sink_works() {
         text(&output.stdout)
     );
     assert_eq!(
-        platform.json(&["sink", "list"])["data"]
+        fixture.json(&["sink", "list"])["data"]
             .as_array()
             .unwrap()
             .len(),
@@ -228,26 +228,26 @@ fn test_command_reports_whether_sink_works() {
 
 #[test]
 fn list_returns_all_pages() {
-    let platform = ClientFixture::signed_in();
+    let fixture = ClientFixture::signed_in();
     let source =
         |n: u32| json!({"id": format!("g{n:03}"), "type": "generator", "config": {"count": n}});
     let sources: Vec<_> = (0..203).map(source).collect();
-    platform.write("sources.json", &json!({ "sources": sources }));
-    let printed = platform.ok(&["apply", "-f", "sources.json"]);
+    fixture.write("sources.json", &json!({ "sources": sources }));
+    let printed = fixture.ok(&["apply", "-f", "sources.json"]);
     assert!(
         printed.contains("203 created, 0 updated, 0 unchanged"),
         "{printed}"
     );
-    let list = platform.json(&["source", "list"]);
+    let list = fixture.json(&["source", "list"]);
     assert_eq!(list["data"].as_array().unwrap().len(), 203);
 }
 
 #[test]
 fn watch_exits_when_stdout_is_closed() {
-    let platform = ClientFixture::signed_in();
-    platform.write("orders.json", &bundle());
-    platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
-    let mut watch = hermod(platform.path())
+    let fixture = ClientFixture::signed_in();
+    fixture.write("orders.json", &bundle());
+    fixture.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
+    let mut watch = hermod(fixture.path())
         .args(["workflow", "status", "--watch"])
         .stdout(Stdio::piped())
         .spawn()
@@ -257,6 +257,6 @@ fn watch_exits_when_stdout_is_closed() {
     out.read_exact(&mut first).unwrap();
     assert_eq!(&first, b"TIME");
     drop(out);
-    platform.ok(&["workflow", "stop", "orders"]);
+    fixture.ok(&["workflow", "stop", "orders"]);
     wait_for("the watch to exit", || watch.try_wait().unwrap());
 }

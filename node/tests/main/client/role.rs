@@ -5,16 +5,16 @@ use crate::process::text;
 
 #[test]
 fn viewer_is_read_only_and_errors_name_required_role() {
-    let platform = ClientFixture::signed_in();
-    platform.write("orders.json", &bundle());
-    platform.ok(&["apply", "-f", "orders.json"]);
-    let token = platform.create_viewer();
+    let fixture = ClientFixture::signed_in();
+    fixture.write("orders.json", &bundle());
+    fixture.ok(&["apply", "-f", "orders.json"]);
+    let token = fixture.create_viewer();
     for allowed in [
         &["workflow", "list"][..],
         &["source", "show", "hook"],
         &["workflow", "export", "orders"],
     ] {
-        let output = platform.run_as(&token, allowed);
+        let output = fixture.run_as(&token, allowed);
         assert!(
             output.status.success(),
             "{allowed:?}: {}",
@@ -29,7 +29,7 @@ fn viewer_is_read_only_and_errors_name_required_role() {
         &["user", "list"],
         &["worker", "drain", "w"],
     ] {
-        let output = platform.run_as(&token, forbidden);
+        let output = fixture.run_as(&token, forbidden);
         let stderr = text(&output.stderr);
         assert_eq!(output.status.code(), Some(1), "{forbidden:?}: {stderr}");
         assert!(
@@ -51,14 +51,14 @@ fn viewer_is_read_only_and_errors_name_required_role() {
         "--password-file",
         "ann",
     ];
-    let stderr = platform.fails(1, &create_editor_token);
+    let stderr = fixture.fails(1, &create_editor_token);
     assert!(stderr.contains("HMD-0120"), "{stderr}");
 
-    let list = platform.json(&["token", "list"]);
+    let list = fixture.json(&["token", "list"]);
     let tokens = list["data"].as_array().unwrap();
     let viewer_token = tokens.iter().find(|token| token["name"] == "hers").unwrap();
-    platform.ok(&["token", "revoke", viewer_token["id"].as_str().unwrap()]);
-    let output = platform.run_as(&token, &["workflow", "list"]);
+    fixture.ok(&["token", "revoke", viewer_token["id"].as_str().unwrap()]);
+    let output = fixture.run_as(&token, &["workflow", "list"]);
     assert_eq!(output.status.code(), Some(1));
     let stderr = text(&output.stderr);
     assert!(

@@ -18,9 +18,9 @@ use crate::{
 
 #[test]
 fn reports_unreachable_or_non_hermod_server() {
-    let platform = ClientFixture::signed_in();
+    let fixture = ClientFixture::signed_in();
     let unreachable = ["workflow", "list", "--server", "http://127.0.0.1:1"];
-    let output = hermod(platform.path())
+    let output = hermod(fixture.path())
         .args(unreachable)
         .env("HERMOD_TOKEN", "hmd_x")
         .output()
@@ -37,9 +37,9 @@ fn reports_unreachable_or_non_hermod_server() {
     );
 
     // A server that responds but is not Hermod. Its redirect is not followed.
-    let other =
+    let stub =
         StubServer::start(|_| "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n".to_owned());
-    let stderr = other.expect_failure(platform.path(), &["workflow", "list"]);
+    let stderr = stub.expect_failure(fixture.path(), &["workflow", "list"]);
     assert!(
         stderr.contains("does not appear to be a Hermod node"),
         "{stderr}"
@@ -235,16 +235,16 @@ fn i10_token_is_sent_only_to_server_with_trusted_certificate() {
     );
 
     // The second server has its own CA, which is not in the trusted file.
-    let other = directory.path().join("other.pem");
-    fs::rename(&file, &other).unwrap();
+    let first_ca_file = directory.path().join("other.pem");
+    fs::rename(&file, &first_ca_file).unwrap();
     let (url, _, server_thread) = serve_one_tls_request(directory.path());
-    let output = list(&url, &other);
+    let output = list(&url, &first_ca_file);
     let stderr = text(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(stderr.contains("certificate"), "{stderr}");
     assert_eq!(
         server_thread.join().unwrap(),
         None,
-        "no request was sent to it"
+        "no request was sent to the untrusted server"
     );
 }

@@ -26,8 +26,9 @@ fn wait_for_groups(cluster: &NodeProcessCluster, index: usize, total: u64) -> Va
             &format!("{DEAD_LETTERS_PATH}/groups"),
         );
         let nodes = response["nodes"].as_array()?;
-        let all = nodes.len() == NAMES.len() && nodes.iter().all(|node| node["answered"] == true);
-        (all && response["total"] == total).then_some(response)
+        let all_responded =
+            nodes.len() == NAMES.len() && nodes.iter().all(|node| node["answered"] == true);
+        (all_responded && response["total"] == total).then_some(response)
     })
 }
 
@@ -47,22 +48,22 @@ fn wait_for_job(cluster: &NodeProcessCluster, index: usize, job: &str) -> Value 
 
 #[test]
 fn i3_multi_node_replay_reports_remainder_on_killed_node() {
-    let mut scene = ClusterScenario::start();
-    let owner = scene.cluster.wait_for_owner();
-    scene.service.rejecting.store(true, Ordering::SeqCst);
-    scene.send_rejected(owner, 30);
+    let mut scenario = ClusterScenario::start();
+    let owner = scenario.cluster.wait_for_owner();
+    scenario.service.rejecting.store(true, Ordering::SeqCst);
+    scenario.send_rejected(owner, 30);
     // While the owner is down, another node runs the workflow and stores the dead letters from that
     // period.
-    scene.cluster.nodes[owner].take().unwrap().stop();
-    scene.cluster.wait_for_fault_tolerance(0);
-    let other = scene.cluster.wait_for_owner();
-    scene.send_rejected(other, 20);
-    scene.cluster.nodes[owner] = Some(scene.cluster.start_node(owner));
-    scene.cluster.wait_for_fault_tolerance(1);
+    scenario.cluster.nodes[owner].take().unwrap().stop();
+    scenario.cluster.wait_for_fault_tolerance(0);
+    let other = scenario.cluster.wait_for_owner();
+    scenario.send_rejected(other, 20);
+    scenario.cluster.nodes[owner] = Some(scenario.cluster.start_node(owner));
+    scenario.cluster.wait_for_fault_tolerance(1);
     let third = (0..NAMES.len())
         .find(|index| *index != owner && *index != other)
         .unwrap();
-    let response = wait_for_groups(&scene.cluster, third, 50);
+    let response = wait_for_groups(&scenario.cluster, third, 50);
     assert_eq!(
         response["groups"].as_array().unwrap().len(),
         1,
@@ -70,23 +71,25 @@ fn i3_multi_node_replay_reports_remainder_on_killed_node() {
     );
     assert_eq!(response["groups"][0]["count"], 50);
 
-    scene.service.rejecting.store(false, Ordering::SeqCst);
-    let job = start_replay(&scene.cluster, third, Some(5));
+    scenario.service.rejecting.store(false, Ordering::SeqCst);
+    let job = start_replay(&scenario.cluster, third, Some(5));
     wait_for("all to be counted", || {
-        let response = scene.cluster.get(scene.cluster.running_node(third), &job);
+        let response = scenario
+            .cluster
+            .get(scenario.cluster.running_node(third), &job);
         (response["matched"] == 50).then_some(())
     });
-    scene.cluster.nodes[other].take().unwrap().kill();
-    let result = wait_for_job(&scene.cluster, third, &job);
+    scenario.cluster.nodes[other].take().unwrap().kill();
+    let result = wait_for_job(&scenario.cluster, third, &job);
     assert_eq!(result["state"], "failed", "{result}");
-    let part = |node: usize| {
+    let changed_on = |node: usize| {
         let nodes = result["nodes"].as_array().unwrap().iter();
-        let mut nodes = nodes.filter(|part| part["node"] == NAMES[node]);
+        let mut nodes = nodes.filter(|changed_on| changed_on["node"] == NAMES[node]);
         nodes.next().unwrap()["changed"].as_u64().unwrap()
     };
-    assert_eq!(part(owner), 30, "{result}");
+    assert_eq!(changed_on(owner), 30, "{result}");
     assert!(
-        part(other) < 20 && result["changed"] == part(other) + 30,
+        changed_on(other) < 20 && result["changed"] == changed_on(other) + 30,
         "{result}"
     );
     let message = result["message"].as_str().unwrap();
@@ -94,11 +97,14 @@ fn i3_multi_node_replay_reports_remainder_on_killed_node() {
 
     // After restarting, the node still has the remaining dead letters and delivers them even though
     // another node owns the workflow.
-    scene.cluster.nodes[other] = Some(scene.cluster.start_node(other));
-    scene.cluster.wait_for_fault_tolerance(1);
-    let job = start_replay(&scene.cluster, owner, None);
-    assert_eq!(wait_for_job(&scene.cluster, owner, &job)["state"], "done");
-    scene.wait_for_delivery();
-    wait_for_groups(&scene.cluster, other, 0);
-    scene.stop();
+    scenario.cluster.nodes[other] = Some(scenario.cluster.start_node(other));
+    scenario.cluster.wait_for_fault_tolerance(1);
+    let job = start_replay(&scenario.cluster, owner, None);
+    assert_eq!(
+        wait_for_job(&scenario.cluster, owner, &job)["state"],
+        "done"
+    );
+    scenario.wait_for_delivery();
+    wait_for_groups(&scenario.cluster, other, 0);
+    scenario.stop();
 }

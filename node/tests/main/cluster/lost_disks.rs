@@ -106,15 +106,15 @@ impl ClusterScenario {
 }
 
 fn assert_survives_disk_loss(engine: &str, sink: &Value, servers: &mut [impl BufferServer]) {
-    let mut scene = ClusterScenario::with_remote_buffer(engine, sink);
+    let mut scenario = ClusterScenario::with_remote_buffer(engine, sink);
     for round in sweep_seeds(1) {
         let down = round as usize % servers.len();
         servers[down].kill();
-        let downtime = scene.kill_owner_and_wipe_disk(round);
+        let downtime = scenario.kill_owner_and_wipe_disk(round);
         servers[down].restart();
         eprintln!("{engine}: round {round}, all delivered {downtime:.1?} after the kill");
     }
-    scene.stop();
+    scenario.stop();
 }
 
 #[test]

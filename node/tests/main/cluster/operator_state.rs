@@ -76,15 +76,15 @@ fn aggregation_resumes_on_new_owner_with_remote_buffer() {
     let events = json!({"id": "events", "type": "nats", "config": events});
     let buffer =
         json!({"acknowledge": "replicated", "buffer": {"type": "nats", "sink_id": "events"}});
-    let mut scene = ClusterScenario::with_hourly_count(&buffer, None, &[events]);
-    scene.send_numbers(1..21);
-    let owner = scene.cluster.wait_for_owner();
-    scene.cluster.nodes[owner].take().unwrap().kill();
-    scene.send_numbers(21..41);
-    let hour = scene.close_window();
+    let mut scenario = ClusterScenario::with_hourly_count(&buffer, None, &[events]);
+    scenario.send_numbers(1..21);
+    let owner = scenario.cluster.wait_for_owner();
+    scenario.cluster.nodes[owner].take().unwrap().kill();
+    scenario.send_numbers(21..41);
+    let hour = scenario.close_window();
     assert_eq!((&hour["count"], &hour["sum"]), (&json!(40), &json!(820)));
-    assert_eq!(scene.service.received().len(), 1);
-    scene.stop();
+    assert_eq!(scenario.service.received().len(), 1);
+    scenario.stop();
 }
 
 #[test]
@@ -94,15 +94,15 @@ fn aggregation_resumes_on_new_owner_with_replayable_source() {
     let file =
         json!({"id": "hook", "type": "file", "config": {"local_path": path, "format": "ndjson"}});
     let level = json!({"acknowledge": "delivered"});
-    let mut scene = ClusterScenario::with_hourly_count(&level, Some(file), &[]);
+    let mut scenario = ClusterScenario::with_hourly_count(&level, Some(file), &[]);
     let write = |rows: &mut dyn Iterator<Item = (i64, i64)>| {
         let mut file = fs::File::options()
             .create(true)
             .append(true)
             .open(&path)
             .unwrap();
-        for (at, n) in rows {
-            writeln!(file, "{}", json!({"at": NOON + at, "n": n})).unwrap();
+        for (offset_ms, n) in rows {
+            writeln!(file, "{}", json!({"at": NOON + offset_ms, "n": n})).unwrap();
         }
     };
     // Kill two successive owners within one window, after each has counted some of its messages.
@@ -111,52 +111,52 @@ fn aggregation_resumes_on_new_owner_with_replayable_source() {
         write(&mut (1..21).map(|n| (round * 100 + n, n)));
         expected += 20;
         wait_for("the messages to be counted", || {
-            let (_, node) = scene.cluster.running_nodes().next()?;
-            let status = scene.cluster.get(node, "/api/workflows/orders/status");
+            let (_, node) = scenario.cluster.running_nodes().next()?;
+            let status = scenario.cluster.get(node, "/api/workflows/orders/status");
             (status["next"].as_i64()? >= 20 && status["buffered"] == 0).then_some(())
         });
         if round == 0 {
             // Give the operator state time to reach the metadata store.
             std::thread::sleep(Duration::from_secs(3));
         }
-        let owner = scene.cluster.wait_for_owner();
-        scene.cluster.nodes[owner].take().unwrap().kill();
+        let owner = scenario.cluster.wait_for_owner();
+        scenario.cluster.nodes[owner].take().unwrap().kill();
         wait_for("another node to take over", || {
-            (scene.cluster.wait_for_owner() != owner).then_some(())
+            (scenario.cluster.wait_for_owner() != owner).then_some(())
         });
-        scene.cluster.nodes[owner] = Some(scene.cluster.start_node(owner));
-        scene.cluster.wait_for_fault_tolerance(1);
+        scenario.cluster.nodes[owner] = Some(scenario.cluster.start_node(owner));
+        scenario.cluster.wait_for_fault_tolerance(1);
     }
     write(&mut [(3_600_000, 0)].into_iter());
     let hour = wait_for("the hour is emitted", || {
-        scene.service.received().pop_first()
+        scenario.service.received().pop_first()
     });
     let hour: Value = serde_json::from_str(&hour).unwrap();
     assert_eq!(
         (&hour["count"], &hour["sum"]),
         (&json!(expected), &json!(420))
     );
-    assert_eq!(scene.service.received().len(), 1);
-    scene.stop();
+    assert_eq!(scenario.service.received().len(), 1);
+    scenario.stop();
 }
 
 #[test]
 fn workflow_waits_for_node_that_holds_its_operator_state() {
-    let mut scene = ClusterScenario::with_hourly_count(&json!({}), None, &[]);
-    scene.send_numbers(1..21);
-    let owner = scene.cluster.wait_for_owner();
-    scene.cluster.nodes[owner].take().unwrap().kill();
+    let mut scenario = ClusterScenario::with_hourly_count(&json!({}), None, &[]);
+    scenario.send_numbers(1..21);
+    let owner = scenario.cluster.wait_for_owner();
+    scenario.cluster.nodes[owner].take().unwrap().kill();
     let reason = wait_for("a node reports why it has no owner", || {
-        let (_, node) = scene.cluster.running_nodes().next().unwrap();
-        let status = scene.cluster.get(node, "/api/workflows/orders/status");
+        let (_, node) = scenario.cluster.running_nodes().next().unwrap();
+        let status = scenario.cluster.get(node, "/api/workflows/orders/status");
         let reason = status["reason"].as_str()?.to_owned();
         (status["state"] == "waiting" && reason.contains("operator state")).then_some(reason)
     });
     assert!(reason.contains("restart that worker"), "{reason}");
-    scene.cluster.nodes[owner] = Some(scene.cluster.start_node(owner));
-    assert_eq!(scene.cluster.wait_for_owner(), owner, "{}", NAMES[owner]);
-    scene.send_numbers(21..41);
-    let hour = scene.close_window();
+    scenario.cluster.nodes[owner] = Some(scenario.cluster.start_node(owner));
+    assert_eq!(scenario.cluster.wait_for_owner(), owner, "{}", NAMES[owner]);
+    scenario.send_numbers(21..41);
+    let hour = scenario.close_window();
     assert_eq!((&hour["count"], &hour["sum"]), (&json!(40), &json!(820)));
-    scene.stop();
+    scenario.stop();
 }

@@ -21,11 +21,11 @@ fn any_node_forwards_test_message_to_owner() {
     let owner = cluster.wait_for_owner();
     let address = cluster.running_node((owner + 1) % NAMES.len()).address;
     let (path, body) = ("/api/sources/hook/publish", json!({"payload": "1"}));
-    wait_for("it is accepted", || {
+    wait_for("the message is accepted", || {
         (call(address, &cluster.token, "POST", path, &body).status == 200).then_some(())
     });
     let file = cluster.node_dir(owner).join("out.ndjson");
-    wait_for("the owner has delivered it", || {
+    wait_for("the owner delivers the message", || {
         lines(&file).contains(&"1".to_owned()).then_some(())
     });
     for node in cluster.nodes.into_iter().flatten() {

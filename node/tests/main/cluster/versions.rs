@@ -79,7 +79,7 @@ impl RowFeed {
         let expected: Vec<_> = (0..self.count)
             .map(|row| format!(r#"{{"row":{row}}}"#))
             .collect();
-        wait_for(&format!("rows over {worker}"), || {
+        wait_for(&format!("rows delivered by {worker}"), || {
             let received = self.service.received.lock().unwrap();
             (received.len() >= expected.len()).then_some(())
         });
@@ -224,7 +224,7 @@ fn i2_source_moves_between_second_release_and_current_members() {
     rows.append_and_verify("an earlier member");
     cluster.upgrade(0);
     cluster.pin(0, "rows", "n1");
-    rows.append_and_verify("a member of today");
+    rows.append_and_verify("an upgraded member");
     let headers = format!(
         "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: \"0\"\r\n",
         cluster.token
@@ -243,7 +243,7 @@ fn i2_source_moves_between_second_release_and_current_members() {
         "{rejected}"
     );
     cluster.pin(0, "rows", "n2");
-    rows.append_and_verify("an earlier member after one of today");
+    rows.append_and_verify("an earlier member after an upgraded one");
     cluster.upgrade(1);
     rows.append_and_verify("the same member, upgraded");
     for node in cluster.nodes.into_iter().flatten() {
@@ -262,7 +262,7 @@ fn i2_first_release_and_current_members_share_a_cluster() {
 
     cluster.upgrade(0);
     cluster.pin(0, "rows", "n1");
-    rows.append_and_verify("a member of today");
+    rows.append_and_verify("an upgraded member");
     let plain = json!({"filename": "out.csv", "format": "csv", "columns": ["a"]});
     let guarded =
         json!({"filename": "out.csv", "format": "csv", "columns": ["a"], "guard_formulas": true});
@@ -282,7 +282,7 @@ fn i2_first_release_and_current_members_share_a_cluster() {
 
     // An old member resumes from the source position of a current member, and vice versa.
     cluster.pin(0, "rows", "n2");
-    rows.append_and_verify("an earlier member after one of today");
+    rows.append_and_verify("an earlier member after an upgraded one");
     cluster.upgrade(1);
     rows.append_and_verify("the same member, upgraded");
     cluster.upgrade(2);

@@ -28,15 +28,15 @@ fn steps() -> Vec<(&'static str, Value)> {
 }
 
 /// Collects the pointers of all objects with fixed keys.
-fn collect_object_pointers(value: &Value, pointer: &str, found: &mut Vec<String>) {
+fn collect_object_pointers(value: &Value, pointer: &str, pointers: &mut Vec<String>) {
     for (index, item) in value.as_array().into_iter().flatten().enumerate() {
-        collect_object_pointers(item, &format!("{pointer}/{index}"), found);
+        collect_object_pointers(item, &format!("{pointer}/{index}"), pointers);
     }
     if let Some(members) = value.as_object() {
-        found.push(pointer.to_owned());
+        pointers.push(pointer.to_owned());
         for (key, member) in members {
             if !FREE_FORM.contains(&key.as_str()) {
-                collect_object_pointers(member, &format!("{pointer}/{key}"), found);
+                collect_object_pointers(member, &format!("{pointer}/{key}"), pointers);
             }
         }
     }

@@ -71,12 +71,12 @@ fn routes(platform: &TestPlatform, ids: &[String]) -> Vec<String> {
             continue;
         }
         for id in ids {
-            let part = |part| match part {
+            let segment = |segment| match segment {
                 "{id}" => id.as_str(),
-                _ if part.starts_with('{') => "1",
-                _ => part,
+                _ if segment.starts_with('{') => "1",
+                _ => segment,
             };
-            routes.push(path.split('/').map(part).collect::<Vec<_>>().join("/"));
+            routes.push(path.split('/').map(segment).collect::<Vec<_>>().join("/"));
         }
     }
     routes.sort();

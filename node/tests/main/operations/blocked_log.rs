@@ -63,7 +63,7 @@ impl PipedNode {
 
 impl Drop for PipedNode {
     fn drop(&mut self) {
-        // It may have exited already.
+        // The process may have exited already.
         drop(self.child.kill());
         drop(self.child.wait());
     }

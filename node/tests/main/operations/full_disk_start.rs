@@ -34,7 +34,7 @@ fn fill_disk(directory: &Path) -> PathBuf {
 fn with_small_disk(test: impl FnOnce(&Path)) {
     let directory = tempfile::tempdir().unwrap();
     let Some(_mount) = TmpfsMount::new(&directory.path().join("disk"), "96m") else {
-        return println!("skipped: this user may not mount");
+        return println!("skipped: this user cannot mount");
     };
     fs::create_dir(directory.path().join("workflows")).unwrap();
     write(directory.path(), "workflows/w.json", &webhook_to_file());
@@ -91,20 +91,20 @@ fn i8_sqlite_store_accepts_writes_while_disk_stays_full() {
         let TestPlatform { node, token } = platform;
         node.stop();
         let node = super::standalone(directory, &arguments);
-        let renewed = || {
+        let last_seen = || {
             let worker = call(node.address, &token, "GET", "/api/workers", &Value::Null).json();
             worker["data"][0]["seen_at"].as_str().map(str::to_owned)
         };
-        wait_for("the worker reports", renewed);
+        wait_for("the worker reports", last_seen);
         fill_disk(directory);
         wait_for("the store reports a full disk", || {
             node.stderr()
                 .contains("the disk that holds the database is full")
                 .then_some(())
         });
-        let last = renewed();
+        let previous = last_seen();
         wait_for("the worker reports again", || {
-            (renewed() != last).then_some(())
+            (last_seen() != previous).then_some(())
         });
     });
 }
@@ -120,10 +120,10 @@ fn i8_a_raft_node_starts_on_a_full_disk_without_its_reserve() {
         NodeProcess::start(directory, &STANDALONE).stop();
         drop(fs::remove_file(directory.join("disk/data/RESERVE")));
         fill_disk(directory);
-        let starts = || fs::read_to_string(directory.join("disk/data/NODE")).unwrap();
-        assert!(starts().ends_with(" 1\n"));
+        let node_file = || fs::read_to_string(directory.join("disk/data/NODE")).unwrap();
+        assert!(node_file().ends_with(" 1\n"));
         NodeProcess::start(directory, &STANDALONE).stop();
-        assert!(starts().ends_with(" 2\n"), "I5: the start is counted");
+        assert!(node_file().ends_with(" 2\n"), "I5: the start is counted");
     });
 }
 

@@ -105,7 +105,7 @@ fn audit_log_export_to_mongodb_resumes_after_kill() {
     assert_eq!(created.status, 201, "{}", created.json());
     assert_eq!(put_setting(&platform, "audit_sink", &json!("nobody")), 422);
     assert_eq!(put_setting(&platform, "audit_sink", &json!("trail")), 200);
-    let copied = |action: &str| {
+    let wait_for_export = |action: &str| {
         wait_for(action, || {
             let reply = server.ask(&bson_command(&[("find", "audit"), ("$db", "hermod_audit")]));
             let reply = String::from_utf8_lossy(&reply).into_owned();
@@ -114,11 +114,11 @@ fn audit_log_export_to_mongodb_resumes_after_kill() {
                 .then_some(reply.matches("sink.create").count())
         })
     };
-    assert_eq!(copied("setting.update"), 1);
+    assert_eq!(wait_for_export("setting.update"), 1);
     platform.restart(directory.path());
     platform.start_bundle(&webhook_to_file());
     // Entries exported before the kill are not duplicated.
-    assert_eq!(copied("workflow.start"), 1);
+    assert_eq!(wait_for_export("workflow.start"), 1);
     let trimmed = platform
         .call("POST", "/api/audit/trim", &json!({"first": 1_000_000}))
         .json();

@@ -44,8 +44,8 @@ fn restored_node_has_all_messages_acknowledged_before_backup() {
         done.store(true, SeqCst);
         before
     });
-    let again = run(directory, &["backup", "copy"]);
-    assert!(text(&again.stderr).contains("already exists"));
+    let repeated = run(directory, &["backup", "copy"]);
+    assert!(text(&repeated.stderr).contains("already exists"));
     let TestPlatform { mut node, token } = platform;
     node.kill();
     fs::remove_dir_all(directory.join("data")).unwrap();

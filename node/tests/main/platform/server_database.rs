@@ -46,7 +46,7 @@ fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
     let get = |node: &crate::process::NodeProcess, path: &str| {
         call(node.address, &token, "GET", path, &Value::Null)
     };
-    let owner = wait_for("it has an owner", || {
+    let owner = wait_for("the workflow has an owner", || {
         let status = get(nodes[0].as_ref()?, "/api/workflows/orders/status").json();
         ["one", "two"]
             .iter()
@@ -72,7 +72,7 @@ fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
     assert!(rejected.header("retry-after").is_some());
     std::thread::sleep(Duration::from_secs(10));
     server.restart();
-    wait_for("it recovers automatically", || {
+    wait_for("the node recovers automatically", || {
         (post(other.address, "in", b"after the outage") == 200).then_some(())
     });
     let config = get(other, "/api/config/database").json();

@@ -38,7 +38,7 @@ fn api_node_forwards_pushed_message_to_worker() {
         (workers["data"][0]["alive"] == true).then_some(())
     });
     platform.run(&webhook_to_file());
-    wait_for("it is forwarded", || {
+    wait_for("the message is forwarded", || {
         (post(platform.node.address, "in", b"over the api") == 200).then_some(())
     });
     node.stop();
@@ -63,10 +63,10 @@ fn rejects_duplicate_worker_id_while_first_worker_is_alive() {
         .args(args_for("second"))
         .args(["--mode=standalone", "--port=0", "--grpc-port=off"]);
     let rejected = second.output().unwrap();
-    let errors = text(&rejected.stderr);
-    assert_eq!(rejected.status.code(), Some(2), "{errors}");
-    for part in ["`w`", "`first`", "less than a minute", "--worker-guid"] {
-        assert!(errors.contains(part), "{part} in {errors}");
+    let stderr = text(&rejected.stderr);
+    assert_eq!(rejected.status.code(), Some(2), "{stderr}");
+    for fragment in ["`w`", "`first`", "less than a minute", "--worker-guid"] {
+        assert!(stderr.contains(fragment), "{fragment} in {stderr}");
     }
     // The same node can restart immediately, even after a kill.
     first.kill();

@@ -16,22 +16,22 @@ fn bundle(id: &str) -> Value {
     bundle
 }
 
-/// Waits until the workflow reports the same waiting reason, containing `part`, in its status and
-/// in its resource, and returns that reason.
-fn wait_for_reason(platform: &TestPlatform, id: &str, part: &str) -> String {
-    wait_for(part, || {
+/// Waits until the workflow reports the same waiting reason, containing `fragment`, in its status
+/// and in its resource, and returns that reason.
+fn wait_for_reason(platform: &TestPlatform, id: &str, fragment: &str) -> String {
+    wait_for(fragment, || {
         let status = platform.call("GET", &format!("/api/workflows/{id}/status"), &Value::Null);
         let listed = platform.call("GET", &format!("/api/workflows/{id}"), &Value::Null);
         let (status, listed) = (status.json(), listed.json());
         let reason = status["reason"].as_str()?;
         let is_same = listed["status"]["reason"] == status["reason"];
-        let waiting = status["state"] == "waiting" && is_same && reason.contains(part);
-        waiting.then(|| reason.to_owned())
+        let is_waiting = status["state"] == "waiting" && is_same && reason.contains(fragment);
+        is_waiting.then(|| reason.to_owned())
     })
 }
 
 #[test]
-fn unassigned_workflow_reports_reason_and_remedy() {
+fn unassigned_workflow_reports_reason_and_hint() {
     let directory = tempfile::tempdir().unwrap();
     let shard_args = ["--worker-id=0", "--total-workers=2", "--node-name=n1"];
     let mut platform = TestPlatform::start(directory.path(), &shard_args);

@@ -60,7 +60,9 @@ fn local_worker_needs_only_platform_url() {
     platform.run(&webhook_to_file());
     post_until_accepted(platform.node.address, "through the platform");
     let out = directory.path().join("w1/out.ndjson");
-    wait_for("it is delivered", || (lines(&out).len() == 1).then_some(()));
+    wait_for("the message is delivered", || {
+        (lines(&out).len() == 1).then_some(())
+    });
     let workers = platform.call("GET", "/api/workers", &Value::Null).json();
     let entry = &workers["data"][0];
     assert_eq!(
@@ -79,7 +81,9 @@ fn local_worker_needs_only_platform_url() {
     // The worker has its own log and holds a lease, so it can run without the platform for a while.
     platform.node.kill();
     post_until_accepted(node.address, "without the platform");
-    wait_for("it is delivered", || (lines(&out).len() == 2).then_some(()));
+    wait_for("the second message is delivered", || {
+        (lines(&out).len() == 2).then_some(())
+    });
     platform.node = TestPlatform::start_node(directory.path(), &arguments);
     post_until_accepted(platform.node.address, "through the platform again");
     assert_eq!(owner(&platform).as_deref(), Some("w1"));
@@ -124,23 +128,25 @@ fn workflow_fails_over_between_workers_and_is_reachable_from_any_api_node() {
     let first = TestPlatform::start(&node_dir("one"), &args_for("one"));
     let second = TestPlatform::start_node(&node_dir("two"), &args_for("two"));
     let token = ["--worker-reg-token", TOKEN];
-    let both = format!("{},{}", url(first.node.address), url(second.address));
+    let api_urls = format!("{},{}", url(first.node.address), url(second.address));
     let mut workers =
-        ["w1", "w2"].map(|name| Some(start_worker(directory.path(), name, &both, &token)));
+        ["w1", "w2"].map(|name| Some(start_worker(directory.path(), name, &api_urls, &token)));
     first.run(&webhook_to_file());
     post_until_accepted(first.node.address, "at the first node");
     post_until_accepted(second.address, "at the second node");
-    let before = wait_for("it has an owner", || owner(&first));
+    let before = wait_for("the workflow has an owner", || owner(&first));
     let index = usize::from(before == "w2");
     workers[index].take().unwrap().kill();
-    let after = wait_for("the other worker owns it", || {
+    let after = wait_for("the other worker takes over", || {
         owner(&first).filter(|owner| *owner != before)
     });
     for (address, body) in [(first.node.address, "one"), (second.address, "two")] {
         post_until_accepted(address, body);
     }
     let out = directory.path().join(after).join("out.ndjson");
-    wait_for("it is delivered", || (lines(&out).len() == 2).then_some(()));
+    wait_for("both messages are delivered", || {
+        (lines(&out).len() == 2).then_some(())
+    });
     // Queries against the worker's log are forwarded too.
     let path = "/api/workflows/orders/dead-letters";
     let dead_letters = call(second.address, &first.token, "GET", path, &Value::Null).json();

@@ -89,77 +89,88 @@ fn workflow_named(name: &str) -> Value {
 
 #[test]
 fn edit_stop_and_delete_persist_until_file_changes() {
-    let mut scene = WorkflowFileFixture::start(&workflow_named("From the file"));
-    scene.edit(&workflow_named("Edited"));
-    scene.restart();
-    let edited = scene.workflow();
+    let mut fixture = WorkflowFileFixture::start(&workflow_named("From the file"));
+    fixture.edit(&workflow_named("Edited"));
+    fixture.restart();
+    let edited = fixture.workflow();
     assert_eq!(
         (&edited["name"], &edited["version"]),
         (&json!("Edited"), &json!(2))
     );
     assert_eq!(edited["active"], true);
 
-    scene.request("POST", "/api/workflows/orders/stop");
-    scene.restart();
-    assert_eq!(scene.workflow()["active"], false, "it stays stopped");
+    fixture.request("POST", "/api/workflows/orders/stop");
+    fixture.restart();
+    assert_eq!(
+        fixture.workflow()["active"],
+        false,
+        "the workflow stays stopped"
+    );
 
-    wait_for("it is deleted", || scene.delete().then_some(()));
-    scene.restart();
-    assert_eq!(scene.workflow(), Value::Null, "it stays deleted");
+    wait_for("the workflow is deleted", || fixture.delete().then_some(()));
+    fixture.restart();
+    assert_eq!(
+        fixture.workflow(),
+        Value::Null,
+        "the workflow stays deleted"
+    );
 
-    scene.write_workflow_file(&workflow_named("Changed"));
-    scene.restart();
-    let recreated = scene.workflow();
+    fixture.write_workflow_file(&workflow_named("Changed"));
+    fixture.restart();
+    let recreated = fixture.workflow();
     assert_eq!(
         (&recreated["name"], &recreated["active"]),
         (&json!("Changed"), &json!(true))
     );
-    assert_eq!(post(scene.platform.node.address, "in", b"again"), 200);
-    scene.platform.node.stop();
-    assert_eq!(lines(&scene.directory.path().join("out.ndjson")), ["again"]);
+    assert_eq!(post(fixture.platform.node.address, "in", b"again"), 200);
+    fixture.platform.node.stop();
+    assert_eq!(
+        lines(&fixture.directory.path().join("out.ndjson")),
+        ["again"]
+    );
 }
 
 #[test]
 fn changed_file_overrides_edit_and_keeps_version_history() {
-    let mut scene = WorkflowFileFixture::start(&workflow_named("From the file"));
+    let mut fixture = WorkflowFileFixture::start(&workflow_named("From the file"));
     let mut edited = workflow_named("Edited");
     edited["sinks"][0]["config"]["filename"] = json!("edited.ndjson");
-    scene.edit(&edited);
+    fixture.edit(&edited);
     // Only objects that changed in the file override user edits.
-    scene.write_workflow_file(&workflow_named("Changed"));
-    scene.restart();
-    assert_eq!(scene.workflow()["name"], "Changed");
-    let sink = scene.get("/api/sinks/file");
+    fixture.write_workflow_file(&workflow_named("Changed"));
+    fixture.restart();
+    assert_eq!(fixture.workflow()["name"], "Changed");
+    let sink = fixture.get("/api/sinks/file");
     assert_eq!(sink["config"]["filename"], "edited.ndjson");
-    let versions = scene.get("/api/workflows/orders/versions");
+    let versions = fixture.get("/api/workflows/orders/versions");
     let newest = versions["data"][0]["message"].as_str().unwrap();
     assert!(
         newest.ends_with("a.json; replaces version 2 by `admin`"),
         "{newest}"
     );
-    let previous = scene.get("/api/workflows/orders/versions/2");
+    let previous = fixture.get("/api/workflows/orders/versions/2");
     assert_eq!(previous["document"]["name"], "Edited");
-    let stderr = scene.platform.node.stderr();
+    let stderr = fixture.platform.node.stderr();
     assert!(stderr.contains("overwrites manual edits"), "{stderr}");
 
     // Sinks are not versioned, so the audit log records the previous value.
     let mut changed = workflow_named("Changed");
     changed["sinks"][0]["config"]["filename"] = json!("changed.ndjson");
-    scene.write_workflow_file(&changed);
-    scene.restart();
-    let sink = scene.get("/api/sinks/file");
+    fixture.write_workflow_file(&changed);
+    fixture.restart();
+    let sink = fixture.get("/api/sinks/file");
     assert_eq!(sink["config"]["filename"], "changed.ndjson");
-    let audit_log = scene.get("/api/audit?entity_kind=sink");
+    let audit_log = fixture.get("/api/audit?entity_kind=sink");
     let entry = &audit_log["data"][0];
     let before = entry.pointer("/details/before/config/filename");
     assert_eq!(before, Some(&json!("edited.ndjson")), "{audit_log}");
-    scene.platform.node.stop();
+    fixture.platform.node.stop();
 }
 
 #[test]
 fn invalid_files_are_reported_and_valid_files_run() {
-    let mut scene = WorkflowFileFixture::start(&webhook_to_file());
-    let workflows = scene.path().join("workflows");
+    let mut fixture = WorkflowFileFixture::start(&webhook_to_file());
+    let workflows = fixture.path().join("workflows");
     let document = |id: &str| {
         let mut document = webhook_to_file();
         document["workflow"]["id"] = json!(id);
@@ -181,8 +192,8 @@ fn invalid_files_are_reported_and_valid_files_run() {
     ] {
         write_file(name, "no document");
     }
-    scene.restart();
-    let node = &scene.platform.node;
+    fixture.restart();
+    let node = &fixture.platform.node;
     for path in ["in", "marked"] {
         wait_for(path, || {
             (post(node.address, path, b"x") == 200).then_some(())
@@ -203,32 +214,32 @@ fn invalid_files_are_reported_and_valid_files_run() {
         !stderr.contains("no document") && !stderr.contains('~'),
         "{stderr}"
     );
-    scene.platform.node.stop();
+    fixture.platform.node.stop();
 }
 
 #[test]
 fn workflow_keeps_running_and_warns_once_when_file_is_removed() {
-    let mut scene = WorkflowFileFixture::start(&webhook_to_file());
-    let file = scene.path().join("workflows/a.json");
+    let mut fixture = WorkflowFileFixture::start(&webhook_to_file());
+    let file = fixture.path().join("workflows/a.json");
     fs::remove_file(&file).unwrap();
     let warning = "file was removed from the directory";
     for expect_warning in [true, false] {
-        scene.restart();
-        let address = scene.platform.node.address;
-        wait_for("it runs", || {
+        fixture.restart();
+        let address = fixture.platform.node.address;
+        wait_for("the workflow runs", || {
             (post(address, "in", b"x") == 200).then_some(())
         });
         assert_eq!(
-            scene.platform.node.stderr().contains(warning),
+            fixture.platform.node.stderr().contains(warning),
             expect_warning
         );
     }
     // A directory that was temporarily missing does not revert edits.
-    scene.edit(&workflow_named("Edited"));
-    scene.write_workflow_file(&webhook_to_file());
-    scene.restart();
-    assert_eq!(scene.workflow()["name"], "Edited");
-    scene.platform.node.stop();
+    fixture.edit(&workflow_named("Edited"));
+    fixture.write_workflow_file(&webhook_to_file());
+    fixture.restart();
+    assert_eq!(fixture.workflow()["name"], "Edited");
+    fixture.platform.node.stop();
 }
 
 #[test]
@@ -292,7 +303,7 @@ fn nodes_with_separate_directories_do_not_revert_each_other() {
     assert_eq!(
         get_workflow(node.address)["name"],
         "Edited",
-        "the other node already applied it"
+        "the other node already applied this file"
     );
     node.stop();
     second.stop();

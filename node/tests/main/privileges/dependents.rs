@@ -29,10 +29,14 @@ fn create_setting(
 #[test]
 fn i10_only_administrator_can_change_audit_sink() {
     let installation = Installation::start(&[]);
-    let mut trail = bundle("trail", "trail");
+    let mut audit_bundle = bundle("trail", "trail");
     assert_eq!(
         installation
-            .post(installation.admin(), "/api/sinks", &trail["sinks"][0])
+            .post(
+                installation.admin(),
+                "/api/sinks",
+                &audit_bundle["sinks"][0]
+            )
             .status,
         201
     );
@@ -45,8 +49,8 @@ fn i10_only_administrator_can_change_audit_sink() {
         create_setting(&installation, "audit_sink", &json!("trail")).status,
         200
     );
-    trail["sinks"][0]["config"]["filename"] = json!("data/mine.ndjson");
-    let (path, sink) = ("/api/sinks/trail", &trail["sinks"][0]);
+    audit_bundle["sinks"][0]["config"]["filename"] = json!("data/mine.ndjson");
+    let (path, sink) = ("/api/sinks/trail", &audit_bundle["sinks"][0]);
     assert_eq!(
         installation.put(&installation.editor, path, sink).status,
         403
@@ -56,7 +60,7 @@ fn i10_only_administrator_can_change_audit_sink() {
             .post(
                 &installation.editor,
                 "/api/workflows/import?replace=true",
-                &trail
+                &audit_bundle
             )
             .status,
         403

@@ -15,11 +15,11 @@ const PROTECTED: &str = "off limits to workflows";
 /// Returns the connector's keys that refer to a resource, each with a value outside the policy and,
 /// where applicable, one that refers to the node's own resources.
 fn resource_keys(kind: &str, schema: &Value) -> Vec<(String, Value, Option<Value>)> {
-    let mut rows = Vec::new();
+    let mut cases = Vec::new();
     for key in find_keys(schema, &is_secret) {
         let protected = json!("${file:data/store.key}");
-        rows.push((key.clone(), json!("${file:/etc/passwd}"), Some(protected)));
-        rows.push((
+        cases.push((key.clone(), json!("${file:/etc/passwd}"), Some(protected)));
+        cases.push((
             key,
             json!("${env:HOME}"),
             Some(json!("${env:HERMOD_STORE_KEY}")),
@@ -31,7 +31,7 @@ fn resource_keys(kind: &str, schema: &Value) -> Vec<(String, Value, Option<Value
             || (name == "path" && ["sqlite", "sql_query"].contains(&kind))
     };
     for key in find_keys(schema, &is_file) {
-        rows.push((key, json!("data/../outside"), Some(json!("data/store.key"))));
+        cases.push((key, json!("data/../outside"), Some(json!("data/store.key"))));
     }
     // This test's policy allows no addresses, so loopback represents any address.
     for (name, value) in [
@@ -45,19 +45,23 @@ fn resource_keys(kind: &str, schema: &Value) -> Vec<(String, Value, Option<Value
         let keys = find_keys(schema, &|key, schema| {
             key == name && !is_secret(key, schema)
         });
-        rows.extend(keys.into_iter().map(|key| (key, value.clone(), None)));
+        cases.extend(keys.into_iter().map(|key| (key, value.clone(), None)));
     }
-    rows
+    cases
 }
 
 #[test]
 fn i10_editor_cannot_bypass_policy_via_any_connector_step_or_route() {
     let installation = Installation::start(&[]);
-    let closed = json!({"value": {"addresses": []}});
-    let saved = installation.put(installation.admin(), "/api/settings/access_policy", &closed);
+    let deny_all = json!({"value": {"addresses": []}});
+    let saved = installation.put(
+        installation.admin(),
+        "/api/settings/access_policy",
+        &deny_all,
+    );
     assert_eq!(saved.status, 200, "{}", text(&saved.body));
 
-    let mut rows = 0;
+    let mut cases = 0;
     for (direction, example, schema) in installation.connectors() {
         let list = format!("{direction}s");
         for (key, outside, protected) in resource_keys(example["type"].as_str().unwrap(), &schema) {
@@ -79,16 +83,16 @@ fn i10_editor_cannot_bypass_policy_via_any_connector_step_or_route() {
                 ];
                 // All routes share one check, so rotate through them instead of testing every
                 // combination.
-                let (route, body) = &routes[rows % routes.len()];
+                let (route, body) = &routes[cases % routes.len()];
                 let response = installation.post(token, route, body);
                 let context = format!("{route} {document}");
                 assert_rejected(&response, reason, &context);
                 assert_rejected(&response, &format!("/config{key}"), &context);
-                rows += 1;
+                cases += 1;
             }
         }
     }
-    assert!(rows > 500, "only {rows} rows");
+    assert!(cases > 500, "only {cases} cases");
 
     let registry = json!({"format": "registry", "url": "http://127.0.0.1:9/"});
     let source = json!({"type": "webhook", "config": {"path": "x"}, "decode": registry});
@@ -163,13 +167,13 @@ fn i10_editor_works_within_policy_and_can_keep_administrator_settings() {
         &sink,
     );
 
-    let (setting, open) = (
+    let (setting, relaxed_policy) = (
         "/api/settings/access_policy",
         json!({"value": {"variables": ["SHOP_*"]}}),
     );
-    let open_as = |token: &str| installation.put(token, setting, &open).status;
-    assert_eq!(open_as(&installation.editor), 403);
-    assert_eq!(open_as(installation.admin()), 200);
+    let relax_as = |token: &str| installation.put(token, setting, &relaxed_policy).status;
+    assert_eq!(relax_as(&installation.editor), 403);
+    assert_eq!(relax_as(installation.admin()), 200);
     assert_eq!(
         installation
             .put(&installation.editor, "/api/sinks/api", &sink)

@@ -77,7 +77,7 @@ fn collect_flags(
     let mut arguments: Vec<&str> = command.iter().map(String::as_str).collect();
     arguments.push("--help");
     let help = text(&run(directory, &arguments).stdout);
-    let mut found: Vec<String> = help
+    let mut long_flags: Vec<String> = help
         .lines()
         .filter_map(|line| {
             let line = line.trim_start();
@@ -90,9 +90,9 @@ fn collect_flags(
             Some(format!("--{}", &name[..end.unwrap_or(name.len())]))
         })
         .collect();
-    found.sort();
-    found.dedup();
-    flags.insert(format!("hermod {}", command.join(" ")), found);
+    long_flags.sort();
+    long_flags.dedup();
+    flags.insert(format!("hermod {}", command.join(" ")), long_flags);
     let listed = help.split("\nCommands:\n").nth(1).unwrap_or_default();
     let names = listed.lines().take_while(|line| !line.is_empty());
     for name in names.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()) {

@@ -35,7 +35,7 @@ struct MockTable {
 #[derive(Clone)]
 struct MockTableFactory {
     table: Arc<Mutex<MockTable>>,
-    repeats: DeliveryGuarantee,
+    guarantee: DeliveryGuarantee,
     defect: SinkDefect,
 }
 
@@ -78,13 +78,13 @@ impl SinkFactory for MockTableFactory {
     }
 
     fn repeats(&self) -> DeliveryGuarantee {
-        self.repeats
+        self.guarantee
     }
 
     fn open(&self, cx: SinkContext) -> FactoryFuture<'_, Box<dyn Sink>> {
         Box::pin(async move {
             let mut table = self.table();
-            if self.repeats == DeliveryGuarantee::Transactional && cx.epoch < table.epoch {
+            if self.guarantee == DeliveryGuarantee::Transactional && cx.epoch < table.epoch {
                 return Err(fenced());
             }
             table.epoch = table.epoch.max(cx.epoch);
@@ -112,11 +112,11 @@ impl SinkFactory for MockTableFactory {
 impl Sink for MockTableSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let MockTableFactory {
-            repeats, defect, ..
+            guarantee, defect, ..
         } = self.factory;
         let mut table = self.factory.table();
-        let stale = repeats == DeliveryGuarantee::Transactional && self.epoch < table.epoch;
-        if stale && defect != SinkDefect::AllowsStaleOwner {
+        let is_stale = guarantee == DeliveryGuarantee::Transactional && self.epoch < table.epoch;
+        if is_stale && defect != SinkDefect::AllowsStaleOwner {
             return Err(fenced());
         }
         let mut outcomes = Vec::new();
@@ -135,7 +135,7 @@ impl Sink for MockTableSink {
             }
             let is_duplicate = table.last.is_some_and(|last| record.seq <= last);
             if is_duplicate
-                && repeats > DeliveryGuarantee::AtLeastOnce
+                && guarantee > DeliveryGuarantee::AtLeastOnce
                 && defect != SinkDefect::WritesDuplicates
             {
                 continue;
@@ -148,7 +148,9 @@ impl Sink for MockTableSink {
             SinkDefect::DropsLastRecord => drop(table.rows.pop()),
             SinkDefect::Reorders => table.rows.reverse(),
             SinkDefect::RejectsWholeBatch
-                if outcomes.iter().any(|o| *o != RecordOutcome::Written) =>
+                if outcomes
+                    .iter()
+                    .any(|outcome| *outcome != RecordOutcome::Written) =>
             {
                 let reason = "not UTF-8".to_owned();
                 outcomes.fill(RecordOutcome::Rejected { reason });
@@ -173,7 +175,7 @@ impl Sink for MockTableSink {
 }
 
 struct MockTableDriver {
-    repeats: DeliveryGuarantee,
+    guarantee: DeliveryGuarantee,
     defect: SinkDefect,
     factory: Option<MockTableFactory>,
 }
@@ -183,7 +185,7 @@ impl SinkDriver for MockTableDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
         let fresh = MockTableFactory {
             table: Arc::default(),
-            repeats: self.repeats,
+            guarantee: self.guarantee,
             defect: self.defect,
         };
         self.factory = Some(fresh.clone());
@@ -211,13 +213,13 @@ impl SinkDriver for MockTableDriver {
     }
 }
 
-fn passes_suite(repeats: DeliveryGuarantee, defect: SinkDefect) -> bool {
+fn passes_suite(guarantee: DeliveryGuarantee, defect: SinkDefect) -> bool {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .build()
         .unwrap();
     let mut driver = MockTableDriver {
-        repeats,
+        guarantee,
         defect,
         factory: None,
     };
@@ -227,12 +229,12 @@ fn passes_suite(repeats: DeliveryGuarantee, defect: SinkDefect) -> bool {
 
 #[test]
 fn correct_sink_passes_with_every_delivery_guarantee() {
-    for repeats in [
+    for guarantee in [
         DeliveryGuarantee::AtLeastOnce,
         DeliveryGuarantee::Idempotent,
         DeliveryGuarantee::Transactional,
     ] {
-        assert!(passes_suite(repeats, SinkDefect::None), "{repeats:?}");
+        assert!(passes_suite(guarantee, SinkDefect::None), "{guarantee:?}");
     }
 }
 

@@ -108,8 +108,8 @@ async fn sends_nothing_to_node_with_different_secret() {
 async fn rejects_non_tls_traffic_before_parsing() {
     let node = ChannelTestNode::start().await;
     let garbage = [0xa5; 4096];
-    let plain: [&[u8]; 3] = [PREFACE, b"GET / HTTP/1.1\r\nhost: a\r\n\r\n", &garbage];
-    for (number, bytes) in (1..).zip(plain) {
+    let non_tls: [&[u8]; 3] = [PREFACE, b"GET / HTTP/1.1\r\nhost: a\r\n\r\n", &garbage];
+    for (number, bytes) in (1..).zip(non_tls) {
         let mut stream = TcpStream::connect(&node.address).await.unwrap();
         stream.write_all(bytes).await.unwrap();
         let mut response = Vec::new();

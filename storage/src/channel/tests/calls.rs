@@ -73,7 +73,7 @@ async fn dropped_call_is_cancelled_on_server() {
     let connections = RpcConnectionPool::new(&identity());
     let slow = connections.call(&node.address, call(RpcTopic::Submit, ""), CALL_TIMEOUT);
     tokio::select! {
-        result = slow => panic!("answered: {result:?}"),
+        result = slow => panic!("unexpected response: {result:?}"),
         () = node.wait_for_pending_calls(1) => {}
     }
     node.wait_for_pending_calls(0).await;
@@ -86,15 +86,18 @@ async fn dropped_call_is_cancelled_on_server() {
 async fn handler_panic_fails_call_but_keeps_connection() {
     let node = ChannelTestNode::start().await;
     let connections = RpcConnectionPool::new(&identity());
-    let (panics, blocks) = (call(RpcTopic::StoreKey, ""), call(RpcTopic::Submit, "well"));
+    let (panicking_call, blocking_call) =
+        (call(RpcTopic::StoreKey, ""), call(RpcTopic::Submit, "well"));
     let (panicked, completed) = tokio::join!(
         async {
             node.wait_for_pending_calls(1).await;
-            let result = connections.call(&node.address, panics, CALL_TIMEOUT).await;
+            let result = connections
+                .call(&node.address, panicking_call, CALL_TIMEOUT)
+                .await;
             node.release.cancel();
             result
         },
-        connections.call(&node.address, blocks, CALL_TIMEOUT)
+        connections.call(&node.address, blocking_call, CALL_TIMEOUT)
     );
     assert!(
         matches!(panicked, Err(RpcError::Unknown { .. })),

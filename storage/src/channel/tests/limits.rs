@@ -36,8 +36,8 @@ impl UncheckedClient {
     }
 
     async fn call(&self, request: CallRequest) -> Result<Response<CallReply>, Status> {
-        let wire = self.link.get_or_connect(&self.tasks).await.unwrap();
-        NodeClient::with_origin(wire, Uri::from_static("https://node.hermod.internal"))
+        let channel = self.link.get_or_connect(&self.tasks).await.unwrap();
+        NodeClient::with_origin(channel, Uri::from_static("https://node.hermod.internal"))
             .call(request)
             .await
     }

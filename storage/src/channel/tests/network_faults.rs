@@ -20,9 +20,9 @@ fn heartbeat() -> crate::channel::RpcRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn address_without_listener_is_unreachable() {
-    let free = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = free.local_addr().unwrap().to_string();
-    drop(free);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    drop(listener);
     let connections = RpcConnectionPool::new(&identity());
     for address in [&*address, "no such host:1", "127.0.0.1"] {
         let response = connections.call(address, heartbeat(), CALL_TIMEOUT).await;

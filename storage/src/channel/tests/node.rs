@@ -148,11 +148,11 @@ impl ChannelTestNode {
 
     pub(super) async fn echo(
         &self,
-        from: &RpcConnectionPool,
+        pool: &RpcConnectionPool,
         body: &str,
     ) -> Result<Bytes, RpcError> {
         let call = call(RpcTopic::RaftAppend, body.to_owned());
-        from.call(&self.address, call, CALL_TIMEOUT).await
+        pool.call(&self.address, call, CALL_TIMEOUT).await
     }
 }
 

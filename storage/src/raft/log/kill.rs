@@ -16,8 +16,8 @@ use openraft::{
 
 use super::{RaftLogEntry, RaftLogId, RaftVote, next_index, tests::open};
 
-const CHILD: &str = "HERMOD_RAFT_LOG_TEST_CHILD";
-const KILLS: &str = "HERMOD_KILLS";
+const CHILD_VARIABLE: &str = "HERMOD_RAFT_LOG_TEST_CHILD";
+const KILLS_VARIABLE: &str = "HERMOD_KILLS";
 
 fn id(term: u64, index: u64) -> RaftLogId {
     RaftLogId::new(CommittedLeaderId::new(term, 1), index)
@@ -38,7 +38,7 @@ struct ConfirmedLogState {
     durable: u64,
     /// The last truncation, as index and term. No entry of an older term may reappear from that
     /// index on.
-    cut: Option<(u64, u64)>,
+    truncation: Option<(u64, u64)>,
 }
 
 impl ConfirmedLogState {
@@ -52,7 +52,7 @@ impl ConfirmedLogState {
             "voted" => self.term = number()?,
             "durable" => self.durable = number()?,
             "cutting" => self.durable = self.durable.min(number()?),
-            "cut" => self.cut = Some((number()?, number()?)),
+            "cut" => self.truncation = Some((number()?, number()?)),
             _ => {}
         }
         Some(())
@@ -63,7 +63,7 @@ impl ConfirmedLogState {
 /// what is durable.
 #[tokio::test]
 async fn child_of_the_kill_test() {
-    let Ok(dir) = std::env::var(CHILD) else {
+    let Ok(dir) = std::env::var(CHILD_VARIABLE) else {
         return;
     };
     let mut log = open(Path::new(&dir)).unwrap();
@@ -79,21 +79,24 @@ async fn child_of_the_kill_test() {
         let state = log.get_log_state().await.unwrap();
         let next = next_index(state.last_log_id.as_ref());
         let from = next_index(state.last_purged_log_id.as_ref());
-        let at = next - (next - from).min(term % 7);
-        if at < next {
-            println!("@ cutting {at} .");
-            log.truncate(id(term, at)).await.unwrap();
-            println!("@ cut {at} {term} .");
+        let truncate_from = next - (next - from).min(term % 7);
+        if truncate_from < next {
+            println!("@ cutting {truncate_from} .");
+            log.truncate(id(term, truncate_from)).await.unwrap();
+            println!("@ cut {truncate_from} {term} .");
         }
         for step in 0..=(term % 11) {
-            let first = at + step * 3;
+            let first = truncate_from + step * 3;
             let entries = (first..first + 3).map(|index| entry(term, index));
             log.save_committed(Some(id(term, first))).await.unwrap();
             log.blocking_append(entries).await.unwrap();
             println!("@ durable {} .", first + 3);
         }
-        if term % 5 == 0 && at > from + 20 {
-            let purged = log.try_get_log_entries(at - 10..at - 9).await.unwrap();
+        if term % 5 == 0 && truncate_from > from + 20 {
+            let purged = log
+                .try_get_log_entries(truncate_from - 10..truncate_from - 9)
+                .await
+                .unwrap();
             log.purge(purged[0].log_id).await.unwrap();
             log.snapshot_is_durable(purged[0].log_id.index + 1);
         }
@@ -103,13 +106,13 @@ async fn child_of_the_kill_test() {
 #[tokio::test]
 async fn i1_log_is_consistent_after_sigkill_at_any_time() {
     let dir = tempfile::tempdir().unwrap();
-    let kills: u64 = std::env::var(KILLS).map_or(15, |kills| kills.parse().unwrap());
+    let kills: u64 = std::env::var(KILLS_VARIABLE).map_or(15, |kills| kills.parse().unwrap());
     let mut confirmed = ConfirmedLogState::default();
     for round in 0..kills {
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["raft::log::kill::child_of_the_kill_test", "--exact"])
             .args(["--nocapture", "--test-threads=1"])
-            .env(CHILD, dir.path())
+            .env(CHILD_VARIABLE, dir.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
@@ -155,8 +158,8 @@ async fn i1_log_is_consistent_after_sigkill_at_any_time() {
         assert_eq!(indexes, (first..next).collect::<Vec<_>>(), "round {round}");
         for entry in &entries {
             let RaftLogId { leader_id, index } = entry.log_id;
-            if let Some((cut, term)) = confirmed.cut
-                && index >= cut
+            if let Some((truncated_from, term)) = confirmed.truncation
+                && index >= truncated_from
             {
                 assert!(
                     leader_id.term >= term,

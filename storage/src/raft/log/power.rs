@@ -30,7 +30,7 @@ use crate::raft::type_config::{RaftCommand, RaftProposal};
 const STATES: u64 = 10_000;
 const ROUNDS: usize = 6;
 /// Disk states tested per crash point.
-const CRASHES: usize = 2;
+const CRASHES_PER_STEP: usize = 2;
 
 /// The contents of a log.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -105,7 +105,7 @@ fn entry(id: RaftLogId, number: u64, commands: usize) -> RaftLogEntry {
 fn number(entry: &RaftLogEntry) -> u64 {
     match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.now_ms,
-        other => panic!("nobody wrote {other:?}"),
+        other => panic!("unexpected payload: {other:?}"),
     }
 }
 
@@ -116,16 +116,16 @@ struct RaftLogHistory {
 }
 
 impl RaftLogHistory {
-    fn allowed_states(&self, at: &SimDiskSnapshot) -> &[RaftLogContents] {
+    fn allowed_states(&self, snapshot: &SimDiskSnapshot) -> &[RaftLogContents] {
         let mut confirmed = self.confirmed.iter().rev();
-        let oldest = confirmed.find(|(since, _)| *since <= at.steps());
+        let oldest = confirmed.find(|(step, _)| *step <= snapshot.steps());
         &self.states[oldest.map_or(0, |(_, state)| *state)..]
     }
 }
 
 struct PowerLossTrial {
     runtime: Runtime,
-    random: StdRng,
+    rng: StdRng,
     tried: HashSet<u64>,
     /// Number of the last entry.
     number: u64,
@@ -135,7 +135,7 @@ impl PowerLossTrial {
     fn run(seed: u64) -> u64 {
         let mut trial = Self {
             runtime: Builder::new_current_thread().build().unwrap(),
-            random: StdRng::seed_from_u64(seed),
+            rng: StdRng::seed_from_u64(seed),
             tried: HashSet::new(),
             number: 0,
         };
@@ -144,46 +144,50 @@ impl PowerLossTrial {
         for _ in 0..ROUNDS {
             disk.record();
             let history = trial.run_workload(&disk, start);
-            let moments = disk.recorded();
-            for moment in &moments {
-                for _ in 0..CRASHES {
-                    trial.crash(moment, history.allowed_states(moment), 1);
+            let snapshots = disk.recorded();
+            for snapshot in &snapshots {
+                for _ in 0..CRASHES_PER_STEP {
+                    trial.crash(snapshot, history.allowed_states(snapshot), 1);
                 }
             }
-            let chosen = &moments[trial.random.random_range(0..moments.len())];
-            disk = chosen.crash(trial.random.random());
+            let chosen = &snapshots[trial.rng.random_range(0..snapshots.len())];
+            disk = chosen.crash(trial.rng.random());
             start = trial.recover(&disk.copy(), history.allowed_states(chosen));
         }
         trial.tried.len() as u64
     }
 
     /// Recovers from a power loss and, in some cases, from another one during that recovery.
-    fn crash(&mut self, moment: &SimDiskSnapshot, legal: &[RaftLogContents], depth: u32) {
-        let disk = moment.crash(self.random.random());
+    fn crash(&mut self, snapshot: &SimDiskSnapshot, allowed: &[RaftLogContents], depth: u32) {
+        let disk = snapshot.crash(self.rng.random());
         if !self.tried.insert(disk.digest()) {
             return;
         }
         disk.record();
-        let found = self.recover(&disk, legal);
-        if depth > 0 && self.random.random_ratio(1, 10) {
-            for moment in disk.recorded() {
-                self.crash(&moment, std::slice::from_ref(&found), depth - 1);
+        let recovered = self.recover(&disk, allowed);
+        if depth > 0 && self.rng.random_ratio(1, 10) {
+            for snapshot in disk.recorded() {
+                self.crash(&snapshot, std::slice::from_ref(&recovered), depth - 1);
             }
         }
     }
 
-    fn recover(&self, disk: &SimDisk, legal: &[RaftLogContents]) -> RaftLogContents {
+    fn recover(&self, disk: &SimDisk, allowed: &[RaftLogContents]) -> RaftLogContents {
         let mut log = open(disk);
-        let found = self.runtime.block_on(RaftLogContents::read(&mut log));
+        let recovered = self.runtime.block_on(RaftLogContents::read(&mut log));
         assert!(
-            legal.iter().any(|contents| contents.visible() == found),
-            "not legal: {found:?}; at least: {:?}",
-            legal.first()
+            allowed
+                .iter()
+                .any(|contents| contents.visible() == recovered),
+            "unexpected state: {recovered:?}; oldest allowed state: {:?}",
+            allowed.first()
         );
         // Keep the stored committed index even if it is not visible, because it may become visible
         // again.
-        let stored = legal.iter().find(|contents| contents.visible() == found);
-        stored.cloned().unwrap_or(found)
+        let stored = allowed
+            .iter()
+            .find(|contents| contents.visible() == recovered);
+        stored.cloned().unwrap_or(recovered)
     }
 
     /// Mimics Raft: runs term after term, each with a vote, possibly a truncation, appends and
@@ -194,20 +198,20 @@ impl PowerLossTrial {
             states: vec![start],
             confirmed: Vec::new(),
         };
-        let (random, number) = (&mut self.random, &mut self.number);
+        let (rng, number) = (&mut self.rng, &mut self.number);
         self.runtime.block_on(async {
-            for _ in 0..random.random_range(1..5) {
+            for _ in 0..rng.random_range(1..5) {
                 let mut contents = history.states.last().unwrap().clone();
                 let term = contents.vote.map_or(0, |vote| vote.leader_id.term) + 1;
                 let vote = RaftVote::new(term, 1);
                 log.save_vote(&vote).await.unwrap();
                 contents.vote = Some(vote);
                 history.confirm(disk, contents);
-                truncate(&mut log, disk, &mut history, random, term).await;
-                for _ in 0..random.random_range(0..8) {
-                    append(&mut log, disk, &mut history, random, term, number).await;
-                    if random.random_ratio(1, 5) {
-                        purge(&mut log, &mut history, random, term).await;
+                truncate(&mut log, disk, &mut history, rng, term).await;
+                for _ in 0..rng.random_range(0..8) {
+                    append(&mut log, disk, &mut history, rng, term, number).await;
+                    if rng.random_ratio(1, 5) {
+                        purge(&mut log, &mut history, rng, term).await;
                     }
                 }
             }
@@ -229,18 +233,18 @@ async fn truncate(
     log: &mut RaftLogStore,
     disk: &SimDisk,
     history: &mut RaftLogHistory,
-    random: &mut StdRng,
+    rng: &mut StdRng,
     term: u64,
 ) {
     let mut contents = history.states.last().unwrap().clone();
-    if contents.entries.is_empty() || random.random_bool(0.4) {
+    if contents.entries.is_empty() || rng.random_bool(0.4) {
         return;
     }
-    let cut = random.random_range(0..contents.entries.len());
-    log.truncate(id(term, contents.entries[cut].0.index))
+    let keep_count = rng.random_range(0..contents.entries.len());
+    log.truncate(id(term, contents.entries[keep_count].0.index))
         .await
         .unwrap();
-    contents.entries.truncate(cut);
+    contents.entries.truncate(keep_count);
     history.confirm(disk, contents);
 }
 
@@ -249,19 +253,19 @@ async fn append(
     log: &mut RaftLogStore,
     disk: &SimDisk,
     history: &mut RaftLogHistory,
-    random: &mut StdRng,
+    rng: &mut StdRng,
     term: u64,
     number: &mut u64,
 ) {
     let mut contents = history.states.last().unwrap().clone();
-    if random.random_bool(0.5) {
+    if rng.random_bool(0.5) {
         contents.committed = contents.last();
         log.save_committed(contents.committed).await.unwrap();
     }
-    let commands = [1, 10, 800][random.random_range(0..3)];
+    let commands = [1, 10, 800][rng.random_range(0..3)];
     let mut make_entries = |contents: &mut RaftLogContents| {
         let mut entries = Vec::new();
-        for _ in 0..random.random_range(1..6) {
+        for _ in 0..rng.random_range(1..6) {
             *number += 1;
             let id = id(term, contents.next());
             contents.entries.push((id, *number));
@@ -272,29 +276,27 @@ async fn append(
     let first = make_entries(&mut contents);
     history.states.push(contents.clone());
     let second = make_entries(&mut contents);
-    let mut other = log.clone();
-    let (one, two) = tokio::join!(log.blocking_append(first), other.blocking_append(second));
-    one.and(two).unwrap();
+    let mut second_handle = log.clone();
+    let (first_result, second_result) = tokio::join!(
+        log.blocking_append(first),
+        second_handle.blocking_append(second)
+    );
+    first_result.and(second_result).unwrap();
     history.confirm(disk, contents);
 }
 
 /// Purges up to a snapshot, which may come from a leader and be ahead of the log.
-async fn purge(
-    log: &mut RaftLogStore,
-    history: &mut RaftLogHistory,
-    random: &mut StdRng,
-    term: u64,
-) {
+async fn purge(log: &mut RaftLogStore, history: &mut RaftLogHistory, rng: &mut StdRng, term: u64) {
     let mut contents = history.states.last().unwrap().clone();
-    let purged = if random.random_ratio(1, 4) {
-        id(term, contents.next() + random.random_range(0..5))
+    let purged = if rng.random_ratio(1, 4) {
+        id(term, contents.next() + rng.random_range(0..5))
     } else {
         match contents.entries.as_slice() {
             [] => return,
-            entries => entries[random.random_range(0..entries.len())].0,
+            entries => entries[rng.random_range(0..entries.len())].0,
         }
     };
-    if random.random() {
+    if rng.random() {
         log.snapshot_is_durable(purged.index + 1);
         log.purge(purged).await.unwrap();
     } else {
@@ -345,7 +347,7 @@ fn i1_log_is_consistent_after_power_loss_at_any_step() {
         }
     });
     println!(
-        "{} states of the disk after power losses",
+        "tested {} disk states after power losses",
         states.into_inner()
     );
 }

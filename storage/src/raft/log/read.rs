@@ -16,7 +16,7 @@ use crate::raft::{
 };
 
 /// Maximum bytes of entries sent to a follower at once, unless a single entry is larger.
-const REPLICATION_BYTES: usize = 1 << 20;
+const REPLICATION_BYTES_MAX: usize = 1 << 20;
 
 impl RaftLogReader<Group> for RaftLogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
@@ -41,7 +41,7 @@ impl RaftLogReader<Group> for RaftLogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<RaftLogEntry>, RaftStorageError> {
-        self.entries(start, end, REPLICATION_BYTES).await
+        self.entries(start, end, REPLICATION_BYTES_MAX).await
     }
 }
 

@@ -145,11 +145,11 @@ async fn old_entries_are_read_from_segments_with_size_limit() {
     let mut log = reopen(&dir, log);
     assert!(log.shared.inner().tail.is_empty());
     log.blocking_append((100..200).map(blank)).await.unwrap();
-    let all: Vec<u64> = (0..200).collect();
-    assert_eq!(indexes(&mut log).await, all);
-    let one = log.entries(50, 150, 1).await.unwrap();
-    assert_eq!(one.len(), 1, "the first is returned regardless of size");
-    let one = log.entries(150, 200, 1).await.unwrap();
-    assert_eq!(one[0].log_id.index, 150);
+    let expected: Vec<u64> = (0..200).collect();
+    assert_eq!(indexes(&mut log).await, expected);
+    let entries = log.entries(50, 150, 1).await.unwrap();
+    assert_eq!(entries.len(), 1, "the first is returned regardless of size");
+    let entries = log.entries(150, 200, 1).await.unwrap();
+    assert_eq!(entries[0].log_id.index, 150);
     assert!(log.entries(9, 3, usize::MAX).await.unwrap().is_empty());
 }

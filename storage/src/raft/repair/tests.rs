@@ -78,8 +78,8 @@ fn corrupt_record(dir: &TempDir, text: &str) {
         let path = file.unwrap().path();
         let mut bytes = fs::read(&path).unwrap();
         let mut windows = bytes.windows(text.len());
-        if let Some(at) = windows.position(|part| part == text.as_bytes()) {
-            bytes[at] ^= 1;
+        if let Some(offset) = windows.position(|window| window == text.as_bytes()) {
+            bytes[offset] ^= 1;
             return fs::write(&path, bytes).unwrap();
         }
     }
@@ -142,9 +142,9 @@ async fn i5_member_with_possible_peers_is_repaired_only_as_sole_member() {
     let dir = populated_store().await;
     let store = dir.path().join("store");
     let identity = RaftIdentityFile::open(&store).unwrap();
-    let facts = identity.record();
+    let record = identity.record();
     // Simulate a node that has joined a cluster.
-    identity.set_cluster(facts.cluster, Vec::new()).unwrap();
+    identity.set_cluster(record.cluster, Vec::new()).unwrap();
     corrupt_record(&dir, "first-b");
     let copy = dir.path().join("copy");
     let error = RaftStore::repair(&store, &copy).await.unwrap_err();
@@ -173,10 +173,10 @@ async fn moved_or_recovered_store_keeps_all_objects_and_its_identity() {
     for path in [&moved, &rebuilt] {
         let raft = open(path).await.unwrap();
         assert_ne!(raft.cluster(), old.cluster());
-        let found = raft.copy().await.unwrap();
-        let all = state.all_objects();
+        let copied = raft.copy().await.unwrap();
+        let original_objects = state.all_objects();
         assert!(
-            all.eq(found
+            original_objects.eq(copied
                 .all_objects()
                 .filter(|object| *object.key.id != *IDENTITY))
         );

@@ -31,7 +31,8 @@ pub(crate) struct DedupWindow {
     /// Index of the proposer's last entry, and the store time of that entry.
     index: u64,
     at_ms: u64,
-    answers: RedBlackTreeMapSync<u64, OperationOutcome>,
+    #[serde(rename = "answers")]
+    outcomes: RedBlackTreeMapSync<u64, OperationOutcome>,
 }
 
 /// The result of looking up a serial.
@@ -85,7 +86,7 @@ impl DedupCache {
 
 impl DedupWindow {
     pub(crate) fn lookup(&self, serial: u64) -> SerialStatus {
-        match self.answers.get(&serial) {
+        match self.outcomes.get(&serial) {
             Some(response) => SerialStatus::Applied(response.clone()),
             None if serial < self.floor => SerialStatus::Expired,
             None => SerialStatus::New,
@@ -93,12 +94,12 @@ impl DedupWindow {
     }
 
     pub(crate) fn insert(&mut self, serial: u64, response: OperationOutcome) {
-        self.answers.insert_mut(serial, response);
+        self.outcomes.insert_mut(serial, response);
         self.floor = self.floor.max((serial + 1).saturating_sub(DEDUP_WINDOW));
-        while let Some((&lowest, _)) = self.answers.first()
+        while let Some((&lowest, _)) = self.outcomes.first()
             && lowest < self.floor
         {
-            self.answers.remove_mut(&lowest);
+            self.outcomes.remove_mut(&lowest);
         }
     }
 }

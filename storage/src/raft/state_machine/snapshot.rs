@@ -15,10 +15,10 @@ use crate::raft::{
 };
 
 const MAGIC: &[u8; 4] = b"HMSN";
-const HEAD_BYTES: usize = 8;
+const HEADER_BYTES: usize = 8;
 const SUFFIX: &str = ".snapshot";
-const UNFINISHED: &str = ".unfinished";
-const DAMAGED: &str = ".damaged";
+const UNFINISHED_SUFFIX: &str = ".unfinished";
+const CORRUPT_SUFFIX: &str = ".damaged";
 /// Keep the latest snapshot, plus one as a fallback in case it is corrupt and the log still reaches
 /// back far enough.
 const RETAINED_SNAPSHOTS: usize = 2;
@@ -40,7 +40,7 @@ pub(crate) enum RaftSnapshotError {
 
 impl RaftSnapshotError {
     /// Returns whether the error is caused by a lack of disk space.
-    pub(crate) fn is_full(&self) -> bool {
+    pub(crate) fn is_disk_full(&self) -> bool {
         use io::ErrorKind::{QuotaExceeded, StorageFull};
         matches!(self, Self::Io { source, .. } if matches!(source.kind(), StorageFull | QuotaExceeded))
     }
@@ -62,27 +62,27 @@ struct CurrentSnapshot {
 impl RaftSnapshotStore {
     /// Loads the latest valid snapshot and quarantines corrupt ones.
     pub(crate) fn open(dir: &Path) -> Result<(Self, Option<StateMachineData>), RaftError> {
-        let failed = |source| RaftError::Io {
+        let io_error = |source| RaftError::Io {
             path: dir.into(),
             source,
         };
-        fs::create_dir_all(dir).map_err(failed)?;
+        fs::create_dir_all(dir).map_err(io_error)?;
         let mut paths = Vec::new();
-        for file in fs::read_dir(dir).map_err(failed)? {
-            let path = file.map_err(failed)?.path();
+        for file in fs::read_dir(dir).map_err(io_error)? {
+            let path = file.map_err(io_error)?.path();
             let name = path.to_string_lossy();
-            if name.ends_with(UNFINISHED) {
-                fs::remove_file(&path).map_err(failed)?;
+            if name.ends_with(UNFINISHED_SUFFIX) {
+                fs::remove_file(&path).map_err(io_error)?;
             } else if name.ends_with(SUFFIX) {
                 paths.push(path);
             }
         }
         paths.sort_unstable();
-        let mut found = None;
+        let mut latest = None;
         for path in paths.into_iter().rev() {
             match read(&path).and_then(|bytes| parse(&bytes)) {
                 Ok((meta, data)) => {
-                    found = Some((CurrentSnapshot { meta, path }, data));
+                    latest = Some((CurrentSnapshot { meta, path }, data));
                     break;
                 }
                 Err(RaftSnapshotError::Io { path, source }) => {
@@ -98,12 +98,12 @@ impl RaftSnapshotStore {
                 Err(error) => {
                     tracing::error!(path = %path.display(), %error, "a snapshot is corrupt");
                     let mut quarantine_path = path.clone().into_os_string();
-                    quarantine_path.push(DAMAGED);
-                    fs::rename(&path, quarantine_path).map_err(failed)?;
+                    quarantine_path.push(CORRUPT_SUFFIX);
+                    fs::rename(&path, quarantine_path).map_err(io_error)?;
                 }
             }
         }
-        let (current, data) = found.unzip();
+        let (current, data) = latest.unzip();
         let snapshots = Self {
             dir: dir.into(),
             current: Mutex::new(current),
@@ -133,13 +133,13 @@ impl RaftSnapshotStore {
         meta: &RaftSnapshotMeta,
         bytes: &[u8],
     ) -> Result<StateMachineData, RaftSnapshotError> {
-        let (found, data) = parse(bytes)?;
+        let (stored_meta, data) = parse(bytes)?;
         let matches_meta =
             data.applied == meta.last_log_id && data.membership == meta.last_membership;
-        if found != *meta || !matches_meta {
+        if stored_meta != *meta || !matches_meta {
             return Err(RaftSnapshotError::MetaMismatch);
         }
-        self.write(found, bytes)?;
+        self.write(stored_meta, bytes)?;
         Ok(data)
     }
 
@@ -160,8 +160,8 @@ impl RaftSnapshotStore {
         let next = next_index(meta.last_log_id.as_ref());
         let name = format!("{next:020}-{:016x}{SUFFIX}", rand::random::<u64>());
         let path = self.dir.join(&name);
-        let temp_path = self.dir.join(format!("{name}{UNFINISHED}"));
-        let io = |source| RaftSnapshotError::Io {
+        let temp_path = self.dir.join(format!("{name}{UNFINISHED_SUFFIX}"));
+        let io_error = |source| RaftSnapshotError::Io {
             path: path.clone(),
             source,
         };
@@ -175,10 +175,10 @@ impl RaftSnapshotStore {
             if let Err(error) = fs::remove_file(&temp_path) {
                 tracing::warn!(path = %temp_path.display(), %error, "could not remove an unfinished snapshot");
             }
-            return Err(io(source));
+            return Err(io_error(source));
         }
-        fs::rename(&temp_path, &path).map_err(io)?;
-        sync_dir(&self.dir).map_err(io)?;
+        fs::rename(&temp_path, &path).map_err(io_error)?;
+        sync_dir(&self.dir).map_err(io_error)?;
         if current
             .as_ref()
             .is_none_or(|current| current.meta.last_log_id <= meta.last_log_id)
@@ -229,7 +229,7 @@ fn encode_file(
     data: &StateMachineData,
 ) -> Result<Vec<u8>, RaftSnapshotError> {
     let body = codec::encode(&(meta, data))?;
-    let mut bytes = Vec::with_capacity(HEAD_BYTES + body.len());
+    let mut bytes = Vec::with_capacity(HEADER_BYTES + body.len());
     bytes.extend_from_slice(MAGIC);
     bytes.extend_from_slice(&crc32fast::hash(&body).to_le_bytes());
     bytes.extend_from_slice(&body);
@@ -239,7 +239,7 @@ fn encode_file(
 /// Verifies a file's header and checksum, and returns its body.
 fn verified_body(bytes: &[u8]) -> Result<&[u8], RaftSnapshotError> {
     let (header, body) = bytes
-        .split_at_checked(HEAD_BYTES)
+        .split_at_checked(HEADER_BYTES)
         .ok_or(RaftSnapshotError::Header)?;
     let (magic, checksum) = header.split_at(MAGIC.len());
     if magic != MAGIC {

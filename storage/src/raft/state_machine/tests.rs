@@ -55,11 +55,11 @@ async fn retried_command_returns_cached_response_without_reapplying() {
     let dir = tempfile::tempdir().unwrap();
     let (log, mut machine) = open(&dir).unwrap();
     let first = machine.apply([entry(0, vec![put(0, "a")])]).await.unwrap();
-    let again = machine
+    let retried = machine
         .apply([entry(1, vec![put(0, "a"), put(1, "b")])])
         .await
         .unwrap();
-    assert_eq!(first[0][0], again[0][0]);
+    assert_eq!(first[0][0], retried[0][0]);
     assert_eq!(machine.state().revision(), Revision(2));
 
     // The snapshot includes the cached responses.
@@ -71,8 +71,8 @@ async fn retried_command_returns_cached_response_without_reapplying() {
         .unwrap();
     drop((log, machine));
     let (_log, mut machine) = open(&dir).unwrap();
-    let once_more = machine.apply([entry(2, vec![put(0, "a")])]).await.unwrap();
-    assert_eq!(first[0][0], once_more[0][0]);
+    let after_reopen = machine.apply([entry(2, vec![put(0, "a")])]).await.unwrap();
+    assert_eq!(first[0][0], after_reopen[0][0]);
     assert_eq!(machine.state().revision(), Revision(2));
 }
 
@@ -80,8 +80,8 @@ async fn retried_command_returns_cached_response_without_reapplying() {
 async fn rejects_retry_outside_deduplication_window() {
     let dir = tempfile::tempdir().unwrap();
     let (_log, mut machine) = open(&dir).unwrap();
-    let many = (0..=DEDUP_WINDOW).map(|serial| put(serial, "a")).collect();
-    machine.apply([entry(0, many)]).await.unwrap();
+    let commands = (0..=DEDUP_WINDOW).map(|serial| put(serial, "a")).collect();
+    machine.apply([entry(0, commands)]).await.unwrap();
     let revision = machine.state().revision();
     let late = machine.apply([entry(1, vec![put(0, "a")])]).await.unwrap();
     assert_eq!(late[0], [RaftCommandOutcome::Expired]);
@@ -153,20 +153,20 @@ async fn does_not_install_torn_stale_or_mismatched_snapshot() {
     machine.apply([entry(0, vec![put(0, "a")])]).await.unwrap();
     let built = machine.get_snapshot_builder().await.build_snapshot().await;
     let built = built.unwrap();
-    let older = machine.install_snapshot(&built.meta, built.snapshot.clone());
-    older.await.unwrap_err();
+    let stale = machine.install_snapshot(&built.meta, built.snapshot.clone());
+    stale.await.unwrap_err();
 
-    let other = tempfile::tempdir().unwrap();
-    let (_log, mut fresh) = open(&other).unwrap();
+    let other_dir = tempfile::tempdir().unwrap();
+    let (_log, mut fresh) = open(&other_dir).unwrap();
     let mut meta = built.meta.clone();
     meta.last_log_id = Some(id(5));
-    let wrong = fresh.install_snapshot(&meta, built.snapshot.clone());
-    wrong.await.unwrap_err();
+    let mismatched = fresh.install_snapshot(&meta, built.snapshot.clone());
+    mismatched.await.unwrap_err();
     let mut torn = built.snapshot.clone().into_inner();
     torn.pop();
     let torn = fresh.install_snapshot(&built.meta, Box::new(Cursor::new(torn)));
     torn.await.unwrap_err();
-    assert!(snapshots(&other, ".snapshot").is_empty());
+    assert!(snapshots(&other_dir, ".snapshot").is_empty());
 
     let mut watch = fresh.feed().watch();
     fresh

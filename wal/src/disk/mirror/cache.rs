@@ -141,8 +141,8 @@ impl MirrorSegmentCache {
             return Ok(Arc::clone(existing));
         }
         let segment = self.open(dir, number)?;
-        let mut volumes = lock(&self.segments);
-        Ok(Arc::clone(volumes.entry(number).or_insert(segment)))
+        let mut segments = lock(&self.segments);
+        Ok(Arc::clone(segments.entry(number).or_insert(segment)))
     }
 
     fn open(&self, dir: &Path, number: u64) -> io::Result<Arc<MirrorCacheEntry>> {
@@ -197,12 +197,12 @@ impl MirrorSegmentCache {
 
     /// Loads from the replica and returns the resulting resident length.
     fn load(&self, segment: &MirrorCacheEntry, end: u64) -> io::Result<u64> {
-        let (mut written, mut starts) = (0, 0);
+        let (mut written, mut begin_count) = (0, 0);
         let mut resident = FULLY_RESIDENT;
-        let mut take = |op: SegmentReplicaOp<'_>| {
+        let mut apply = |op: SegmentReplicaOp<'_>| {
             match op {
                 SegmentReplicaOp::Begin(capacity) => {
-                    if std::mem::replace(&mut starts, 1) > 0 {
+                    if std::mem::replace(&mut begin_count, 1) > 0 {
                         segment.file.set_len(0)?;
                         written = 0;
                     }
@@ -222,7 +222,7 @@ impl MirrorSegmentCache {
             }
             Ok(true)
         };
-        self.replica.load(segment.number, &mut take)?;
+        self.replica.load(segment.number, &mut apply)?;
         Ok(resident)
     }
 
@@ -232,9 +232,9 @@ impl MirrorSegmentCache {
     /// Keeps the requested segment and the two newest, which are not fully replicated yet.
     fn evict_until(&self, bytes_max: u64, pinned: u64) {
         let mut candidates: Vec<(u64, Arc<MirrorCacheEntry>, u64)> = {
-            let volumes = lock(&self.segments);
-            let sealed = volumes.len().saturating_sub(2);
-            let sealed = volumes.values().take(sealed);
+            let segments = lock(&self.segments);
+            let sealed = segments.len().saturating_sub(2);
+            let sealed = segments.values().take(sealed);
             // Do not wait for a segment that is being fetched.
             let is_resident = |volume: &MirrorCacheEntry| {
                 volume

@@ -11,7 +11,7 @@ use crate::format::file_name::LogFileName;
 #[derive(Debug)]
 pub struct ReplicaRestorer {
     dir: PathBuf,
-    open: Option<(u64, fs::File)>,
+    current: Option<(u64, fs::File)>,
 }
 
 impl ReplicaRestorer {
@@ -23,7 +23,7 @@ impl ReplicaRestorer {
         }
         Ok(Self {
             dir: dir.to_owned(),
-            open: None,
+            current: None,
         })
     }
 
@@ -36,25 +36,28 @@ impl ReplicaRestorer {
     pub fn segment(&mut self, number: u64, capacity: u64) -> io::Result<()> {
         let file = fs::File::create(LogFileName::Live(number).path(&self.dir))?;
         file.set_len(capacity)?;
-        self.open = Some((number, file));
+        self.current = Some((number, file));
         Ok(())
     }
 
     /// See [`SegmentReplica::write`](super::SegmentReplica::write). Writes to a segment whose start
     /// is no longer in the replica are ignored.
     pub fn write(&mut self, number: u64, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        let is_open = self.open.as_ref().is_some_and(|(open, _)| *open == number);
+        let is_open = self
+            .current
+            .as_ref()
+            .is_some_and(|(current, _)| *current == number);
         if !is_open {
             let file = fs::OpenOptions::new()
                 .write(true)
                 .open(LogFileName::Live(number).path(&self.dir));
             match file {
-                Ok(file) => self.open = Some((number, file)),
+                Ok(file) => self.current = Some((number, file)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
                 Err(error) => return Err(error),
             }
         }
-        match &self.open {
+        match &self.current {
             Some((_, file)) => file.write_all_at(bytes, offset),
             None => Ok(()),
         }

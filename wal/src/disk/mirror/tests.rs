@@ -60,24 +60,24 @@ impl SegmentReplica for InMemoryCopies {
 }
 
 impl InMemoryCopies {
-    /// Restores `dir` from the calls that survive: all settled ones, plus `more` of the rest.
-    /// Returns those calls.
-    fn restore(&self, dir: &Path, more: usize) -> Vec<MirrorCall> {
+    /// Restores `dir` from the calls that survive: all settled ones, plus the first `unsettled` of
+    /// the rest. Returns those calls.
+    fn restore(&self, dir: &Path, unsettled: usize) -> Vec<MirrorCall> {
         let mut calls = lock(&self.calls).clone();
-        calls.truncate(*lock(&self.settled) + more);
+        calls.truncate(*lock(&self.settled) + unsettled);
         let forgotten_before = calls.iter().filter_map(|calls| match calls {
             MirrorCall::Forget(before) => Some(*before),
             _ => None,
         });
         let oldest = forgotten_before.max().unwrap_or(0);
-        let mut restore = ReplicaRestorer::begin(dir).unwrap();
+        let mut restorer = ReplicaRestorer::begin(dir).unwrap();
         for calls in &calls {
             match calls {
                 MirrorCall::Begin(segment, capacity) if *segment >= oldest => {
-                    restore.segment(*segment, *capacity).unwrap();
+                    restorer.segment(*segment, *capacity).unwrap();
                 }
                 MirrorCall::Write(segment, offset, bytes) if *segment >= oldest => {
-                    restore.write(*segment, *offset, bytes).unwrap();
+                    restorer.write(*segment, *offset, bytes).unwrap();
                 }
                 _ => {}
             }
@@ -166,7 +166,11 @@ fn wait_for_segment_cleanup(dir: &Path) {
     };
     let deadline = std::time::Instant::now() + std::time::Duration::from_mins(1);
     while live() > 10 {
-        assert!(std::time::Instant::now() < deadline, "{} stay", live());
+        assert!(
+            std::time::Instant::now() < deadline,
+            "{} segments remain",
+            live()
+        );
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
 }
@@ -184,10 +188,10 @@ fn i9_backlog_stays_within_local_disk_budget_and_is_fully_readable() {
     let disk = Arc::new(MirroredDisk::partial(copies.clone(), local_budget, 0..0));
     let log = Log::open_on(options(dirs[0].path()), disk).unwrap();
     let stream = log.stream("s").unwrap();
-    let payload = |at: u64| at.to_le_bytes().repeat(2000);
-    for at in 0..RECORDS {
+    let payload = |seq: u64| seq.to_le_bytes().repeat(2000);
+    for seq in 0..RECORDS {
         let mut batch = Batch::new();
-        batch.append(stream, &payload(at));
+        batch.append(stream, &payload(seq));
         log.append(batch).unwrap().wait().unwrap();
     }
     // Allow for two resident segments, preallocated files, and each segment's header and index.
@@ -219,14 +223,14 @@ fn i9_backlog_stays_within_local_disk_budget_and_is_fully_readable() {
     });
     let (newest, capacity) = numbers.next_back().unwrap();
     let dir = dirs[1].path();
-    let mut restore = ReplicaRestorer::begin(dir).unwrap();
-    (1..newest).for_each(|number| restore.absent(number, capacity).unwrap());
-    restore.segment(newest, capacity).unwrap();
+    let mut restorer = ReplicaRestorer::begin(dir).unwrap();
+    (1..newest).for_each(|number| restorer.absent(number, capacity).unwrap());
+    restorer.segment(newest, capacity).unwrap();
     for calls in &calls {
         if let MirrorCall::Write(number, offset, bytes) = calls
             && *number == newest
         {
-            restore.write(newest, *offset, bytes).unwrap();
+            restorer.write(newest, *offset, bytes).unwrap();
         }
     }
     let disk = Arc::new(MirroredDisk::partial(copies, local_budget, 1..newest));

@@ -64,16 +64,16 @@ pub(super) enum PowerLossMode {
 
 impl PowerLossMode {
     /// Picks a random mode. `steps` are the steps that wrote unsynced data.
-    pub(super) fn choose(random: &mut StdRng, steps: impl Iterator<Item = u64>) -> Self {
+    pub(super) fn choose(rng: &mut StdRng, steps: impl Iterator<Item = u64>) -> Self {
         let (first, last) = steps.fold((u64::MAX, 0), |(first, last), step| {
             (first.min(step), last.max(step))
         });
-        if random.random_bool(0.4) {
-            return Self::InOrder(random.random_range(first.min(last)..=last + 1));
+        if rng.random_bool(0.4) {
+            return Self::InOrder(rng.random_range(first.min(last)..=last + 1));
         }
         Self::AnyOrder {
-            unit: [SECTOR, PAGE][random.random_range(0..2)],
-            lost: [0.0, 0.1, 0.5, 0.9, 1.0][random.random_range(0..5)],
+            unit: [SECTOR, PAGE][rng.random_range(0..2)],
+            lost: [0.0, 0.1, 0.5, 0.9, 1.0][rng.random_range(0..5)],
         }
     }
 }
@@ -121,32 +121,34 @@ impl SimFileContent {
     }
 
     pub(super) fn read(&self, buffer: &mut [u8], offset: usize) -> usize {
-        let from = offset.min(self.cached.bytes);
-        let read = buffer.len().min(self.cached.bytes - from);
-        let mut done = 0;
-        while done < read {
-            let at = from + done;
-            let step = (PAGE - at % PAGE).min(read - done);
-            let source = page_bytes(self.cached.pages.get(at / PAGE));
-            buffer[done..done + step].copy_from_slice(&source[at % PAGE..at % PAGE + step]);
-            done += step;
+        let start = offset.min(self.cached.bytes);
+        let len = buffer.len().min(self.cached.bytes - start);
+        let mut copied = 0;
+        while copied < len {
+            let position = start + copied;
+            let chunk_len = (PAGE - position % PAGE).min(len - copied);
+            let source = page_bytes(self.cached.pages.get(position / PAGE));
+            buffer[copied..copied + chunk_len]
+                .copy_from_slice(&source[position % PAGE..position % PAGE + chunk_len]);
+            copied += chunk_len;
         }
-        read
+        len
     }
 
     pub(super) fn write(&mut self, data: &[u8], offset: usize, step: u64) {
         if self.cached.bytes < offset + data.len() {
             self.cached.resize(offset + data.len());
         }
-        let mut done = 0;
-        while done < data.len() {
-            let at = offset + done;
-            let (number, within) = (at / PAGE, at % PAGE);
-            let part = (PAGE - within).min(data.len() - done);
-            let mut changed = *page_bytes(self.cached.pages.get(number));
-            changed[within..within + part].copy_from_slice(&data[done..done + part]);
-            self.put(number, new_page(&changed), step);
-            done += part;
+        let mut copied = 0;
+        while copied < data.len() {
+            let position = offset + copied;
+            let (number, page_offset) = (position / PAGE, position % PAGE);
+            let chunk_len = (PAGE - page_offset).min(data.len() - copied);
+            let mut page = *page_bytes(self.cached.pages.get(number));
+            page[page_offset..page_offset + chunk_len]
+                .copy_from_slice(&data[copied..copied + chunk_len]);
+            self.put(number, new_page(&page), step);
+            copied += chunk_len;
         }
     }
 
@@ -180,9 +182,9 @@ impl SimFileContent {
 
     /// Simulates a failed sync: only some dirty data reaches the disk, but all of it is marked
     /// clean.
-    pub(super) fn fail_sync(&mut self, random: &mut StdRng) {
-        let loss = PowerLossMode::choose(random, self.dirty_steps());
-        self.durable = self.surviving_image(random, loss);
+    pub(super) fn fail_sync(&mut self, rng: &mut StdRng) {
+        let loss = PowerLossMode::choose(rng, self.dirty_steps());
+        self.durable = self.surviving_image(rng, loss);
         self.dirty.clear();
         self.has_failed_sync = true;
     }
@@ -197,8 +199,8 @@ impl SimFileContent {
     }
 
     /// Returns the file after a power loss.
-    pub(super) fn after_power_loss(&self, random: &mut StdRng, loss: PowerLossMode) -> Self {
-        let durable = self.surviving_image(random, loss);
+    pub(super) fn after_power_loss(&self, rng: &mut StdRng, loss: PowerLossMode) -> Self {
+        let durable = self.surviving_image(rng, loss);
         Self {
             cached: durable.clone(),
             durable,
@@ -206,29 +208,29 @@ impl SimFileContent {
         }
     }
 
-    fn surviving_image(&self, random: &mut StdRng, loss: PowerLossMode) -> SimFileImage {
-        let mut body = self.durable.clone();
+    fn surviving_image(&self, rng: &mut StdRng, loss: PowerLossMode) -> SimFileImage {
+        let mut image = self.durable.clone();
         for (number, versions) in &self.dirty {
-            let before = body.pages.get(*number).cloned().flatten();
-            let after = surviving_page(random, loss, &before, versions);
+            let before = image.pages.get(*number).cloned().flatten();
+            let after = surviving_page(rng, loss, &before, versions);
             let is_same = match (&before, &after) {
                 (Some(before), Some(after)) => Arc::ptr_eq(before, after),
                 (before, after) => before.is_none() && after.is_none(),
             };
             if !is_same {
-                if body.pages.len() <= *number {
-                    body.resize(((number + 1) * PAGE).min(self.cached.bytes));
+                if image.pages.len() <= *number {
+                    image.resize(((number + 1) * PAGE).min(self.cached.bytes));
                 }
-                body.pages[*number] = after;
+                image.pages[*number] = after;
             }
         }
-        if body.bytes < self.cached.bytes {
+        if image.bytes < self.cached.bytes {
             // The size may be persisted ahead of the data.
-            let pages = (self.cached.bytes - body.bytes).div_ceil(PAGE);
-            let more = [0, random.random_range(0..=pages), pages][random.random_range(0..3)];
-            body.resize((body.bytes + more * PAGE).min(self.cached.bytes));
+            let pages = (self.cached.bytes - image.bytes).div_ceil(PAGE);
+            let extra_pages = [0, rng.random_range(0..=pages), pages][rng.random_range(0..3)];
+            image.resize((image.bytes + extra_pages * PAGE).min(self.cached.bytes));
         }
-        body
+        image
     }
 
     /// Feeds the whole file into `hasher`.
@@ -245,35 +247,37 @@ impl SimFileContent {
 
 /// Picks the contents of a page that survive a power loss.
 fn surviving_page(
-    random: &mut StdRng,
+    rng: &mut StdRng,
     loss: PowerLossMode,
     before: &SimPage,
     versions: &[(u64, SimPage)],
 ) -> SimPage {
     let mut pick = || match loss {
         PowerLossMode::InOrder(step) => {
-            let whole = versions.partition_point(|(at, _)| *at < step);
-            let torn = versions.get(whole).is_some_and(|(at, _)| *at == step);
-            whole + usize::from(torn && random.random_bool(0.5))
+            let complete = versions.partition_point(|(index, _)| *index < step);
+            let torn = versions
+                .get(complete)
+                .is_some_and(|(index, _)| *index == step);
+            complete + usize::from(torn && rng.random_bool(0.5))
         }
-        PowerLossMode::AnyOrder { lost, .. } if random.random_bool(lost) => 0,
-        PowerLossMode::AnyOrder { .. } => random.random_range(1..=versions.len()),
+        PowerLossMode::AnyOrder { lost, .. } if rng.random_bool(lost) => 0,
+        PowerLossMode::AnyOrder { .. } => rng.random_range(1..=versions.len()),
     };
-    let version = |at: usize| match at {
+    let version = |index: usize| match index {
         0 => before,
-        _ => &versions[at - 1].1,
+        _ => &versions[index - 1].1,
     };
     if let PowerLossMode::AnyOrder { unit: PAGE, .. } = loss {
         return version(pick()).clone();
     }
     let picked: [usize; PAGE / SECTOR] = std::array::from_fn(|_| pick());
-    if picked.iter().all(|at| *at == picked[0]) {
+    if picked.iter().all(|index| *index == picked[0]) {
         return version(picked[0]).clone();
     }
     let mut mixed = [0; PAGE];
-    for (sector, at) in picked.into_iter().enumerate() {
+    for (sector, index) in picked.into_iter().enumerate() {
         let extent = sector * SECTOR..(sector + 1) * SECTOR;
-        mixed[extent.clone()].copy_from_slice(&page_bytes(Some(version(at)))[extent]);
+        mixed[extent.clone()].copy_from_slice(&page_bytes(Some(version(index)))[extent]);
     }
     new_page(&mixed)
 }

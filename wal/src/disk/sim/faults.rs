@@ -59,8 +59,8 @@ impl SimFaultPlan {
     pub(super) fn step(&mut self) -> io::Result<()> {
         match &mut self.gone_after {
             Some(0) => Err(io::Error::other("the disk is gone")),
-            Some(left) => {
-                *left -= 1;
+            Some(remaining) => {
+                *remaining -= 1;
                 Ok(())
             }
             None => Ok(()),

@@ -31,14 +31,14 @@ impl Disk for SimDisk {
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
         let state = self.state();
-        let inside = state.volume.names().filter_map(|(path, file)| {
+        let entries = state.volume.names().filter_map(|(path, file)| {
             let name = path.strip_prefix(dir).ok()?.to_str()?;
             Some(DiskDirEntry {
                 name: name.to_owned(),
                 bytes: file.bytes() as u64,
             })
         });
-        Ok(inside.filter(|file| !file.name.contains('/')).collect())
+        Ok(entries.filter(|file| !file.name.contains('/')).collect())
     }
 
     fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
@@ -59,7 +59,7 @@ impl Disk for SimDisk {
         } else {
             state.volume.find(path)?
         };
-        *state.open.entry(file).or_default() += 1;
+        *state.open_handles.entry(file).or_default() += 1;
         Ok(Arc::new(SimFileHandle {
             disk: self.clone(),
             file,
@@ -93,8 +93,10 @@ impl Disk for SimDisk {
         state.step()?;
         state.faults.directory_op()?;
         state.volume.sync_dir(dir);
-        let open = &state.open;
-        state.volume.free_unlinked(|file| open.contains_key(&file));
+        let open_handles = &state.open_handles;
+        state
+            .volume
+            .free_unlinked(|file| open_handles.contains_key(&file));
         Ok(())
     }
 
@@ -122,9 +124,9 @@ struct SimFileHandle {
 impl Drop for SimFileHandle {
     fn drop(&mut self) {
         let mut state = self.disk.state();
-        let handles = state.open.remove(&self.file).unwrap_or_default();
+        let handles = state.open_handles.remove(&self.file).unwrap_or_default();
         if handles > 1 {
-            state.open.insert(self.file, handles - 1);
+            state.open_handles.insert(self.file, handles - 1);
         }
     }
 }
@@ -160,7 +162,7 @@ impl DiskFile for SimFileHandle {
         let mut outcome = state.faults.write();
         let mut written = bytes.len();
         if outcome.is_err() {
-            written = state.random.random_range(0..=written);
+            written = state.rng.random_range(0..=written);
         }
         let size = state.volume.file(self.file)?.bytes() as u64;
         let growth = (offset + written as u64).saturating_sub(size);
@@ -193,11 +195,11 @@ impl DiskFile for SimFileHandle {
         state.step()?;
         state.counts.syncs += 1;
         let outcome = state.faults.sync();
-        let SimDiskState { volume, random, .. } = &mut *state;
+        let SimDiskState { volume, rng, .. } = &mut *state;
         let content = volume.file_mut(self.file)?;
         match outcome {
             Ok(()) => content.sync(),
-            Err(_) => content.fail_sync(random),
+            Err(_) => content.fail_sync(rng),
         }
         outcome
     }

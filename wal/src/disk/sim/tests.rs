@@ -44,8 +44,8 @@ fn synced_data_survives_and_unsynced_data_may_be_lost_reordered_or_torn() {
     let outcomes = outcomes(&disk);
     let has = |predicate: &dyn Fn(&[u8]) -> bool| outcomes.iter().any(|sectors| predicate(sectors));
     assert!(has(&|sectors| *sectors == [1; 16]), "nothing persisted");
-    let all = [&[4][..], &[2; 7], &[3; 8]].concat();
-    assert!(has(&|sectors| sectors == all), "all persisted");
+    let fully_persisted = [&[4][..], &[2; 7], &[3; 8]].concat();
+    assert!(has(&|sectors| sectors == fully_persisted), "all persisted");
     let overwritten = [[2; 8], [3; 8]].concat();
     assert!(
         has(&|sectors| sectors == overwritten),
@@ -59,7 +59,7 @@ fn synced_data_survives_and_unsynced_data_may_be_lost_reordered_or_torn() {
     let torn = |sectors: &[u8]| sectors[..8].contains(&1) && sectors[1..8].contains(&2);
     assert!(has(&torn), "a torn page");
     file.sync_data().unwrap();
-    assert_eq!(self::outcomes(&disk), BTreeSet::from([all]));
+    assert_eq!(self::outcomes(&disk), BTreeSet::from([fully_persisted]));
 }
 
 #[test]
@@ -130,8 +130,11 @@ fn failed_or_out_of_space_write_may_leave_a_prefix() {
     file.write_at(&[9; 1], 0).unwrap();
     let content = disk.content(&path("a"));
     assert_eq!(content[0], 9);
-    let short = content[1..PAGE].iter().position(|byte| *byte != 8).unwrap();
-    assert_eq!(content[1 + short..PAGE], vec![7; PAGE - 1 - short]);
+    let written_bytes = content[1..PAGE].iter().position(|byte| *byte != 8).unwrap();
+    assert_eq!(
+        content[1 + written_bytes..PAGE],
+        vec![7; PAGE - 1 - written_bytes]
+    );
 }
 
 #[test]

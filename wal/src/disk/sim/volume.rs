@@ -140,9 +140,9 @@ impl SimVolume {
     }
 
     pub(super) fn sync_dir(&mut self, dir: &Path) {
-        let inside = |path: &Arc<Path>| path.parent() == Some(dir);
-        self.durable_names.retain(|path, _| !inside(path));
-        let names = self.names.iter().filter(|(path, _)| inside(path));
+        let is_in_dir = |path: &Arc<Path>| path.parent() == Some(dir);
+        self.durable_names.retain(|path, _| !is_in_dir(path));
+        let names = self.names.iter().filter(|(path, _)| is_in_dir(path));
         let names = names.map(|(path, file)| (Arc::clone(path), *file));
         self.durable_names.extend(names);
         self.changes.retain(|change| !change.is_in(dir));
@@ -182,19 +182,19 @@ impl SimVolume {
     /// Returns the disk after a power loss, in which only some directory changes and some unsynced
     /// data survive.
     pub(super) fn crash(&self, seed: u64) -> Self {
-        let mut random = StdRng::seed_from_u64(seed);
+        let mut rng = StdRng::seed_from_u64(seed);
         let mut names = self.durable_names.clone();
         if !self.changes.is_empty() {
             // Journaling file systems mostly persist changes in order, but syncing one file may
             // persist its entries ahead of others.
-            let in_order = random.random_bool(0.7);
-            let until = random.random_range(0..=self.changes.len());
+            let in_order = rng.random_bool(0.7);
+            let cutoff = rng.random_range(0..=self.changes.len());
             let mut stale_files = BTreeSet::new();
             for (index, change) in self.changes.iter().enumerate() {
                 let is_lost = if in_order {
-                    index >= until
+                    index >= cutoff
                 } else {
-                    random.random()
+                    rng.random()
                 };
                 if is_lost {
                     stale_files.insert(change.file);
@@ -205,7 +205,7 @@ impl SimVolume {
             }
         }
         let steps = self.files.values().flat_map(|file| file.dirty_steps());
-        let loss = PowerLossMode::choose(&mut random, steps);
+        let loss = PowerLossMode::choose(&mut rng, steps);
         let mut files = BTreeMap::new();
         for file in names.values() {
             let Some(content) = self.files.get(file) else {
@@ -215,7 +215,7 @@ impl SimVolume {
                 if content.is_synced() {
                     Arc::clone(content)
                 } else {
-                    Arc::new(content.after_power_loss(&mut random, loss))
+                    Arc::new(content.after_power_loss(&mut rng, loss))
                 }
             });
         }

@@ -96,17 +96,17 @@ fn failed_ring_is_abandoned_and_group_falls_back_to_system_calls() {
         }
     };
     let file = tempfile::tempfile().unwrap();
-    let ringed = UringFile {
+    let uring_file = UringFile {
         file: NativeFile(file),
         ring: Arc::new(SharedIoUring(Mutex::new(Some(ring)))),
     };
-    for (at, bytes) in [(0, b"one"), (3, b"two")] {
-        ringed.write_and_sync(bytes, at).unwrap();
-        assert!(lock(&ringed.ring.0).is_none());
+    for (offset, bytes) in [(0, b"one"), (3, b"two")] {
+        uring_file.write_and_sync(bytes, offset).unwrap();
+        assert!(lock(&uring_file.ring.0).is_none());
     }
-    let mut read = [0; 6];
-    assert_eq!(ringed.read_at(&mut read, 0).unwrap(), 6);
-    assert_eq!(&read, b"onetwo");
+    let mut buffer = [0; 6];
+    assert_eq!(uring_file.read_at(&mut buffer, 0).unwrap(), 6);
+    assert_eq!(&buffer, b"onetwo");
 }
 
 #[test]

@@ -5,14 +5,14 @@ use crate::format::VERSION;
 
 fn table() -> impl Strategy<Value = SegmentTable> {
     let entry = ("[a-z/é]{1,40}", any::<[u64; 5]>()).prop_map(
-        |(name, [first, next, bytes, low, rewound])| {
-            let mut moved = RelocationMap::default();
+        |(name, [first, next, bytes, lowest_next, rewound])| {
+            let mut relocations = RelocationMap::default();
             for number in 0..first % 4 {
                 let records = SeqRange {
                     first: Seq(number * 10),
                     next: Seq(number * 10 + 1 + next % 20),
                 };
-                moved.insert(records, RecordLocation::Segment(number));
+                relocations.insert(records, RecordLocation::Segment(number));
             }
             StreamTableEntry {
                 name: name.as_str().into(),
@@ -21,9 +21,9 @@ fn table() -> impl Strategy<Value = SegmentTable> {
                     next: Seq(first.max(next)),
                     bytes,
                 },
-                lowest_next: Seq(low),
+                lowest_next: Seq(lowest_next),
                 rewound_in: rewound,
-                relocations: moved,
+                relocations,
             }
         },
     );

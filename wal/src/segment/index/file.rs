@@ -95,23 +95,23 @@ impl SegmentIndex {
     }
 
     fn decode(bytes: &[u8], salt: u64, end: u32) -> Option<Self> {
-        let head = bytes.get(..INDEX_HEADER_BYTES)?;
-        let bytes = bytes.get(..u32_at(head, 32) as usize)?;
-        let is_valid = head[..8] == MAGIC
-            && u32_at(head, 8) == VERSION
-            && u64_at(head, 16) == salt
-            && u32_at(head, 24) == end
-            && crc32fast::hash(bytes.get(16..)?) == u32_at(head, 12);
+        let header = bytes.get(..INDEX_HEADER_BYTES)?;
+        let bytes = bytes.get(..u32_at(header, 32) as usize)?;
+        let is_valid = header[..8] == MAGIC
+            && u32_at(header, 8) == VERSION
+            && u64_at(header, 16) == salt
+            && u32_at(header, 24) == end
+            && crc32fast::hash(bytes.get(16..)?) == u32_at(header, 12);
         if !is_valid {
             return None;
         }
-        let (mut streams, mut count) = (StreamIdMap::default(), 0);
+        let (mut streams, mut run_count) = (StreamIdMap::default(), 0);
         let mut rest = bytes.get(INDEX_HEADER_BYTES..)?;
-        for _ in 0..u32_at(head, 28) {
+        for _ in 0..u32_at(header, 28) {
             let (fixed, remaining) = rest.split_at_checked(STREAM_BYTES)?;
             let (appended, remaining) = decode_runs(remaining, u32_at(fixed, 4), false)?;
             let (moved, remaining) = decode_runs(remaining, u32_at(fixed, 8), true)?;
-            count += appended.len() + moved.len();
+            run_count += appended.len() + moved.len();
             streams.insert(
                 StreamId(u32_at(fixed, 0)),
                 StreamIndexRuns { appended, moved },
@@ -120,7 +120,7 @@ impl SegmentIndex {
         }
         Some(Self {
             streams,
-            runs: count,
+            run_count,
             ..Self::default()
         })
     }
@@ -153,10 +153,10 @@ mod tests {
                 first: Seq(u64::from(n)),
                 next: Seq(u64::from(n) + 1),
             };
-            let at = n * 10_000;
+            let offset = n * 10_000;
             let span = RecordByteRange {
-                start: at,
-                end: at + 100,
+                start: offset,
+                end: offset + 100,
                 bytes: 100,
             };
             index.add(StreamId(n % 3), records, span, n % 5 == 0);
@@ -165,14 +165,14 @@ mod tests {
         assert_eq!(SegmentIndex::decode(&bytes, 7, 4000), Some(index));
         assert_eq!(SegmentIndex::decode(&bytes, 8, 4000), None);
         assert_eq!(SegmentIndex::decode(&bytes, 7, 4001), None);
-        for at in 0..bytes.len() {
+        for offset in 0..bytes.len() {
             let mut flipped = bytes.clone();
-            flipped[at] ^= 1;
-            let is_padding = at >= u32_at(&bytes, 32) as usize;
+            flipped[offset] ^= 1;
+            let is_padding = offset >= u32_at(&bytes, 32) as usize;
             assert_eq!(
                 SegmentIndex::decode(&flipped, 7, 4000).is_some(),
                 is_padding,
-                "{at}"
+                "{offset}"
             );
         }
         assert_eq!(SegmentIndex::decode(&bytes[..500], 7, 4000), None);

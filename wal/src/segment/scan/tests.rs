@@ -72,10 +72,12 @@ fn events(bytes: Vec<u8>, seed: ChecksumSeed) -> Vec<SegmentScanEvent> {
 fn scans_intact_frames_to_the_end() {
     let seed = ChecksumSeed::new(VERSION, 77);
     let (bytes, offsets) = frames(seed);
-    let found = events(bytes, seed);
-    assert_eq!(found.len(), 4);
-    for (event, offset) in found.iter().zip(&offsets) {
-        assert!(matches!(event, SegmentScanEvent::Intact { at, .. } if *at as usize == *offset));
+    let scanned = events(bytes, seed);
+    assert_eq!(scanned.len(), 4);
+    for (event, offset) in scanned.iter().zip(&offsets) {
+        assert!(
+            matches!(event, SegmentScanEvent::Intact { offset: at, .. } if *at as usize == *offset)
+        );
     }
 }
 
@@ -85,7 +87,7 @@ fn ignores_frames_from_previous_use_of_file() {
     assert_eq!(
         events(bytes, ChecksumSeed::new(VERSION, 78)),
         [SegmentScanEvent::End {
-            at: 0,
+            offset: 0,
             dirty_end: 0
         }]
     );
@@ -96,19 +98,19 @@ fn detects_every_bit_flip_and_resumes_at_next_frame() {
     let seed = ChecksumSeed::new(VERSION, 0xABCD_0123_4567);
     let (bytes, offsets) = frames(seed);
     let padding = 40 + 24 + 33..offsets[1];
-    for at in (offsets[0]..offsets[1]).filter(|at| !padding.contains(at)) {
+    for offset in (offsets[0]..offsets[1]).filter(|offset| !padding.contains(offset)) {
         for bit in 0..8 {
             let mut bytes = bytes.clone();
-            bytes[at] ^= 1 << bit;
-            let found = events(bytes, seed);
+            bytes[offset] ^= 1 << bit;
+            let scanned = events(bytes, seed);
             let expected = SegmentScanEvent::Invalid {
-                at: 0,
+                offset: 0,
                 end: offsets[1] as u32,
                 unreadable: false,
             };
-            assert_eq!(found[0], expected, "byte {at} bit {bit}");
+            assert_eq!(scanned[0], expected, "byte {offset} bit {bit}");
             assert!(
-                matches!(found[1], SegmentScanEvent::Intact { frame, .. } if frame.number == 2)
+                matches!(scanned[1], SegmentScanEvent::Intact { frame, .. } if frame.number == 2)
             );
         }
     }
@@ -129,19 +131,19 @@ fn salvages_intact_records_from_damaged_frame() {
     });
     // Corrupt the payload of the second record.
     bytes[FRAME_BYTES + 24 + 56 + 24 + 10] ^= 1;
-    let found: Vec<_> = salvage(seed, &bytes)
+    let salvaged: Vec<_> = salvage(seed, &bytes)
         .iter()
-        .map(|found| (found.op.seq.0, found.valid))
+        .map(|salvaged| (salvaged.op.seq.0, salvaged.valid))
         .collect();
-    assert_eq!(found, [(1, true), (2, false), (3, true)]);
+    assert_eq!(salvaged, [(1, true), (2, false), (3, true)]);
     // Without the frame header, operations are located one by one. Flip two bits, because a single
     // flipped bit would be corrected.
     bytes[0] ^= 3;
-    let found: Vec<_> = salvage(seed, &bytes)
+    let salvaged: Vec<_> = salvage(seed, &bytes)
         .iter()
-        .map(|found| found.op.seq.0)
+        .map(|salvaged| salvaged.op.seq.0)
         .collect();
-    assert_eq!(found, [1, 3]);
+    assert_eq!(salvaged, [1, 3]);
 }
 
 #[test]

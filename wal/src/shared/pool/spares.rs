@@ -41,7 +41,7 @@ pub(crate) struct SpareInventory {
     /// Whether to create files ahead of the writer. Stays off until it has written enough to
     /// justify that.
     pub(crate) prefill: bool,
-    /// When the writer started its current file. The next field is the rate at which it filled the
+    /// When the writer started its current file. `write_rate` is the rate at which it filled the
     /// previous one, in bytes per second.
     file_started: Instant,
     write_rate: f64,
@@ -70,7 +70,7 @@ impl SpareInventory {
     }
 
     /// Returns the number of ready full-size files.
-    fn segments(&self) -> usize {
+    fn full_size_count(&self) -> usize {
         let is_full_size = |file: &&SpareFile| file.capacity == self.sizes.segment_bytes;
         self.ready.iter().filter(is_full_size).count()
     }
@@ -105,11 +105,11 @@ impl SpareInventory {
     ///
     /// A fast writer needs the disk's full bandwidth, and pre-filling would write everything twice.
     /// A writer that ran out of space needs any file at all.
-    pub(crate) fn needs_more(&self, starved: bool) -> bool {
-        let needs_file = if starved {
+    pub(crate) fn needs_more(&self, out_of_space: bool) -> bool {
+        let needs_file = if out_of_space {
             self.ready.is_empty()
         } else {
-            self.segments() == 0 && self.write_rate <= PREFILL_WRITE_RATE_MAX
+            self.full_size_count() == 0 && self.write_rate <= PREFILL_WRITE_RATE_MAX
         };
         needs_file || self.missing_reserve() > 0
     }
@@ -131,7 +131,7 @@ impl SpareInventory {
             return true;
         }
         if capacity == segment_bytes {
-            return self.segments() < self.sizes.ready_max;
+            return self.full_size_count() < self.sizes.ready_max;
         }
         capacity >= segment_bytes / MIN_SIZE_DIVISOR
             && self.ready_bytes() + u64::from(capacity) <= self.ready_bytes_max()
@@ -214,7 +214,10 @@ mod tests {
         for _ in 0..32 {
             spares.add(file(4));
         }
-        assert!(!spares.would_keep(4), "as large as two segments");
+        assert!(
+            !spares.would_keep(4),
+            "the pool already holds two segments' worth"
+        );
         assert!(spares.needs_more(false));
         spares.add(file(64));
         assert!(!spares.needs_more(false));
@@ -239,10 +242,18 @@ mod tests {
             spares.add(file(64));
         }
         assert_eq!((spares.reserve_bytes(), spares.ready_bytes()), (64, 128));
-        assert_eq!(spares.bytes(), 5 * 64, "it uses space until deleted");
+        assert_eq!(
+            spares.bytes(),
+            5 * 64,
+            "a surplus file uses space until it is deleted"
+        );
         assert_eq!(spares.take_surplus(), Some(file(64)));
         assert_eq!(spares.take(64, false), Some(file(64)));
-        assert_eq!(spares.take_surplus(), None, "it was reused");
+        assert_eq!(
+            spares.take_surplus(),
+            None,
+            "the remaining surplus file was reused"
+        );
         assert_eq!(spares.ready_bytes(), 128);
     }
 }

@@ -40,7 +40,7 @@ impl LogMemoryState {
     /// Validates a batch and assigns its LSN and its records' sequence numbers. On error, nothing
     /// has changed.
     pub(crate) fn append(&mut self, batch: Batch) -> Result<AcceptedBatch, AppendError> {
-        if self.compaction_first && self.phase == LogPhase::Open && !batch.reserved {
+        if self.compaction_has_priority && self.phase == LogPhase::Open && !batch.reserved {
             return Err(AppendError::Busy);
         }
         self.accept(batch)
@@ -151,12 +151,12 @@ impl LogMemoryState {
         let Some(stream) = self.streams.get(&stream_state.stream) else {
             return Ok(());
         };
-        let (bytes, before) = (stream_state.contents.bytes, stream.appended.bytes);
-        if let Some(group) = stream.quota_group.as_ref().filter(|_| bytes > before) {
-            self.check_group(group, stream_state.stream, bytes - before)?;
+        let (bytes, old_bytes) = (stream_state.contents.bytes, stream.appended.bytes);
+        if let Some(group) = stream.quota_group.as_ref().filter(|_| bytes > old_bytes) {
+            self.check_group(group, stream_state.stream, bytes - old_bytes)?;
         }
         match stream.quota_bytes {
-            Some(max) if bytes > max && bytes > before => Err(AppendError::StreamFull {
+            Some(max) if bytes > max && bytes > old_bytes => Err(AppendError::StreamFull {
                 stream: stream_state.stream,
                 max,
             }),
@@ -164,26 +164,28 @@ impl LogMemoryState {
         }
     }
 
-    /// Accepts a batch that relocates durable records, which were read when the streams had these
-    /// `marks`. Returns `None` if a stream has been rewound since, because other records may now
-    /// have those sequence numbers.
+    /// Accepts a batch that relocates durable records, which were read when the streams had the
+    /// given rewind marks. Returns `None` if a stream has been rewound since, because other records
+    /// may now have those sequence numbers.
     pub(crate) fn append_moved(
         &mut self,
         batch: Batch,
-        marks: &[(StreamId, u64)],
+        rewind_marks: &[(StreamId, u64)],
     ) -> Option<Result<AcceptedBatch, AppendError>> {
         let is_unchanged = |(id, mark): &(StreamId, u64)| {
             self.stream(*id)
                 .is_some_and(|stream| stream.rewound_by == *mark)
         };
-        if !marks.iter().all(is_unchanged) {
+        if !rewind_marks.iter().all(is_unchanged) {
             return None;
         }
-        let parts = |(id, _): &(StreamId, u64)| self.streams[id].durable.relocations.len();
+        let part_count = |(id, _): &(StreamId, u64)| self.streams[id].durable.relocations.len();
         // Each span can split an existing part in two.
         let growth = batch.spans.len() * 2 * PART_BYTES;
         if self.table_bytes + growth > self.limits.table
-            || marks.iter().any(|m| parts(m) > PARTS_MAX)
+            || rewind_marks
+                .iter()
+                .any(|entry| part_count(entry) > PARTS_MAX)
         {
             return Some(Err(AppendError::TableFull));
         }
@@ -338,9 +340,9 @@ impl LogMemoryState {
     }
 
     pub(super) fn drop_empty_register(&mut self, name: &str) {
-        let empty =
+        let is_empty =
             |register: &RegisterValues| register.appended.is_none() && register.durable.is_none();
-        if self.registers.get(name).is_some_and(empty) {
+        if self.registers.get(name).is_some_and(is_empty) {
             self.registers.remove(name);
         }
     }

@@ -67,29 +67,29 @@ impl LogMemoryState {
         group: &mut Vec<DequeuedBatch>,
     ) {
         self.tail.skip_failed();
-        let before = buffer.len();
+        let initial_len = buffer.len();
         let mut lsn = self.tail.dequeued;
         while let Some(batch) = self.tail.batch(lsn) {
             if !batch.failed {
                 let bytes = batch.bytes.len();
                 let total_bytes = buffer.len() + bytes;
-                let copied = buffer.len() - before;
-                let is_short = limits.copy_inline && bytes <= INLINE_COPY_BYTES_MAX;
+                let copied = buffer.len() - initial_len;
+                let copy_inline = limits.copy_inline && bytes <= INLINE_COPY_BYTES_MAX;
                 let is_full = total_bytes > limits.segment_space
                     || (!buffer.is_empty() && total_bytes > limits.bytes_max);
-                if is_full || copied > COPY_BYTES_PER_LOCK || (copied > 0 && !is_short) {
+                if is_full || copied > COPY_BYTES_PER_LOCK || (copied > 0 && !copy_inline) {
                     break;
                 }
-                if is_short {
+                if copy_inline {
                     buffer.extend_from_slice(&batch.bytes);
                 }
                 group.push(DequeuedBatch {
                     lsn,
                     spans: batch.spans.clone(),
                     bytes,
-                    frame: (!is_short).then(|| batch.bytes.clone()),
+                    frame: (!copy_inline).then(|| batch.bytes.clone()),
                 });
-                if !is_short {
+                if !copy_inline {
                     lsn += 1;
                     break;
                 }
@@ -171,7 +171,7 @@ impl LogMemoryState {
             return;
         };
         let durable = &mut stream.durable;
-        let parts_bytes = durable.relocations.bytes();
+        let old_relocation_bytes = durable.relocations.bytes();
         match span.kind {
             FrameOpKind::Append => {
                 let span_bytes = u64::from(span.end - span.start);
@@ -195,7 +195,7 @@ impl LogMemoryState {
             }
             FrameOpKind::Remove => {
                 signals.extend(stream.arrivals.drain(..).map(|waiter| waiter.signal));
-                self.table_bytes -= parts_bytes;
+                self.table_bytes -= old_relocation_bytes;
                 self.streams.remove(&span.stream);
                 self.index.rewind(span.stream, Seq::ZERO);
                 self.trimmed = true;
@@ -210,7 +210,8 @@ impl LogMemoryState {
             }
             FrameOpKind::Set | FrameOpKind::Unset | FrameOpKind::Close => return,
         }
-        self.table_bytes = self.table_bytes + stream.durable.relocations.bytes() - parts_bytes;
+        self.table_bytes =
+            self.table_bytes + stream.durable.relocations.bytes() - old_relocation_bytes;
         // A trim past the end also advances `next`.
         let next = stream.durable.contents.next;
         let arrived = stream
@@ -252,11 +253,11 @@ impl LogMemoryState {
             let Some(batch) = self.tail.batch(lsn).filter(|batch| !batch.failed) else {
                 continue;
             };
-            let target = batch
+            let dependency = batch
                 .spans
                 .iter()
                 .map(|span| SpanDependency::from_span(span, &batch.bytes));
-            let depends = |target: SpanDependency| match target {
+            let depends_on_failed = |dependency: SpanDependency| match dependency {
                 SpanDependency::Stream(id) => {
                     streams.contains(&id)
                         || self
@@ -267,11 +268,11 @@ impl LogMemoryState {
                 SpanDependency::Register(name) => registers.contains(name),
                 SpanDependency::Nothing => false,
             };
-            if !should_fail(lsn, batch) && !target.clone().any(depends) {
+            if !should_fail(lsn, batch) && !dependency.clone().any(depends_on_failed) {
                 continue;
             }
-            for target in target {
-                match target {
+            for dependency in dependency {
+                match dependency {
                     SpanDependency::Stream(id) => {
                         streams.insert(id);
                         names.extend(self.streams.get(&id).map(|s| Arc::clone(&s.durable.name)));
@@ -340,14 +341,14 @@ impl LogMemoryState {
         limit: (usize, usize),
         durable_only: bool,
     ) -> Vec<TailSlice> {
-        let below = if durable_only {
+        let lsn_limit = if durable_only {
             self.tail.resolved
         } else {
             u64::MAX
         };
         self.streams
             .get(&id)
-            .map(|stream| self.tail.slices(&stream.runs, from, limit, below))
+            .map(|stream| self.tail.slices(&stream.runs, from, limit, lsn_limit))
             .unwrap_or_default()
     }
 }

@@ -55,8 +55,11 @@ impl TailSlice {
         numbered
             .skip((self.from.0 - self.first.0) as usize)
             .map(|(op, seq)| {
-                let at = op.payload_offset();
-                (Seq(seq), self.bytes.slice(at..at + op.payload_bytes))
+                let offset = op.payload_offset();
+                (
+                    Seq(seq),
+                    self.bytes.slice(offset..offset + op.payload_bytes),
+                )
             })
     }
 }
@@ -95,8 +98,8 @@ impl LogTail {
 
     /// Discards a failed batch. Its LSN stays assigned.
     pub(super) fn mark_failed(&mut self, lsn: u64) {
-        let at = (lsn - self.base) as usize;
-        let batch = &mut self.batches[at];
+        let index = (lsn - self.base) as usize;
+        let batch = &mut self.batches[index];
         self.pending_bytes -= batch.bytes.len();
         *batch = TailBatch {
             bytes: Bytes::new(),
@@ -153,19 +156,19 @@ impl LogTail {
     }
 
     /// Returns the contiguous in-memory records of a stream's `runs`, starting at `from`. Batches
-    /// at or above the LSN `below` are not visible.
+    /// at or above the LSN limit are not visible.
     pub(super) fn slices(
         &self,
         runs: &TailRuns,
         from: Seq,
         (records, bytes): (usize, usize),
-        below: u64,
+        lsn_limit: u64,
     ) -> Vec<TailSlice> {
         let mut slices = Vec::new();
         let mut next = from;
         let (mut records, mut remaining_bytes) = (records as u64, bytes as u64);
         for run in runs.range(runs.partition_point(|run| run.until <= from)..) {
-            if run.first > next || run.lsn >= below || records == 0 || remaining_bytes == 0 {
+            if run.first > next || run.lsn >= lsn_limit || records == 0 || remaining_bytes == 0 {
                 break;
             }
             let Some(batch) = self.batch(run.lsn) else {

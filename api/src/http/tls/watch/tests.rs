@@ -14,7 +14,7 @@ fn persistent_error_is_reported_once() {
     warnings.warn_on_load_error("half written".to_owned());
     assert!(!is_reported(&warnings));
     warnings.warn_on_load_error("another key".to_owned());
-    assert!(!is_reported(&warnings), "this is a different one");
+    assert!(!is_reported(&warnings), "a different error starts over");
     for _ in 0..2 {
         warnings.warn_on_load_error("another key".to_owned());
         assert!(is_reported(&warnings));

@@ -40,11 +40,11 @@ impl GrpcConnectionActivity {
     /// Returns when the connection will have been idle for `timeout`, unless another call arrives.
     pub(super) fn deadline(&self, timeout: Duration) -> Instant {
         let state = self.state();
-        let since = match state.calls {
+        let idle_since = match state.calls {
             0 => state.idle_since,
             _ => Instant::now(),
         };
-        since + timeout
+        idle_since + timeout
     }
 
     pub(super) fn begin(self: &Arc<Self>) -> InFlightCallGuard {

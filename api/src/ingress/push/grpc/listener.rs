@@ -46,7 +46,7 @@ pub(crate) struct GrpcIngressListener<N> {
     listener: TcpListener,
     address: SocketAddr,
     tls: Option<Tls>,
-    shared: Arc<IngressState<N>>,
+    state: Arc<IngressState<N>>,
     service: Arc<GrpcIngressService<N>>,
     health: HealthReporter,
 }
@@ -56,15 +56,15 @@ impl<N: Node> GrpcIngressListener<N> {
     pub(crate) async fn bind(
         address: SocketAddr,
         tls: Option<Tls>,
-        shared: Arc<IngressState<N>>,
+        state: Arc<IngressState<N>>,
     ) -> Result<Self, BindError> {
-        let (service, health) = GrpcIngressService::new(shared.clone())?;
+        let (service, health) = GrpcIngressService::new(state.clone())?;
         let (listener, address) = listen(address).await?;
         Ok(Self {
             listener,
             address,
             tls,
-            shared,
+            state,
             service,
             health,
         })
@@ -80,14 +80,14 @@ impl<N: Node> GrpcIngressListener<N> {
     pub(crate) async fn run(mut self, stop: &CancellationToken) {
         let tasks = GrpcTaskExecutor::default();
         let mut connections = JoinSet::new();
-        let mut health = tokio::time::interval(HEALTH_INTERVAL);
-        health.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut reported = None;
+        let mut health_timer = tokio::time::interval(HEALTH_INTERVAL);
+        health_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut reported_status = None;
         loop {
             tokio::select! {
                 () = stop.cancelled() => break,
                 Some(result) = connections.join_next() => log_task_panic(result),
-                _ = health.tick() => self.update_health(&mut reported).await,
+                _ = health_timer.tick() => self.update_health(&mut reported_status).await,
                 accepted = self.listener.accept() => match accepted {
                     Ok((stream, _)) => self.spawn_connection(stream, &tasks, &mut connections, stop),
                     Err(error) => {
@@ -101,7 +101,7 @@ impl<N: Node> GrpcIngressListener<N> {
         // Ends the streams of health watchers, which signals the shutdown to them.
         self.health.clear_service_status(SERVICE_NAME).await;
         self.health.clear_service_status("").await;
-        let deadline = Instant::now() + self.shared.options.stop_timeout;
+        let deadline = Instant::now() + self.state.options.stop_timeout;
         while let Ok(Some(result)) = timeout_at(deadline, connections.join_next()).await {
             log_task_panic(result);
         }
@@ -120,15 +120,15 @@ impl<N: Node> GrpcIngressListener<N> {
 
     /// Updates the health status: not serving if the write-ahead log has failed or the node is
     /// shutting down.
-    async fn update_health(&self, reported: &mut Option<ServingStatus>) {
-        let status = match self.shared.node.log_state() {
-            _ if self.shared.node.is_stopping() => ServingStatus::NotServing,
+    async fn update_health(&self, reported_status: &mut Option<ServingStatus>) {
+        let status = match self.state.node.log_state() {
+            _ if self.state.node.is_stopping() => ServingStatus::NotServing,
             // I8: a full log is not a failure; clients get `RESOURCE_EXHAUSTED`.
             LogState::Open | LogState::Full => ServingStatus::Serving,
             LogState::Failed { .. } => ServingStatus::NotServing,
         };
-        if *reported != Some(status) {
-            *reported = Some(status);
+        if *reported_status != Some(status) {
+            *reported_status = Some(status);
             self.health.set_service_status("", status).await;
             self.health.set_service_status(SERVICE_NAME, status).await;
         }
@@ -143,7 +143,7 @@ impl<N: Node> GrpcIngressListener<N> {
     ) {
         // I9: connections are bounded. Excess ones are closed, which gRPC clients see as
         // `UNAVAILABLE`.
-        if connections.len() >= self.shared.options.connections_max {
+        if connections.len() >= self.state.options.connections_max {
             tracing::debug!("too many connections");
             return;
         }
@@ -153,7 +153,7 @@ impl<N: Node> GrpcIngressListener<N> {
             return;
         }
         // HTTP/2 sends `GOAWAY` before closing, so a short idle timeout loses no requests.
-        let idle_timeout = self.shared.options.head_timeout;
+        let idle_timeout = self.state.options.head_timeout;
         let (service, tls) = (self.service.clone(), self.tls.clone());
         let (tasks, stop) = (tasks.clone(), stop.clone());
         connections.spawn(async move {

@@ -107,11 +107,11 @@ mod tests {
             ("5u", 5_000),
             ("0n", 0),
         ] {
-            let found = parse(text).unwrap().unwrap();
-            assert_eq!(found.as_nanos(), nanos, "{text}");
+            let actual = parse(text).unwrap().unwrap();
+            assert_eq!(actual.as_nanos(), nanos, "{text}");
         }
-        for bad in ["", "S", "1", "1s", "-1S", "+1S", "123456789S", "1.5S"] {
-            assert!(parse(bad).is_err(), "{bad}");
+        for invalid in ["", "S", "1", "1s", "-1S", "+1S", "123456789S", "1.5S"] {
+            assert!(parse(invalid).is_err(), "{invalid}");
         }
         assert_eq!(client_timeout(&HeaderMap::new()).unwrap(), None);
     }

@@ -95,7 +95,7 @@ fn summary(line: &str) -> String {
     let mut summary = [&[*event], &fields[..]].concat().join(" ");
     if [" error=", " reason=", ": "]
         .iter()
-        .any(|mark| rest.contains(mark))
+        .any(|marker| rest.contains(marker))
     {
         let cause = classify_error(rest);
         let separator = if cause == HIDDEN { "; " } else { ": " };

@@ -133,8 +133,9 @@ impl SigningKey {
     }
 
     pub(super) fn sign(&self, header: &Value, claims: &Value) -> String {
-        let [head, body] = [header, claims].map(|part| encoded(part.to_string()));
-        let message = format!("{head}.{body}");
+        let [encoded_header, encoded_claims] =
+            [header, claims].map(|part| encoded(part.to_string()));
+        let message = format!("{encoded_header}.{encoded_claims}");
         let (bytes, random) = (message.as_bytes(), SystemRandom::new());
         let signature = match self {
             Self::Rsa(key) => {

@@ -4,7 +4,7 @@ use hermod_sdk::{ConnectorError, FindingSeverity, PreflightFinding};
 
 use super::KafkaSinkConfig;
 use crate::kafka::{
-    preflight::{fault, findings},
+    preflight::{fault_finding, findings},
     topic::{KafkaTopicLimits, describe},
 };
 
@@ -15,7 +15,7 @@ pub(crate) async fn sink(
     let kafka = config.access().connect().await?;
     let topic = match describe(&kafka, &config.topic).await {
         Ok(topic) => topic,
-        Err(error) => return Ok(vec![fault(&error)]),
+        Err(error) => return Ok(vec![fault_finding(&error)]),
     };
     let mut findings = findings(&topic);
     if KafkaTopicLimits::fetch(&kafka, &config.topic)

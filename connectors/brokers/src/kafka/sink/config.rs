@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::kafka::config::{KafkaAccess, KafkaAuth};
+use crate::kafka::config::{KafkaAuth, KafkaConnectionConfig};
 
 /// The compression codec for record batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -92,8 +92,8 @@ impl KafkaSinkConfig {
         }
     }
 
-    pub(crate) fn access(&self) -> KafkaAccess<'_> {
-        KafkaAccess {
+    pub(crate) fn access(&self) -> KafkaConnectionConfig<'_> {
+        KafkaConnectionConfig {
             brokers: &self.brokers,
             tls: self.tls.as_ref(),
             auth: self.auth.as_ref(),

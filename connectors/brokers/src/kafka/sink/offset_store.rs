@@ -83,15 +83,16 @@ impl KafkaOffsetEntries {
     ) -> Result<Self, ConnectorError> {
         let read = async {
             let end = end_offset(kafka, topic).await?;
-            let mut rows = Self::default();
+            let mut entries = Self::default();
             if end > 0 {
                 let consumer = consumer(kafka, topic, isolation).await?;
-                rows.fill(&consumer, topic, (&cx.workflow, &cx.sink), end)
+                entries
+                    .fill(&consumer, topic, (&cx.workflow, &cx.sink), end)
                     .await?;
-                let closed = consumer.close().await;
-                closed.map_err(|error| connector_error(&error))?;
+                let result = consumer.close().await;
+                result.map_err(|error| connector_error(&error))?;
             }
-            Ok(rows)
+            Ok(entries)
         };
         tokio::time::timeout(READ_TIMEOUT, read)
             .await
@@ -140,16 +141,16 @@ impl KafkaOffsetEntries {
             self.0.remove(&stream);
             return Ok(());
         };
-        let row = serde_json::from_slice(value)
+        let entry = serde_json::from_slice(value)
             .map_err(|error| corrupt_record_error().with_source(error))?;
-        self.0.insert(stream, row);
+        self.0.insert(stream, entry);
         Ok(())
     }
 
     /// I5: rejects an owner whose lease has passed to another.
     pub(crate) fn check_epoch(&self, cx: &SinkContext) -> Result<(), ConnectorError> {
         for stream in ["", &*cx.stream] {
-            let stored_epoch = self.get(stream).map_or(0, |row| row.epoch);
+            let stored_epoch = self.get(stream).map_or(0, |entry| entry.epoch);
             if stored_epoch > cx.epoch {
                 return Err(fenced(stream, stored_epoch, cx.epoch));
             }
@@ -161,26 +162,25 @@ impl KafkaOffsetEntries {
         self.0.get(stream)
     }
 
-    /// Returns the streams other than `own` that were last written under an earlier lease.
-    pub(crate) fn stale<'a>(
+    /// Returns the streams, other than our own, that were last written under an earlier lease.
+    pub(crate) fn stale_streams<'a>(
         &'a self,
-        own: &'a str,
+        own_stream: &'a str,
         epoch: u64,
     ) -> impl Iterator<Item = &'a str> + 'a {
-        let rows = self
-            .0
-            .iter()
-            .filter(move |(stream, row)| !stream.is_empty() && *stream != own && row.epoch < epoch);
-        rows.map(|(stream, _)| &**stream)
+        let entries = self.0.iter().filter(move |(stream, entry)| {
+            !stream.is_empty() && *stream != own_stream && entry.epoch < epoch
+        });
+        entries.map(|(stream, _)| &**stream)
     }
 
     /// Returns the committed offset of each stream.
     pub(crate) fn committed(&self) -> Result<Vec<CommittedOffset>, ConnectorError> {
         let mut committed = Vec::new();
-        for (stream, row) in self.0.iter().filter(|(stream, _)| !stream.is_empty()) {
-            let Some(last) = row.last else { continue };
+        for (stream, entry) in self.0.iter().filter(|(stream, _)| !stream.is_empty()) {
+            let Some(last) = entry.last else { continue };
             // An undecodable position is `Corrupt`; it is never treated as absent.
-            let position = match &row.position {
+            let position = match &entry.position {
                 Some(text) => {
                     let bytes = BASE64_STANDARD.decode(text);
                     let bytes = bytes.map_err(|error| corrupt_record_error().with_source(error))?;
@@ -190,7 +190,7 @@ impl KafkaOffsetEntries {
             };
             committed.push(CommittedOffset {
                 stream: Text::from(&**stream),
-                epoch: row.epoch,
+                epoch: entry.epoch,
                 last,
                 position,
             });
@@ -204,7 +204,7 @@ async fn consumer(
     topic: &str,
     isolation: IsolationLevel,
 ) -> Result<Consumer, ConnectorError> {
-    let failed = |error: KrafkaError| connector_error(&error);
+    let convert_error = |error: KrafkaError| connector_error(&error);
     let consumer = kafka
         .consumer_without_group()
         .isolation_level(isolation)
@@ -213,8 +213,11 @@ async fn consumer(
         .metrics_push(false)
         .build()
         .await
-        .map_err(failed)?;
-    consumer.assign(topic, vec![0]).await.map_err(failed)?;
+        .map_err(convert_error)?;
+    consumer
+        .assign(topic, vec![0])
+        .await
+        .map_err(convert_error)?;
     Ok(consumer)
 }
 
@@ -261,10 +264,10 @@ async fn create_offset_topic(kafka: &Kafka, name: &str) -> Result<(), ConnectorE
         .with_config("segment.bytes", "16777216")
         .with_config("min.cleanable.dirty.ratio", "0.1");
     make_topic(kafka, topic).await.map_err(|error| {
-        let remedy = format!(
+        let hint = format!(
             "kafka-topics.sh --create --topic {name} --partitions 1 --config cleanup.policy=compact"
         );
         let message = format!("cannot create the offset topic `{name}`: {error}");
-        error.reworded(message).with_remedy(remedy)
+        error.reworded(message).with_remedy(hint)
     })
 }

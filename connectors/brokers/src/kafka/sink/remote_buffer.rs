@@ -30,7 +30,7 @@ use reader::{KafkaBufferReader, entries};
 /// Number of records to read at a time.
 const READ_BATCH_RECORDS: usize = 64;
 /// Maximum size of an entry.
-const ENTRY_BYTES_MAX: usize = 512 << 10;
+const MAX_ENTRY_BYTES: usize = 512 << 10;
 /// Space reserved in a record batch for the overhead around an entry.
 const OVERHEAD_BYTES: usize = 1 << 10;
 
@@ -41,12 +41,12 @@ pub(crate) struct KafkaRemoteBuffer {
     topic: std::sync::Arc<str>,
     batching: ProducerBatching,
     durability: RemoteLogDurability,
-    entry_bytes_max: usize,
+    max_entry_bytes: usize,
     writer: Option<KafkaTransactionalProducer>,
     /// Distinguishes this owner's records from those of other owners.
-    owner: String,
+    owner_id: String,
     /// Number of records that this owner has written to the topic.
-    count: u64,
+    record_count: u64,
     /// The offset up to which the topic has been inspected.
     seen_offset: i64,
     /// Number of entries of the append being retried that are already in the topic.
@@ -63,12 +63,12 @@ impl KafkaRemoteBuffer {
     ) -> Result<Self, ConnectorError> {
         let kafka = config.access().connect().await?;
         let topic = format!("{}.{}", config.topic, name.workflow);
-        let described = if let Ok(described) = describe(&kafka, &topic).await {
-            described
+        let description = if let Ok(description) = describe(&kafka, &topic).await {
+            description
         } else {
-            let copies = name.copies.map_or(-1, i16::from);
-            let new_topic =
-                NewTopic::new(&topic, 1, copies).map_err(|error| connector_error(&error))?;
+            let replication_factor = name.copies.map_or(-1, i16::from);
+            let new_topic = NewTopic::new(&topic, 1, replication_factor)
+                .map_err(|error| connector_error(&error))?;
             // Disable retention: only Hermod deletes records.
             let new_topic = new_topic
                 .with_config("cleanup.policy", "delete")
@@ -77,32 +77,34 @@ impl KafkaRemoteBuffer {
             create_topic(&kafka, new_topic).await?;
             describe(&kafka, &topic).await?
         };
-        let replicas = described
+        let replicas = description
             .partitions
             .iter()
             .map(|partition| partition.replicas.len());
-        let copies = replicas.min().unwrap_or(1).max(1);
+        let replication_factor = replicas.min().unwrap_or(1).max(1);
         if name
             .copies
-            .is_some_and(|required| copies < usize::from(required))
+            .is_some_and(|required| replication_factor < usize::from(required))
         {
-            let message = format!("the topic `{topic}` has a replication factor of only {copies}");
+            let message = format!(
+                "the topic `{topic}` has a replication factor of only {replication_factor}"
+            );
             let error = ConnectorError::new(ErrorKind::Invalid, message);
             return Err(error.with_remedy("kafka-reassign-partitions.sh"));
         }
-        let bytes_max = KafkaTopicLimits::fetch(&kafka, &topic).await?.bytes_max;
-        let mut journal = Self {
+        let max_bytes = KafkaTopicLimits::fetch(&kafka, &topic).await?.max_bytes;
+        let mut buffer = Self {
             batching: ProducerBatching {
                 compression: Compression::None,
-                bytes_max,
+                max_bytes,
             },
-            durability: durability_for(copies as u32),
-            entry_bytes_max: bytes_max
+            durability: durability_for(replication_factor as u32),
+            max_entry_bytes: max_bytes
                 .saturating_sub(OVERHEAD_BYTES)
-                .clamp(OVERHEAD_BYTES, ENTRY_BYTES_MAX),
+                .clamp(OVERHEAD_BYTES, MAX_ENTRY_BYTES),
             writer: None,
-            owner: uuid::Uuid::new_v4().simple().to_string(),
-            count: 0,
+            owner_id: uuid::Uuid::new_v4().simple().to_string(),
+            record_count: 0,
             seen_offset: 0,
             already_written: 0,
             backlog: None,
@@ -110,21 +112,22 @@ impl KafkaRemoteBuffer {
             kafka,
             config: config.clone(),
         };
-        journal.take_over().await?;
-        Ok(journal)
+        buffer.take_over().await?;
+        Ok(buffer)
     }
 
     /// Fences the current producer and writes a marker record. No other owner can add records
     /// afterward, so the backlog read next is complete.
     async fn take_over(&mut self) -> Result<(), ConnectorError> {
-        let id = self.transactional_id();
-        let writer = KafkaTransactionalProducer::open(&self.kafka, self.batching, &id).await?;
+        let transactional_id = self.transactional_id();
+        let writer =
+            KafkaTransactionalProducer::open(&self.kafka, self.batching, &transactional_id).await?;
         let record = self.record(&Bytes::new(), 1);
         if let Err(error) = writer.write(vec![record]).await {
             writer.close().await;
             return Err(fenced_as_retryable(error));
         }
-        self.count = 1;
+        self.record_count = 1;
         self.writer = Some(writer);
         let scanner = KafkaTopicScanner::open(&self.kafka, &self.topic, READ_BATCH_RECORDS).await?;
         self.seen_offset = scanner.end();
@@ -140,7 +143,7 @@ impl KafkaRemoteBuffer {
         TopicRecord {
             topic: self.topic.clone(),
             record: OutgoingKafkaRecord {
-                key: Some(format!("{}:{number}", self.owner).into()),
+                key: Some(format!("{}:{number}", self.owner_id).into()),
                 value: Some(entry.clone()),
                 headers: Vec::new(),
                 timestamp: None,
@@ -187,8 +190,8 @@ impl KafkaRemoteBuffer {
                     let message = "another node has taken over the buffer";
                     return Err(ConnectorError::new(ErrorKind::Fenced, message));
                 };
-                if number > self.count {
-                    self.count = number;
+                if number > self.record_count {
+                    self.record_count = number;
                     self.already_written += 1;
                 }
                 self.seen_offset = record.offset + 1;
@@ -200,30 +203,30 @@ impl KafkaRemoteBuffer {
     /// Returns the sequence number of a record, if this owner wrote it.
     fn own_sequence_number(&self, record: &ConsumerRecord) -> Option<u64> {
         let key = std::str::from_utf8(record.key.as_deref()?).ok()?;
-        key.strip_prefix(&*self.owner)?
+        key.strip_prefix(&*self.owner_id)?
             .strip_prefix(':')?
             .parse()
             .ok()
     }
 }
 
-fn durability_for(copies: u32) -> RemoteLogDurability {
-    let description = match copies {
+fn durability_for(replicas: u32) -> RemoteLogDurability {
+    let description = match replicas {
         1 => "each message is stored on one Kafka broker; the operating system decides when it \
          reaches the disk unless `flush.messages` is 1"
             .to_owned(),
-        copies => format!(
-            "each message is stored on all {copies} Kafka brokers that are in sync; the \
+        replicas => format!(
+            "each message is stored on all {replicas} Kafka brokers that are in sync; the \
              operating system decides when it reaches their disks unless `flush.messages` is 1"
         ),
     };
-    RemoteLogDurability::new(copies, false, description)
+    RemoteLogDurability::new(replicas, false, description)
 }
 
 #[async_trait]
 impl RemoteLog for KafkaRemoteBuffer {
     fn entry_bytes_max(&self) -> usize {
-        self.entry_bytes_max
+        self.max_entry_bytes
     }
 
     fn promise(&self) -> RemoteLogDurability {
@@ -253,17 +256,17 @@ impl RemoteLog for KafkaRemoteBuffer {
 
     async fn append(&mut self, entries: &[Bytes]) -> Result<(), ConnectorError> {
         let writer = self.writer().await?;
-        let rest = entries.get(self.already_written..).unwrap_or_default();
-        if !rest.is_empty() {
-            let records = rest.iter().zip(self.count + 1..);
+        let unwritten = entries.get(self.already_written..).unwrap_or_default();
+        if !unwritten.is_empty() {
+            let records = unwritten.iter().zip(self.record_count + 1..);
             let records = records.map(|(entry, number)| self.record(entry, number));
-            let written = writer.write(records.collect()).await;
-            if let Err(error) = written {
+            let result = writer.write(records.collect()).await;
+            if let Err(error) = result {
                 writer.close().await;
                 // Only the topic can show whether another owner has taken over.
                 return Err(fenced_as_retryable(error));
             }
-            self.count += rest.len() as u64;
+            self.record_count += unwritten.len() as u64;
         }
         self.writer = Some(writer);
         self.already_written = 0;

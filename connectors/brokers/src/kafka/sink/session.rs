@@ -92,9 +92,9 @@ impl KafkaSinkTarget {
             .read_offsets_with(IsolationLevel::ReadUncommitted)
             .await?;
         let fence = (self.cx.tenure == SinkOwnership::Owner).then_some("");
-        let own = fence.into_iter().chain([&*self.cx.stream]);
-        let own = own.filter(|stream| entries.get(stream).is_some());
-        for stream in own.chain(entries.stale(&self.cx.stream, self.cx.epoch)) {
+        let own_streams = fence.into_iter().chain([&*self.cx.stream]);
+        let own_streams = own_streams.filter(|stream| entries.get(stream).is_some());
+        for stream in own_streams.chain(entries.stale_streams(&self.cx.stream, self.cx.epoch)) {
             let producer = KafkaTransactionalProducer::open(
                 &self.kafka,
                 batching,
@@ -154,18 +154,18 @@ impl KafkaSinkSession {
             let fence =
                 KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(""))
                     .await?;
-            let raised = async {
+            let raise_fence = async {
                 // An owner that got there first is visible only once our producer is initialized.
                 target.read_offsets().await?.check_epoch(cx)?;
                 let record = KafkaOffsetEntry::new(cx.epoch, None, None).to_record(cx, "")?;
-                let written = fence
+                let result = fence
                     .write(vec![topic_record(&target.offset_topic, record)])
                     .await;
-                written.map_err(fenced_as_retryable)
+                result.map_err(fenced_as_retryable)
             };
-            let raised = raised.await;
+            let raise_fence = raise_fence.await;
             fence.close().await;
-            raised?;
+            raise_fence?;
         }
         let writer =
             KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(&cx.stream))
@@ -203,32 +203,32 @@ impl KafkaSinkSession {
         batch: &Batch,
         committed: LockedSqlOffset,
     ) -> Result<SinkWriteResult, ConnectorError> {
-        let fresh = committed.unwritten(batch);
+        let unwritten = committed.unwritten(batch);
         let now = now_ms();
-        let (mut records, mut rejected) = (Vec::with_capacity(fresh.len() + 1), None);
-        for (index, record) in fresh.iter().enumerate() {
+        let (mut records, mut rejected) = (Vec::with_capacity(unwritten.len() + 1), None);
+        for (index, record) in unwritten.iter().enumerate() {
             let record = OutgoingKafkaRecord::from_message(&record.message, target.format);
             if let Some(reason) = self.limits.rejection_reason(&record, now) {
-                records.truncate(seq_group_start(&fresh, index));
+                records.truncate(seq_group_start(&unwritten, index));
                 rejected = Some(RejectedSqlRecord { index, reason });
                 break;
             }
             records.push(topic_record(&target.topic, record));
         }
-        let reached = TransactionProgress {
+        let progress = TransactionProgress {
             count: records.len(),
             rejected,
         };
-        let Some((last, position)) = offset_to_commit(batch, committed.last, &fresh, &reached)
+        let Some((last, position)) = offset_to_commit(batch, committed.last, &unwritten, &progress)
         else {
-            return Ok(batch_outcome(batch, committed.last, &reached));
+            return Ok(batch_outcome(batch, committed.last, &progress));
         };
         let entry = KafkaOffsetEntry::new(target.cx.epoch, Some(last), position);
         let offset_record = entry.to_record(&target.cx, &target.cx.stream)?;
         records.push(topic_record(&target.offset_topic, offset_record));
         self.writer.write(records).await?;
         self.committed = Some(LockedSqlOffset { last: Some(last) });
-        Ok(batch_outcome(batch, committed.last, &reached))
+        Ok(batch_outcome(batch, committed.last, &progress))
     }
 
     async fn write_at_least_once(
@@ -287,28 +287,28 @@ async fn claim_stream(
 ) -> Result<KafkaOffsetEntries, ConnectorError> {
     let cx = &target.cx;
     let mut entries = target.read_offsets().await?;
-    let own = entries.get(&cx.stream);
-    if own.is_none_or(|own| own.epoch < cx.epoch) {
+    let own_entry = entries.get(&cx.stream);
+    if own_entry.is_none_or(|own_entry| own_entry.epoch < cx.epoch) {
         let entry = KafkaOffsetEntry {
             epoch: cx.epoch,
-            ..own.cloned().unwrap_or_default()
+            ..own_entry.cloned().unwrap_or_default()
         };
         entries.check_epoch(cx)?;
         let record = entry.to_record(cx, &cx.stream)?;
-        let raised = vec![topic_record(&target.offset_topic, record)];
-        writer.write(raised).await.map_err(fenced_as_retryable)?;
+        let records = vec![topic_record(&target.offset_topic, record)];
+        writer.write(records).await.map_err(fenced_as_retryable)?;
         entries = target.read_offsets().await?;
     }
     entries.check_epoch(cx)?;
     if cx.tenure == SinkOwnership::Owner {
-        for stream in entries.stale(&cx.stream, cx.epoch) {
-            let stale = KafkaTransactionalProducer::open(
+        for stream in entries.stale_streams(&cx.stream, cx.epoch) {
+            let stale_producer = KafkaTransactionalProducer::open(
                 &target.kafka,
                 batching,
                 &target.transactional_id(stream),
             )
             .await?;
-            stale.close().await;
+            stale_producer.close().await;
         }
     }
     Ok(entries)
@@ -324,12 +324,12 @@ fn topic_record(topic: &Arc<str>, record: OutgoingKafkaRecord) -> TopicRecord {
 fn batching_for(target: &KafkaSinkTarget, limits: &KafkaTopicLimits) -> ProducerBatching {
     ProducerBatching {
         compression: target.compression,
-        bytes_max: limits.bytes_max,
+        max_bytes: limits.max_bytes,
     }
 }
 
 /// Returns the current time in milliseconds since the Unix epoch.
 fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_millis() as i64)
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
+    since_epoch.map_or(0, |since_epoch| since_epoch.as_millis() as i64)
 }

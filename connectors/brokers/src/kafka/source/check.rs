@@ -6,7 +6,7 @@ use krafka::admin::ListConsumerGroupOffsetsOptions;
 use super::KafkaSourceConfig;
 use crate::kafka::{
     error::connector_error,
-    preflight::{fault, findings},
+    preflight::{fault_finding, findings},
     topic::describe,
 };
 
@@ -15,13 +15,13 @@ pub(crate) async fn source(
     config: &KafkaSourceConfig,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let kafka = config.access().connect().await?;
-    let mut found = Vec::new();
+    let mut all_findings = Vec::new();
     for name in &config.topics {
         let topic_findings = match describe(&kafka, name).await {
             Ok(topic) => findings(&topic),
-            Err(error) => vec![fault(&error)],
+            Err(error) => vec![fault_finding(&error)],
         };
-        found.extend(topic_findings.into_iter().map(|mut finding| {
+        all_findings.extend(topic_findings.into_iter().map(|mut finding| {
             finding.text = format!("`{name}`: {}", finding.text);
             finding
         }));
@@ -33,8 +33,8 @@ pub(crate) async fn source(
             .list_consumer_group_offsets(group, options)
             .await;
         if let Err(error) = offsets {
-            found.push(fault(&connector_error(&error)));
+            all_findings.push(fault_finding(&connector_error(&error)));
         }
     }
-    Ok(found)
+    Ok(all_findings)
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::kafka::config::{KafkaAccess, KafkaAuth};
+use crate::kafka::config::{KafkaAuth, KafkaConnectionConfig};
 
 /// Where to start in a topic that has not been read before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -82,8 +82,8 @@ impl KafkaSourceConfig {
         }
     }
 
-    pub(crate) fn access(&self) -> KafkaAccess<'_> {
-        KafkaAccess {
+    pub(crate) fn access(&self) -> KafkaConnectionConfig<'_> {
+        KafkaConnectionConfig {
             brokers: &self.brokers,
             tls: self.tls.as_ref(),
             auth: self.auth.as_ref(),

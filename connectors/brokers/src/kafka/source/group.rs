@@ -36,7 +36,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 const FETCH_BYTES: i32 = 8 << 20;
 const PARTITION_BYTES: i32 = 1 << 20;
 /// Maximum number of records per poll.
-const POLL_RECORDS_MAX: i32 = 4096;
+const MAX_POLL_RECORDS: i32 = 4096;
 
 /// A consumer group member.
 #[derive(Clone)]
@@ -60,14 +60,14 @@ impl KafkaGroupMember {
         kafka: Kafka,
         config: &KafkaSourceConfig,
         cx: &SourceContext,
-        parts: Arc<KafkaPartitionTracker>,
+        partitions: Arc<KafkaPartitionTracker>,
     ) -> Self {
         Self(Arc::new(GroupMemberInner {
             kafka,
             group: config.group(cx),
             commit_metadata: format!("hermod {}/{}", cx.workflow, cx.source),
             start: config.start,
-            partitions: parts,
+            partitions,
             consumer: Mutex::default(),
             member_id: Mutex::default(),
             failure: Mutex::default(),
@@ -98,7 +98,7 @@ impl KafkaGroupMember {
             .heartbeat_interval(HEARTBEAT_INTERVAL)
             .fetch_max_bytes(FETCH_BYTES)
             .max_partition_fetch_bytes(PARTITION_BYTES)
-            .max_poll_records(POLL_RECORDS_MAX)
+            .max_poll_records(MAX_POLL_RECORDS)
             .metrics_push(false)
             .rebalance_listener(self.clone())
             .build()
@@ -169,13 +169,13 @@ impl KafkaGroupMember {
 
     /// Seeks newly assigned partitions to where reading left off.
     async fn start_partitions(&self, partitions: &[TopicPartition]) -> Result<(), ConnectorError> {
-        let failed = |error| connector_error(&error);
+        let convert_error = |error| connector_error(&error);
         let admin = self.0.kafka.admin();
         let options = ListConsumerGroupOffsetsOptions::default();
         let listed = admin.list_consumer_group_offsets(&*self.0.group, options);
         let mut committed = BTreeMap::new();
-        for (key, offset) in listed.await.map_err(failed)? {
-            let offset = offset.map_err(failed)?;
+        for (key, offset) in listed.await.map_err(convert_error)? {
+            let offset = offset.map_err(convert_error)?;
             if let Some(next) = offset.offset.filter(|next| *next >= 0) {
                 let is_ours = offset.metadata.as_deref() == Some(&*self.0.commit_metadata);
                 committed.insert((key.topic, key.partition), (next, is_ours));
@@ -186,13 +186,13 @@ impl KafkaGroupMember {
         for key in partitions {
             let assigned: KafkaPartitionKey = (key.topic.as_str().into(), key.partition);
             let (stored, read) = self.0.partitions.local_offsets(&assigned);
-            let found = committed.get(&(key.topic.clone(), key.partition));
-            let found = found.filter(|_| !self.0.partitions.is_recreated(&key.topic));
+            let group_offset = committed.get(&(key.topic.clone(), key.partition));
+            let group_offset = group_offset.filter(|_| !self.0.partitions.is_recreated(&key.topic));
             let offsets = KnownPartitionOffsets {
                 stored,
                 read,
-                committed: found.map(|(next, _)| *next),
-                is_committed_by_us: found.is_some_and(|(_, is_ours)| *is_ours),
+                committed: group_offset.map(|(next, _)| *next),
+                is_committed_by_us: group_offset.is_some_and(|(_, is_ours)| *is_ours),
                 has_read_topic: topics.contains(&key.topic)
                     || self.0.partitions.has_read_topic(&key.topic),
             };
@@ -202,11 +202,11 @@ impl KafkaGroupMember {
                 PartitionStart::Newest => to_resolve.push((key.clone(), OffsetSpec::Latest)),
             }
         }
-        for lost in range::find_gaps(&self.0.kafka, &starts).await? {
-            self.0.partitions.report_loss(lost.description)?;
+        for gap in range::find_gaps(&self.0.kafka, &starts).await? {
+            self.0.partitions.report_loss(gap.description)?;
             let keys = starts.iter_mut();
-            for (_, next) in keys.filter(|(key, _)| *key == lost.partition) {
-                *next = lost.oldest;
+            for (_, next) in keys.filter(|(key, _)| *key == gap.partition) {
+                *next = gap.oldest;
             }
         }
         if !to_resolve.is_empty() {
@@ -214,18 +214,20 @@ impl KafkaGroupMember {
             for (key, offset) in admin
                 .list_offsets(to_resolve, options)
                 .await
-                .map_err(failed)?
+                .map_err(convert_error)?
             {
-                let next = offset.map_err(failed)?.offset;
+                let next = offset.map_err(convert_error)?.offset;
                 starts.push(((key.topic.as_str().into(), key.partition), next));
             }
         }
         let consumer = lock(&self.0.consumer).upgrade();
         if let Some(consumer) = consumer {
             let keys = starts.iter();
-            let keys = keys.map(|((topic, at), next)| (TopicPartition::new(&**topic, *at), *next));
+            let keys = keys.map(|((topic, partition), next)| {
+                (TopicPartition::new(&**topic, *partition), *next)
+            });
             let keys: Vec<_> = keys.collect();
-            consumer.seek_many(keys).await.map_err(failed)?;
+            consumer.seek_many(keys).await.map_err(convert_error)?;
         }
         self.0.partitions.assign(starts);
         // Commit now, so that the partition's next owner does not treat it as never read.

@@ -38,8 +38,8 @@ impl AssignedPartition {
         generation: u64,
         key: &KafkaPartitionKey,
     ) -> Result<Position, ConnectorError> {
-        let at = KafkaOffset::new(self.next, &*self.topic_id);
-        Position::of_part(generation, part_name(key), &at).map_err(|error| {
+        let offset = KafkaOffset::new(self.next, &*self.topic_id);
+        Position::of_part(generation, part_name(key), &offset).map_err(|error| {
             let message = "cannot encode the source position";
             ConnectorError::new(ErrorKind::Internal, message).with_source(error)
         })
@@ -48,7 +48,7 @@ impl AssignedPartition {
 
 #[derive(Default)]
 pub(crate) struct PartitionTrackerState {
-    owned: BTreeMap<KafkaPartitionKey, AssignedPartition>,
+    assigned: BTreeMap<KafkaPartitionKey, AssignedPartition>,
     /// The offsets stored in the log when the source was opened.
     stored: BTreeMap<KafkaPartitionKey, KafkaOffset>,
     /// The offsets reached in partitions that are no longer assigned.
@@ -67,7 +67,7 @@ pub(crate) struct PartitionTrackerState {
 impl PartitionTrackerState {
     /// Returns a partition if its records may be emitted.
     pub(crate) fn readable(&mut self, key: &KafkaPartitionKey) -> Option<&mut AssignedPartition> {
-        self.owned
+        self.assigned
             .get_mut(key)
             .filter(|partition| !partition.is_revoking)
     }
@@ -110,8 +110,8 @@ impl KafkaPartitionTracker {
         let mismatch = {
             let state = self.lock();
             let mut stored = state.stored.iter();
-            let mismatch = stored.find(|(key, at)| *key.0 == *name && at.topic != id);
-            mismatch.map(|(key, at)| (part_name(key), at.next))
+            let mismatch = stored.find(|(key, offset)| *key.0 == *name && offset.topic != id);
+            mismatch.map(|(key, offset)| (part_name(key), offset.next))
         };
         if let Some((partition, next)) = &mismatch {
             self.report_loss(format!(
@@ -128,13 +128,13 @@ impl KafkaPartitionTracker {
     }
 
     /// Reports data loss, either as an error that stops the workflow or as a warning.
-    pub(crate) fn report_loss(&self, lost: String) -> Result<(), ConnectorError> {
+    pub(crate) fn report_loss(&self, description: String) -> Result<(), ConnectorError> {
         if self.on_loss == KafkaLossPolicy::Stop {
-            let remedy = "set `on_loss` to `continue` to resume from the oldest available record";
-            return Err(ConnectorError::gap(lost).with_remedy(remedy));
+            let hint = "set `on_loss` to `continue` to resume from the oldest available record";
+            return Err(ConnectorError::gap(description).with_remedy(hint));
         }
-        tracing::warn!("{lost}");
-        self.lock().last_loss = Some(lost);
+        tracing::warn!("{description}");
+        self.lock().last_loss = Some(description);
         Ok(())
     }
 
@@ -152,7 +152,7 @@ impl KafkaPartitionTracker {
     /// Returns the offset stored in our log, and the offset that this process has read up to.
     pub(crate) fn local_offsets(&self, key: &KafkaPartitionKey) -> (Option<i64>, Option<i64>) {
         let state = self.lock();
-        let stored = state.stored.get(key).map(|at| at.next);
+        let stored = state.stored.get(key).map(|offset| offset.next);
         (stored, state.revoked.get(key).copied())
     }
 
@@ -167,7 +167,7 @@ impl KafkaPartitionTracker {
     pub(crate) fn assign(&self, partitions: Vec<(KafkaPartitionKey, i64)>) {
         let mut state = self.lock();
         for (key, next) in partitions {
-            let topic = state.topics.get(&*key.0).cloned().unwrap_or_default();
+            let topic_id = state.topics.get(&*key.0).cloned().unwrap_or_default();
             let partition = AssignedPartition {
                 next,
                 acknowledged: next,
@@ -175,10 +175,10 @@ impl KafkaPartitionTracker {
                 // arrives.
                 committed: -1,
                 is_revoking: false,
-                topic_id: topic,
+                topic_id,
             };
             state.changed.insert(key.clone());
-            state.owned.insert(key, partition);
+            state.assigned.insert(key, partition);
         }
         drop(state);
         self.changed.notify_one();
@@ -198,7 +198,7 @@ impl KafkaPartitionTracker {
         let changed = std::mem::take(&mut state.changed);
         let mut merged: Option<Position> = None;
         for key in changed {
-            let position = match state.owned.get(&key) {
+            let position = match state.assigned.get(&key) {
                 Some(partition) => partition.position(generation, &key)?,
                 None => Position::end_of_part(generation, part_name(&key)),
             };
@@ -213,9 +213,9 @@ impl KafkaPartitionTracker {
     pub(crate) fn acknowledge(&self, position: &Position) -> Result<(), ConnectorError> {
         let partitions = decode(position)?;
         let mut state = self.lock();
-        for (key, at) in partitions {
-            if let Some(partition) = state.owned.get_mut(&key) {
-                partition.acknowledged = partition.acknowledged.max(at.next);
+        for (key, offset) in partitions {
+            if let Some(partition) = state.assigned.get_mut(&key) {
+                partition.acknowledged = partition.acknowledged.max(offset.next);
             }
         }
         drop(state);
@@ -228,13 +228,13 @@ impl KafkaPartitionTracker {
     pub(crate) async fn drain(&self, keys: &[KafkaPartitionKey]) {
         let is_drained = || {
             let state = self.lock();
-            let mut partitions = keys.iter().filter_map(|key| state.owned.get(key));
+            let mut partitions = keys.iter().filter_map(|key| state.assigned.get(key));
             state.is_closing || partitions.all(|partition| partition.acknowledged >= partition.next)
         };
         {
             let mut state = self.lock();
             for key in keys {
-                if let Some(partition) = state.owned.get_mut(key) {
+                if let Some(partition) = state.assigned.get_mut(key) {
                     partition.is_revoking = true;
                 }
             }
@@ -264,7 +264,7 @@ impl KafkaPartitionTracker {
             return;
         }
         for key in keys {
-            if let Some(partition) = state.owned.remove(key) {
+            if let Some(partition) = state.assigned.remove(key) {
                 state.revoked.insert(key.clone(), partition.next);
                 state.changed.insert(key.clone());
             }
@@ -276,7 +276,7 @@ impl KafkaPartitionTracker {
     /// Returns the acknowledged offsets that are not yet committed, and marks them as committed.
     pub(crate) fn take_uncommitted(&self) -> Vec<(KafkaPartitionKey, i64)> {
         let mut state = self.lock();
-        let partitions = state.owned.iter_mut();
+        let partitions = state.assigned.iter_mut();
         partitions
             .filter(|(_, partition)| partition.acknowledged > partition.committed)
             .map(|(key, partition)| {
@@ -288,14 +288,17 @@ impl KafkaPartitionTracker {
 
     /// Marks all offsets as uncommitted after a failed commit.
     pub(crate) fn mark_commit_failed(&self) {
-        for partition in self.lock().owned.values_mut() {
+        for partition in self.lock().assigned.values_mut() {
             partition.committed = -1;
         }
     }
 
     /// Returns the next offset of an assigned partition.
     pub(crate) fn next_offset(&self, key: &KafkaPartitionKey) -> Option<i64> {
-        self.lock().owned.get(key).map(|partition| partition.next)
+        self.lock()
+            .assigned
+            .get(key)
+            .map(|partition| partition.next)
     }
 
     /// Marks the source as closing. The partitions stay in its position, so that it resumes where

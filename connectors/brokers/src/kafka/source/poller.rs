@@ -46,7 +46,7 @@ pub(crate) struct KafkaPollTask {
     member: KafkaGroupMember,
     sender: Sender<KafkaFetchResult>,
     /// Fetched records that do not fit in the channel yet.
-    waiting: VecDeque<Vec<PartitionRecords>>,
+    pending: VecDeque<Vec<PartitionRecords>>,
     is_paused: bool,
 }
 
@@ -60,7 +60,7 @@ impl KafkaPollTask {
             consumer,
             member,
             sender,
-            waiting: VecDeque::new(),
+            pending: VecDeque::new(),
             is_paused: false,
         }
     }
@@ -98,7 +98,7 @@ impl KafkaPollTask {
                 self.member.commit().await;
                 report.send_replace(self.report().await);
             }
-            self.pause(!self.waiting.is_empty()).await;
+            self.set_paused(!self.pending.is_empty()).await;
             let wait = if self.is_paused {
                 PAUSED_POLL_TIMEOUT
             } else {
@@ -112,7 +112,7 @@ impl KafkaPollTask {
                 Ok(records) => {
                     failing_since = None;
                     if !records.is_empty() {
-                        self.waiting.push_back(group_by_partition(records));
+                        self.pending.push_back(group_by_partition(records));
                         // Partitions assigned in the meantime are not paused yet.
                         self.is_paused = false;
                     }
@@ -122,8 +122,8 @@ impl KafkaPollTask {
                     return Err(self.missing_offset_error(partitions).await);
                 }
                 Err(error) => {
-                    let since = failing_since.get_or_insert_with(Instant::now);
-                    if !error.is_retriable() || since.elapsed() > RETRIABLE_ERROR_TIMEOUT {
+                    let first_failure = failing_since.get_or_insert_with(Instant::now);
+                    if !error.is_retriable() || first_failure.elapsed() > RETRIABLE_ERROR_TIMEOUT {
                         return Err(connector_error(&error));
                     }
                     tokio::time::sleep(PAUSED_POLL_TIMEOUT).await;
@@ -136,11 +136,11 @@ impl KafkaPollTask {
     /// Forwards as many records as the channel accepts. Returns `false` if the receiver was
     /// dropped.
     fn forward(&mut self) -> bool {
-        while let Some(runs) = self.waiting.pop_front() {
+        while let Some(runs) = self.pending.pop_front() {
             match self.sender.try_send(Ok(runs)) {
                 Ok(()) => {}
                 Err(TrySendError::Full(Ok(runs))) => {
-                    self.waiting.push_front(runs);
+                    self.pending.push_front(runs);
                     return true;
                 }
                 Err(_) => return false,
@@ -149,34 +149,36 @@ impl KafkaPollTask {
         !self.sender.is_closed()
     }
 
-    async fn pause(&mut self, is_full: bool) {
-        if is_full == self.is_paused {
+    async fn set_paused(&mut self, should_pause: bool) {
+        if should_pause == self.is_paused {
             return;
         }
         for (topic, partitions) in self.consumer.assignment().await {
-            if is_full {
+            if should_pause {
                 self.consumer.pause(&topic, &partitions).await;
             } else {
                 self.consumer.resume(&topic, &partitions).await;
             }
         }
-        self.is_paused = is_full;
+        self.is_paused = should_pause;
     }
 
     /// Returns the error for partitions whose next records no longer exist on the cluster.
     async fn missing_offset_error(&self, partitions: Vec<(String, i32)>) -> ConnectorError {
-        let keys = partitions.into_iter().map(|(topic, at)| (topic.into(), at));
-        let parts = keys.filter_map(|key| {
+        let keys = partitions
+            .into_iter()
+            .map(|(topic, partition)| (topic.into(), partition));
+        let next_offsets = keys.filter_map(|key| {
             let next = self.member.partitions().next_offset(&key)?;
             Some((key, next))
         });
-        let parts: Vec<(KafkaPartitionKey, i64)> = parts.collect();
-        let lost = match range::find_gaps(self.member.kafka(), &parts).await {
-            Ok(lost) => lost,
+        let next_offsets: Vec<(KafkaPartitionKey, i64)> = next_offsets.collect();
+        let gaps = match range::find_gaps(self.member.kafka(), &next_offsets).await {
+            Ok(gaps) => gaps,
             Err(error) => return error,
         };
-        for lost in lost {
-            if let Err(error) = self.member.partitions().report_loss(lost.description) {
+        for gaps in gaps {
+            if let Err(error) = self.member.partitions().report_loss(gaps.description) {
                 return error;
             }
         }
@@ -187,20 +189,20 @@ impl KafkaPollTask {
 
     async fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
-        let parts = self.consumer.lag().await;
-        let lag: u64 = parts.values().filter_map(|part| part.lag).sum();
-        report.phase = if parts.is_empty() {
+        let lags = self.consumer.lag().await;
+        let lag: u64 = lags.values().filter_map(|partition| partition.lag).sum();
+        report.phase = if lags.is_empty() {
             "waiting for partition assignment".into()
         } else {
             "reading".into()
         };
         report.gauges = vec![
             SourceGauge::new("lag_records", lag as f64),
-            SourceGauge::new("partitions", parts.len() as f64),
+            SourceGauge::new("partitions", lags.len() as f64),
         ];
-        let blocked = parts
-            .iter()
-            .find(|(_, part)| part.lag == Some(0) && part.last_stable_offset < part.high_watermark);
+        let blocked = lags.iter().find(|(_, partition)| {
+            partition.lag == Some(0) && partition.last_stable_offset < partition.high_watermark
+        });
         let warning = blocked.map(|(key, _)| {
             format!(
                 "`{}/{}` is blocked by another producer's open transaction",

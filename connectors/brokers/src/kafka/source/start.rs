@@ -28,12 +28,12 @@ impl KnownPartitionOffsets {
     /// Our own position takes precedence, because it is stored in the log with the data. The
     /// group's offset wins only if another member has owned the partition since.
     pub(crate) fn resolve(self, start: KafkaStart) -> PartitionStart {
-        let own = self.read.max(self.stored);
-        match (own, self.committed) {
-            (Some(own), Some(committed)) if !self.is_committed_by_us => {
-                PartitionStart::At(own.max(committed))
+        let local = self.read.max(self.stored);
+        match (local, self.committed) {
+            (Some(local), Some(committed)) if !self.is_committed_by_us => {
+                PartitionStart::At(local.max(committed))
             }
-            (Some(at), _) | (None, Some(at)) => PartitionStart::At(at),
+            (Some(offset), _) | (None, Some(offset)) => PartitionStart::At(offset),
             // A partition that was added later is read from the beginning, regardless of where the
             // topic was started.
             (None, None) if self.has_read_topic => PartitionStart::Oldest,

@@ -78,11 +78,11 @@ impl MqttProperties {
             return Ok(Self::default());
         }
         let mut block = {
-            let (prefix_len, bytes) = length(stream.iter())?;
-            if stream.len() < prefix_len + bytes {
-                return Err(Error::BoundaryCrossed(bytes));
+            let (prefix_len, block_len) = length(stream.iter())?;
+            if stream.len() < prefix_len + block_len {
+                return Err(Error::BoundaryCrossed(block_len));
             }
-            stream.split_to(prefix_len + bytes).slice(prefix_len..)
+            stream.split_to(prefix_len + block_len).slice(prefix_len..)
         };
         let mut properties = Vec::new();
         while !block.is_empty() {

@@ -73,8 +73,8 @@ fn publish_round_trips_when_received_byte_by_byte() {
             stream.put_u8(*byte);
         }
         stream.put_slice(&PINGREQ);
-        let read = version.read(&mut stream).unwrap();
-        assert_eq!(read, Some(IncomingMqttPacket::Publish(message)));
+        let packet = version.read(&mut stream).unwrap();
+        assert_eq!(packet, Some(IncomingMqttPacket::Publish(message)));
         assert_eq!(stream, PINGREQ);
     }
 }
@@ -130,8 +130,8 @@ fn malformed_packets_return_errors_without_panicking() {
             &[0x00, 0],
             &[0x30, 0xff, 0xff, 0xff, 0xff, 1],
         ] {
-            let read = version.read(&mut BytesMut::from(bytes));
-            assert!(read.is_err(), "{version:?} {bytes:?}: {read:?}");
+            let result = version.read(&mut BytesMut::from(bytes));
+            assert!(result.is_err(), "{version:?} {bytes:?}: {result:?}");
         }
     }
     let truncated = [0x30, 5, 0, 1, b'a', 9, 3];

@@ -8,15 +8,15 @@ use crate::mqtt::{packet::MqttVersion, preflight::connect_for_check, topic::Mqtt
 /// Checks the broker that a sink publishes to.
 pub(crate) async fn check_sink(
     config: &MqttSinkConfig,
-    route: &MqttTopicTemplate,
+    topic_template: &MqttTopicTemplate,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let mut findings = Vec::new();
     let mut connection = connect_for_check(&config.access, None).await?;
     let capabilities = connection.capabilities;
-    if config.qos > capabilities.qos_max {
-        let text = format!("the broker supports at most QoS {}", capabilities.qos_max);
-        let remedy = format!("qos: {}", capabilities.qos_max);
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy));
+    if config.qos > capabilities.max_qos {
+        let text = format!("the broker supports at most QoS {}", capabilities.max_qos);
+        let hint = format!("qos: {}", capabilities.max_qos);
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint));
     }
     if config.retain && !capabilities.retain_available {
         let text = "the broker does not support retained messages";
@@ -30,14 +30,17 @@ pub(crate) async fn check_sink(
     } else if config.access.version == MqttVersion::V3 {
         let text = "with MQTT 3.1.1, a broker also acknowledges messages that it discards, such as those \
          that are too large or sent to a forbidden topic";
-        let remedy = if config.max_message_bytes.is_none() {
+        let hint = if config.max_message_bytes.is_none() {
             "version: v5, or set `max_message_bytes` to the server's limit"
         } else {
             "version: v5"
         };
-        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(hint));
     }
-    if route.fixed().is_some_and(|topic| topic.starts_with('$')) {
+    if topic_template
+        .fixed()
+        .is_some_and(|topic| topic.starts_with('$'))
+    {
         let text = "topics that start with `$` are reserved for the broker, and wildcard subscriptions do not match them";
         findings.push(PreflightFinding::new(FindingSeverity::Note, text));
     }

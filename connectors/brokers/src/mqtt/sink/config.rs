@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::mqtt::{
     config::MqttAccess,
-    source::{CLIENT_ID_BYTES_MAX, default_qos},
+    source::{MAX_CLIENT_ID_BYTES, default_qos},
     topic::MqttTopicTemplate,
 };
 
@@ -79,7 +79,7 @@ impl MqttSinkConfig {
     pub(crate) fn client_id(&self, cx: &SinkContext) -> String {
         let configured = self.access.client_id.clone();
         let generate =
-            || name::unique_name(&[&cx.workflow, &cx.sink, &cx.stream], CLIENT_ID_BYTES_MAX);
+            || name::unique_name(&[&cx.workflow, &cx.sink, &cx.stream], MAX_CLIENT_ID_BYTES);
         configured.unwrap_or_else(generate)
     }
 }

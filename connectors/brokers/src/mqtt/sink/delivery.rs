@@ -25,9 +25,9 @@ pub(crate) struct MqttSinkState {
     pub(crate) topic_template: MqttTopicTemplate,
     /// Maximum number of messages in flight, unless the broker announces a lower limit.
     pub(crate) window: u16,
-    pub(crate) unfinished: Qos2Exchanges,
+    pub(crate) qos2_exchanges: Qos2Exchanges,
     /// The most recently assigned packet identifier.
-    pub(crate) last_id: u16,
+    pub(crate) last_packet_id: u16,
     /// Whether the lack of subscribers has already been logged.
     pub(crate) warned_no_subscribers: bool,
 }
@@ -40,7 +40,7 @@ pub(crate) struct MqttBatchDelivery<'a> {
     /// Batch indices of the unacknowledged messages, by packet identifier.
     in_flight: HashMap<u16, usize>,
     /// The reason that no more messages of this batch are sent.
-    blocked: Option<String>,
+    blocked_reason: Option<String>,
     /// Identifiers whose PUBREL was resent after an earlier connection.
     resumed: HashSet<u16>,
     is_unauthorized: bool,
@@ -53,7 +53,7 @@ impl<'a> MqttBatchDelivery<'a> {
             batch,
             outcomes: vec![None; batch.records.len()],
             in_flight: HashMap::new(),
-            blocked: None,
+            blocked_reason: None,
             resumed: HashSet::new(),
             is_unauthorized: false,
         }
@@ -74,7 +74,7 @@ impl<'a> MqttBatchDelivery<'a> {
             while self.in_flight.len() >= usize::from(limit) {
                 self.await_ack(connection).await?;
             }
-            if self.blocked.is_some() {
+            if self.blocked_reason.is_some() {
                 break;
             }
             self.publish(connection, index, record).await?;
@@ -101,7 +101,7 @@ impl<'a> MqttBatchDelivery<'a> {
         index: usize,
         record: &SinkRecord,
     ) -> Result<(), ConnectorError> {
-        let in_progress = self.state.unfinished.get(record.seq);
+        let in_progress = self.state.qos2_exchanges.get(record.seq);
         if let Some(exchange) = in_progress.filter(|exchange| exchange.is_received) {
             self.in_flight.insert(exchange.id, index);
             self.resumed.insert(exchange.id);
@@ -126,7 +126,7 @@ impl<'a> MqttBatchDelivery<'a> {
             self.in_flight.insert(id, index);
         }
         if qos == 2 {
-            self.state.unfinished.begin(record.seq, id);
+            self.state.qos2_exchanges.begin(record.seq, id);
         }
         connection.send(packet).await
     }
@@ -134,9 +134,9 @@ impl<'a> MqttBatchDelivery<'a> {
     /// Returns an unused packet identifier.
     fn next_packet_id(&mut self) -> u16 {
         loop {
-            let next = self.state.last_id.checked_add(1).unwrap_or(1);
-            self.state.last_id = next;
-            if !self.in_flight.contains_key(&next) && !self.state.unfinished.uses_id(next) {
+            let next = self.state.last_packet_id.checked_add(1).unwrap_or(1);
+            self.state.last_packet_id = next;
+            if !self.in_flight.contains_key(&next) && !self.state.qos2_exchanges.uses_id(next) {
                 return next;
             }
         }
@@ -176,7 +176,7 @@ impl<'a> MqttBatchDelivery<'a> {
         let packet = connection.version.publish(&publish);
         let packet = packet
             .map_err(|error| format!("cannot encode the message as an MQTT packet: {error}"))?;
-        match connection.capabilities.packet_max {
+        match connection.capabilities.max_packet_bytes {
             Some(limit) if packet.len() > limit as usize => {
                 let bytes = packet.len();
                 Err(format!(
@@ -199,13 +199,13 @@ impl<'a> MqttBatchDelivery<'a> {
         let seq = self.batch.records[index].seq;
         if kind == PublishAckKind::Received && reason.code < 0x80 {
             self.warn_if_no_subscribers(&reason);
-            self.state.unfinished.mark_received(seq);
+            self.state.qos2_exchanges.mark_received(seq);
             return connection
                 .send(encode_ack(PublishAckKind::Release, id))
                 .await;
         }
         self.in_flight.remove(&id);
-        self.state.unfinished.complete(seq);
+        self.state.qos2_exchanges.complete(seq);
         let outcome = match kind {
             // The broker may no longer know the identifier if it completed the exchange before the
             // connection was lost.
@@ -213,7 +213,7 @@ impl<'a> MqttBatchDelivery<'a> {
             _ => self.outcome_for(&reason),
         };
         if let RecordOutcome::Retry { reason, .. } = &outcome {
-            self.blocked.get_or_insert_with(|| reason.clone());
+            self.blocked_reason.get_or_insert_with(|| reason.clone());
         }
         self.outcomes[index] = Some(outcome);
         Ok(())
@@ -259,7 +259,7 @@ impl<'a> MqttBatchDelivery<'a> {
 
     /// Returns the outcome of each message. `connection_error` is the error that ended the
     /// connection, if any.
-    pub(crate) fn into_written(
+    pub(crate) fn into_write_result(
         mut self,
         connection_error: Option<&ConnectorError>,
     ) -> SinkWriteResult {
@@ -271,7 +271,9 @@ impl<'a> MqttBatchDelivery<'a> {
                 outcome.take_if(|outcome| *outcome == RecordOutcome::Written);
             }
         }
-        let retry_reason = connection_error.map(ToString::to_string).or(self.blocked);
+        let retry_reason = connection_error
+            .map(ToString::to_string)
+            .or(self.blocked_reason);
         let retry_reason = retry_reason.unwrap_or_default();
         let outcomes = self.outcomes.into_iter();
         let outcomes: Vec<_> = outcomes

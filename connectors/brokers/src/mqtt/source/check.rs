@@ -20,16 +20,16 @@ const VERSION_TOPIC: &str = "$SYS/broker/version";
 
 /// Returns whether the broker identifies itself as Mosquitto.
 async fn is_mosquitto(connection: &mut MqttConnection) -> bool {
-    let mut found = false;
+    let mut identified = false;
     let on_publish = |publish: PublishPacket| {
-        found = publish.topic == VERSION_TOPIC && publish.payload.starts_with(b"mosquitto");
-        found
+        identified = publish.topic == VERSION_TOPIC && publish.payload.starts_with(b"mosquitto");
+        identified
     };
     // If the user may not read that topic, the broker stays unidentified.
     listen(connection, VERSION_TOPIC, VERSION_WAIT, on_publish)
         .await
         .ok();
-    found
+    identified
 }
 
 /// Checks the source's subscriptions and session.
@@ -61,12 +61,12 @@ pub(crate) async fn check_source(
     }
     if !config.has_persistent_session() {
         let text = "messages published while the workflow is not connected are lost";
-        let remedy = if config.qos == 0 {
+        let hint = if config.qos == 0 {
             "qos: 1"
         } else {
             "clean_session: false"
         };
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
     } else if is_mosquitto(&mut connection).await {
         findings.extend(mosquitto_findings());
     }
@@ -97,7 +97,7 @@ async fn check_session(
     }
     let downgrade = second
         .capabilities
-        .session_s
+        .session_expiry_s
         .filter(|granted| *granted < requested);
     Ok(downgrade.map(|granted| {
         let text = format!("the broker keeps the session for {granted} s instead of {requested} s");

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::mqtt::{
     client::MqttClientOptions,
-    config::{CLIENT_ID_BYTES_MAX, MqttAccess, default_qos},
+    config::{MAX_CLIENT_ID_BYTES, MqttAccess, default_qos},
     topic::is_filter,
 };
 
@@ -84,13 +84,13 @@ impl MqttSourceConfig {
     pub(crate) fn client_id(&self, cx: &SourceContext) -> String {
         let configured = self.access.client_id.clone();
         configured
-            .unwrap_or_else(|| name::unique_name(&[&cx.workflow, &cx.source], CLIENT_ID_BYTES_MAX))
+            .unwrap_or_else(|| name::unique_name(&[&cx.workflow, &cx.source], MAX_CLIENT_ID_BYTES))
     }
 
     pub(crate) fn client_options<'a>(&self, id: &'a str) -> MqttClientOptions<'a> {
         MqttClientOptions {
             id,
-            session_s: self
+            session_expiry_s: self
                 .has_persistent_session()
                 .then_some(self.session_expiry_s),
             receive_max: self.max_in_flight,

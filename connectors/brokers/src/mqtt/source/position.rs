@@ -25,7 +25,8 @@ pub struct MqttPosition {
     /// redelivery with one of them is a duplicate. An identifier is removed before the broker may
     /// reuse it.
     #[serde(default, skip_serializing_if = "PacketIdSet::is_empty")]
-    pub(crate) held: PacketIdSet,
+    #[serde(rename = "held")]
+    pub(crate) unreleased: PacketIdSet,
 }
 
 impl TypedPosition for MqttPosition {

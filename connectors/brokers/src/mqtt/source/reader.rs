@@ -27,7 +27,7 @@ pub(crate) struct MqttSourceReader {
     config: MqttSourceConfig,
     client_id: String,
     generation: u64,
-    pub(crate) marks_each: bool,
+    pub(crate) position_per_message: bool,
     current: MqttPosition,
     /// Packets that were received but not yet processed.
     buffered: VecDeque<IncomingMqttPacket>,
@@ -45,16 +45,17 @@ pub(crate) struct MqttSourceReader {
 impl MqttSourceReader {
     pub(crate) async fn open(
         config: MqttSourceConfig,
-        client: String,
+        client_id: String,
         stored: Option<MqttPosition>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
         let connection =
-            MqttConnection::open(&config.access, config.client_options(&client)).await?;
+            MqttConnection::open(&config.access, config.client_options(&client_id)).await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         let now = now.map_or(0, |now| now.as_millis() as i64);
         let session_present = connection.capabilities.session_present;
-        let is_lost = stored.is_some() && config.has_persistent_session() && !session_present;
+        let is_session_lost =
+            stored.is_some() && config.has_persistent_session() && !session_present;
         let mut position = stored.unwrap_or_default();
         // The clock may have been set back.
         position.since_ms = now.max(position.since_ms + 1);
@@ -65,9 +66,9 @@ impl MqttSourceReader {
         let mut reader = Self {
             connection,
             config,
-            client_id: client,
+            client_id,
             generation,
-            marks_each: true,
+            position_per_message: true,
             current: position,
             buffered: VecDeque::new(),
             pending_acks: VecDeque::new(),
@@ -76,16 +77,16 @@ impl MqttSourceReader {
             subscribe_after: None,
             warning: None,
         };
-        if is_lost {
+        if is_session_lost {
             reader.warn_session_lost();
         }
-        if session_present || reader.current.held.is_empty() {
+        if session_present || reader.current.unreleased.is_empty() {
             reader.sync_subscriptions().await?;
         } else {
             // A new session reuses packet identifiers for different messages. Do not subscribe
             // until the cleared set is stored; otherwise, after a crash, new messages would be
             // mistaken for duplicates.
-            reader.current.held = PacketIdSet::default();
+            reader.current.unreleased = PacketIdSet::default();
             reader.subscribe_after = Some(reader.advance_position());
         }
         Ok(reader)
@@ -216,7 +217,7 @@ impl MqttSourceReader {
             IncomingMqttPacket::Publish(publish) => self.handle_publish(publish),
             IncomingMqttPacket::PublishAck(PublishAckKind::Release, id, _) => {
                 // The broker may reuse the identifier as soon as it receives PUBCOMP.
-                self.current.held.remove(id);
+                self.current.unreleased.remove(id);
                 let number = self.advance_position();
                 self.pending_acks
                     .push_back((number, encode_ack(PublishAckKind::Complete, id)));
@@ -232,7 +233,7 @@ impl MqttSourceReader {
         publish: PublishPacket,
     ) -> Result<Option<Message>, ConnectorError> {
         let (qos, id) = (publish.qos, publish.id);
-        if qos == 2 && publish.is_duplicate && self.current.held.contains(id) {
+        if qos == 2 && publish.is_duplicate && self.current.unreleased.contains(id) {
             // Already stored, but the broker missed the PUBREC. Without the DUP flag this would be
             // a new message, because a broker that lost recent state reuses identifiers.
             let number = self.advance_position();
@@ -249,15 +250,15 @@ impl MqttSourceReader {
                 .push_back((number, encode_ack(PublishAckKind::Ack, id))),
             _ => {
                 if self.config.has_persistent_session() {
-                    self.current.held.insert(id);
+                    self.current.unreleased.insert(id);
                 }
                 self.pending_acks
                     .push_back((number, encode_ack(PublishAckKind::Received, id)));
             }
         }
-        let name = format!("{}-{:x}-{number}", self.client_id, self.current.since_ms);
-        let mut message = headers::to_message(name, publish);
-        if self.marks_each {
+        let message_id = format!("{}-{:x}-{number}", self.client_id, self.current.since_ms);
+        let mut message = headers::to_message(message_id, publish);
+        if self.position_per_message {
             message.position = Some(self.position()?);
         }
         Ok(Some(message))
@@ -303,10 +304,10 @@ impl MqttSourceReader {
     pub(crate) fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
         report.phase = "listening".into();
-        let waiting = self.pending_acks.len() as f64;
+        let in_flight = self.pending_acks.len() as f64;
         report
             .gauges
-            .push(SourceGauge::new("messages_in_flight", waiting));
+            .push(SourceGauge::new("messages_in_flight", in_flight));
         report.warning.clone_from(&self.warning);
         report
     }

@@ -26,9 +26,9 @@ pub(crate) async fn check_sink(
             Ok(name) => name,
             Err(error) if error.kind() == NotFound => {
                 let text = format!("no stream is bound to subject `{subject}`");
-                let fix = format!("nats stream add --subjects \"{subject}\"");
+                let hint = format!("nats stream add --subjects \"{subject}\"");
                 return Ok(vec![
-                    PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix),
+                    PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint),
                 ]);
             }
             Err(error) => return Err(error::request_error(&error)),
@@ -56,8 +56,8 @@ fn check_sink_stream(info: &Info) -> Vec<PreflightFinding> {
              minutes by default, so a power failure may lose recent messages",
             config.name
         );
-        let fix = "set `sync_interval: always` in `jetstream {}`, or use three replicas";
-        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(fix));
+        let hint = "set `sync_interval: always` in `jetstream {}`, or use three replicas";
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(hint));
     }
     findings
 }

@@ -98,7 +98,7 @@ impl NatsCoreSink {
                 }
             };
             let payload = self.options.format.body(message);
-            let sending = async {
+            let publish = async {
                 let sent = connection
                     .client
                     .publish_with_headers(subject, headers, payload);
@@ -113,7 +113,7 @@ impl NatsCoreSink {
                     }),
                 }
             };
-            outcomes.push(connection.run(sending).await?);
+            outcomes.push(connection.run(publish).await?);
         }
         connection.round_trip().await?;
         Ok(SinkWriteResult::Each(outcomes))
@@ -123,11 +123,11 @@ impl NatsCoreSink {
 #[async_trait]
 impl Sink for NatsCoreSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        let written = self.send(batch).await;
-        if written.is_err() {
+        let result = self.send(batch).await;
+        if result.is_err() {
             self.connection = None;
         }
-        written
+        result
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -49,13 +49,13 @@ impl NatsDuplicate<'_> {
         let Ok(stream) = context.get_stream_no_info(&self.stream).await else {
             return (self.index, RecordOutcome::Written);
         };
-        let found = stream.get_raw_message(self.sequence).await;
-        (self.index, self.outcome(found))
+        let original = stream.get_raw_message(self.sequence).await;
+        (self.index, self.outcome(original))
     }
 
-    fn outcome(&self, found: Result<StreamMessage, RawMessageError>) -> RecordOutcome {
-        let found = match found {
-            Ok(found) => found,
+    fn outcome(&self, original: Result<StreamMessage, RawMessageError>) -> RecordOutcome {
+        let original = match original {
+            Ok(original) => original,
             Err(error) => {
                 // The original may legitimately have been consumed or have expired.
                 if error.kind() != RawMessageErrorKind::NoMessageFound {
@@ -67,7 +67,10 @@ impl NatsDuplicate<'_> {
                 return RecordOutcome::Written;
             }
         };
-        let id = found.headers.get(NATS_MESSAGE_ID).map(HeaderValue::as_str);
+        let id = original
+            .headers
+            .get(NATS_MESSAGE_ID)
+            .map(HeaderValue::as_str);
         if id != Some(&*self.id) {
             let reason = format!(
                 "stream `{}` reported the message as a duplicate but does not contain it",
@@ -78,7 +81,7 @@ impl NatsDuplicate<'_> {
                 after: None,
             };
         }
-        if found.subject == self.subject {
+        if original.subject == self.subject {
             return RecordOutcome::Written;
         }
         // If two sinks publish a message to different subjects of one stream, the second would
@@ -87,7 +90,7 @@ impl NatsDuplicate<'_> {
             reason: format!(
                 "stream `{}` already has a message with this ID on subject `{}` and discards \
                  duplicates; include the subject in `message_id`: `{{subject}}:{{id}}`",
-                self.stream, found.subject
+                self.stream, original.subject
             ),
         }
     }

@@ -58,15 +58,15 @@ struct NatsBatchProgress<'a> {
     /// Messages whose subject had no responders.
     no_responders: Vec<usize>,
     /// The reason that the rest of the batch is not published.
-    blocked: Option<String>,
+    blocked_reason: Option<String>,
 }
 
 impl JetStreamPublisher {
     pub(crate) async fn open(options: &NatsOptions) -> Result<Self, ConnectorError> {
-        let link = NatsConnection::open(&options.access).await?;
+        let connection = NatsConnection::open(&options.access).await?;
         Ok(Self {
-            context: link.jetstream(&options.access, options.domain.as_deref()),
-            connection: link,
+            context: connection.jetstream(&options.access, options.domain.as_deref()),
+            connection,
             options: options.clone(),
             recent_ids: RecentMessageIds::default(),
         })
@@ -95,9 +95,9 @@ impl JetStreamPublisher {
         let subjects = subjects.filter_map(|record| route.subject(&record.message).ok());
         let subjects: BTreeSet<String> = subjects.map(|subject| subject.to_string()).collect();
         let limit = MIN_RECENT_IDS.max(2 * batch.records.len() as u64);
-        let time_limit = self.options.access.timeout();
-        let reading = RecentMessageIds::read(&self.context, &subjects, limit, time_limit);
-        match self.connection.run(reading).await {
+        let timeout = self.options.access.timeout();
+        let read = RecentMessageIds::read(&self.context, &subjects, limit, timeout);
+        match self.connection.run(read).await {
             Ok(recent_ids) => self.recent_ids = recent_ids,
             // A publish-only user is a valid setup.
             Err(error) if error.kind() == ErrorKind::Auth => {
@@ -126,7 +126,7 @@ impl JetStreamPublisher {
                     .await_oldest_ack(route, &self.options, &mut fault)
                     .await?;
             }
-            if progress.blocked.is_some() || !progress.no_responders.is_empty() {
+            if progress.blocked_reason.is_some() || !progress.no_responders.is_empty() {
                 progress.retry_from(index);
                 break;
             }
@@ -200,13 +200,13 @@ impl<'a> NatsBatchProgress<'a> {
             in_flight: VecDeque::new(),
             duplicates: Vec::new(),
             no_responders: Vec::new(),
-            blocked: None,
+            blocked_reason: None,
         }
     }
 
     /// Marks all messages from `index` onward for retry.
     fn retry_from(&mut self, index: usize) {
-        let reason = self.blocked.as_deref();
+        let reason = self.blocked_reason.as_deref();
         let reason = reason.unwrap_or("blocked by an earlier message that no stream accepted");
         for outcome in &mut self.outcomes[index..] {
             *outcome = RecordOutcome::Retry {
@@ -233,14 +233,14 @@ impl<'a> NatsBatchProgress<'a> {
         };
         let message = &self.batch.records[index].message;
         match ack {
-            Ok(stored) if stored.duplicate => {
+            Ok(publish_ack) if publish_ack.duplicate => {
                 let subject = route.subject(message).unwrap_or_else(|_| "".into());
                 self.duplicates.push(NatsDuplicate {
                     index,
                     id: options.dedup_id(message, &subject),
                     subject,
-                    stream: stored.stream,
-                    sequence: stored.sequence,
+                    stream: publish_ack.stream,
+                    sequence: publish_ack.sequence,
                 });
             }
             Ok(_) => {}
@@ -250,7 +250,7 @@ impl<'a> NatsBatchProgress<'a> {
             Err(error) => match rejection_outcome(&error) {
                 Some(outcome) => {
                     if let RecordOutcome::Retry { reason, .. } = &outcome {
-                        self.blocked.get_or_insert_with(|| reason.clone());
+                        self.blocked_reason.get_or_insert_with(|| reason.clone());
                     }
                     self.outcomes[index] = outcome;
                 }
@@ -298,9 +298,9 @@ async fn no_responders_outcome(
 ) -> RecordOutcome {
     use jetstream::context::GetStreamByNameErrorKind::NotFound;
 
-    let found = context.stream_by_subject(subject).await;
-    let is_missing = matches!(&found, Err(error) if error.kind() == NotFound);
-    let reason = match found {
+    let stream_name = context.stream_by_subject(subject).await;
+    let is_missing = matches!(&stream_name, Err(error) if error.kind() == NotFound);
+    let reason = match stream_name {
         Ok(name) => format!("stream `{name}` is not responding"),
         Err(_) => format!(
             "no stream is bound to subject `{subject}`; to fix it, run: nats stream add \

@@ -37,7 +37,7 @@ impl RecentMessageIds {
         context: &Context,
         subjects: &BTreeSet<String>,
         limit: u64,
-        time_limit: Duration,
+        read_timeout: Duration,
     ) -> Result<Self, ConnectorError> {
         let mut ids = Self::default();
         let mut streams = BTreeSet::new();
@@ -50,9 +50,9 @@ impl RecentMessageIds {
             }
         }
         for name in streams {
-            let reading = ids.read_stream(context, &name, limit);
-            if let Ok(read) = tokio::time::timeout(time_limit, reading).await {
-                read?;
+            let read_future = ids.read_stream(context, &name, limit);
+            if let Ok(result) = tokio::time::timeout(read_timeout, read_future).await {
+                result?;
             } else {
                 tracing::warn!(
                     stream = %name,

@@ -43,9 +43,9 @@ pub(crate) struct NatsRemoteBuffer {
     guarantee: RemoteLogDurability,
     max_entry_bytes: usize,
     /// Distinguishes this owner's messages from those of other owners.
-    owner: String,
+    owner_id: String,
     /// Number of messages that this owner has written.
-    count: u64,
+    message_count: u64,
     /// Sequence of the last message in the stream.
     last_sequence: u64,
     /// Number of entries already stored from the append being retried.
@@ -78,20 +78,20 @@ impl NatsRemoteBuffer {
                 location.stream
             );
             let required = name.copies.unwrap_or(1);
-            let fix = format!("nats stream edit {} --replicas {required}", location.stream);
-            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_remedy(fix));
+            let hint = format!("nats stream edit {} --replicas {required}", location.stream);
+            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_remedy(hint));
         }
         let max_payload = connection
             .client
             .server_info()
             .max_payload
             .saturating_sub(HEADER_BYTES);
-        let mut journal = Self {
+        let mut buffer = Self {
             session: None,
             guarantee: durability_guarantee(replicas as u32),
             max_entry_bytes: max_payload.clamp(HEADER_BYTES, MAX_ENTRY_BYTES),
-            owner: connection.client.new_inbox(),
-            count: 0,
+            owner_id: connection.client.new_inbox(),
+            message_count: 0,
             last_sequence: info.state.last_sequence,
             stored_before_retry: 0,
             in_doubt: false,
@@ -100,9 +100,9 @@ impl NatsRemoteBuffer {
             location,
         };
         drop(connection);
-        journal.take_over().await?;
-        journal.unread.1 = journal.last_sequence;
-        Ok(journal)
+        buffer.take_over().await?;
+        buffer.unread.1 = buffer.last_sequence;
+        Ok(buffer)
     }
 
     /// Appends a marker message from this owner, which fences all other writers.
@@ -145,7 +145,11 @@ impl NatsRemoteBuffer {
     async fn resolve_in_doubt(&mut self) -> Result<(), ConnectorError> {
         // Messages still in flight on the old connection will be rejected or deduplicated by ID.
         self.session = None;
-        let (owner, mut count, mut last) = (self.owner.clone(), self.count, self.last_sequence);
+        let (owner, mut count, mut last_sequence) = (
+            self.owner_id.clone(),
+            self.message_count,
+            self.last_sequence,
+        );
         let session = self.session().await?;
         let lookup = async {
             let info = session.stream.get_info().await;
@@ -153,10 +157,10 @@ impl NatsRemoteBuffer {
                 .map_err(|error| error::request_error(&error))?
                 .state
                 .last_sequence;
-            while last < end {
-                let found = session.stream.get_raw_message(last + 1).await;
-                let id = match &found {
-                    Ok(found) => found.headers.get(NATS_MESSAGE_ID),
+            while last_sequence < end {
+                let stored = session.stream.get_raw_message(last_sequence + 1).await;
+                let id = match &stored {
+                    Ok(stored) => stored.headers.get(NATS_MESSAGE_ID),
                     Err(error) => return Err(error::request_error(error)),
                 };
                 if id.is_none_or(|id| id.as_str() != format!("{owner}:{}", count + 1)) {
@@ -165,13 +169,13 @@ impl NatsRemoteBuffer {
                         "another node has taken over the buffer",
                     ));
                 }
-                (last, count) = (last + 1, count + 1);
+                (last_sequence, count) = (last_sequence + 1, count + 1);
             }
-            Ok((last, count))
+            Ok((last_sequence, count))
         };
-        let (last, count) = session.connection.run(lookup).await?;
-        self.stored_before_retry += (count - self.count) as usize;
-        (self.last_sequence, self.count) = (last, count);
+        let (last_sequence, count) = session.connection.run(lookup).await?;
+        self.stored_before_retry += (count - self.message_count) as usize;
+        (self.last_sequence, self.message_count) = (last_sequence, count);
         self.in_doubt = false;
         Ok(())
     }
@@ -179,30 +183,34 @@ impl NatsRemoteBuffer {
     /// Publishes entries, each conditional on the previous sequence, and waits for all
     /// acknowledgments.
     async fn send(&mut self, entries: &[Bytes]) -> Result<(), ConnectorError> {
-        let (owner, count, last) = (self.owner.clone(), self.count, self.last_sequence);
+        let (owner, count, last_sequence) = (
+            self.owner_id.clone(),
+            self.message_count,
+            self.last_sequence,
+        );
         let subject = self.location.subject.clone();
         let session = self.session().await?;
-        let sending = async {
+        let publish = async {
             let mut acks = Vec::with_capacity(entries.len());
-            for (entry, at) in entries.iter().zip(0_u64..) {
+            for (entry, index) in entries.iter().zip(0_u64..) {
                 let message = PublishMessage::build()
                     .payload(entry.clone())
-                    .message_id(format!("{owner}:{}", count + at + 1))
-                    .expected_last_sequence(last + at);
+                    .message_id(format!("{owner}:{}", count + index + 1))
+                    .expected_last_sequence(last_sequence + index);
                 let sent = session.context.send_publish(subject.clone(), message).await;
                 let sent = sent.map_err(|error| publish_error(&error))?;
                 acks.push(sent.into_future());
             }
-            for (ack, at) in acks.into_iter().zip(1..) {
+            for (ack, index) in acks.into_iter().zip(1..) {
                 let stored = ack.await.map_err(|error| publish_error(&error))?;
-                if stored.sequence != last + at {
+                if stored.sequence != last_sequence + index {
                     let message = "a remote buffer entry was stored at an unexpected sequence";
                     return Err(ConnectorError::new(ErrorKind::Unavailable, message));
                 }
             }
             Ok(())
         };
-        session.connection.run(sending).await
+        session.connection.run(publish).await
     }
 }
 
@@ -271,10 +279,10 @@ impl RemoteLog for NatsRemoteBuffer {
         let (next, end) = self.unread;
         let subject = self.location.subject.clone();
         let session = self.session().await?;
-        let found = read_entries(session, &subject, next..end, FETCH_SIZE).await;
-        let found = found.inspect_err(|_| self.session = None)?;
-        self.unread.0 = found.last().map_or(end, |(last, _)| last + 1);
-        Ok(found)
+        let entries = read_entries(session, &subject, next..end, FETCH_SIZE).await;
+        let entries = entries.inspect_err(|_| self.session = None)?;
+        self.unread.0 = entries.last().map_or(end, |(last, _)| last + 1);
+        Ok(entries)
     }
 
     async fn end(&mut self) -> Result<u64, ConnectorError> {
@@ -285,14 +293,14 @@ impl RemoteLog for NatsRemoteBuffer {
         if self.in_doubt {
             self.resolve_in_doubt().await?;
         }
-        let rest = entries.get(self.stored_before_retry..).unwrap_or_default();
-        if !rest.is_empty() {
-            if let Err(error) = self.send(rest).await {
+        let unwritten = entries.get(self.stored_before_retry..).unwrap_or_default();
+        if !unwritten.is_empty() {
+            if let Err(error) = self.send(unwritten).await {
                 self.in_doubt = true;
                 return Err(error);
             }
-            self.count += rest.len() as u64;
-            self.last_sequence += rest.len() as u64;
+            self.message_count += unwritten.len() as u64;
+            self.last_sequence += unwritten.len() as u64;
         }
         self.stored_before_retry = 0;
         Ok(())
@@ -300,14 +308,14 @@ impl RemoteLog for NatsRemoteBuffer {
 
     async fn forget(&mut self, before: u64) -> Result<(), ConnectorError> {
         let session = self.session().await?;
-        let purging = async {
-            let purged = session.stream.purge().sequence(before).await;
-            purged
+        let purge = async {
+            let result = session.stream.purge().sequence(before).await;
+            result
                 .map(drop)
                 .map_err(|error| error::request_error(&error))
         };
-        let purged = session.connection.run(purging).await;
-        purged.inspect_err(|_| self.session = None)
+        let result = session.connection.run(purge).await;
+        result.inspect_err(|_| self.session = None)
     }
 
     fn reader(&self) -> Option<Box<dyn RemoteLogReader>> {

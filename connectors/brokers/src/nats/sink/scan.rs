@@ -67,7 +67,9 @@ impl NatsSubjectScan {
             Ok(Some(consumer))
         };
         let consumer = connection.run(lookup).await?;
-        let pending = consumer.as_ref().map(|one| one.cached_info().num_pending);
+        let pending = consumer
+            .as_ref()
+            .map(|created| created.cached_info().num_pending);
         Ok(Self {
             connection,
             consumer,
@@ -85,7 +87,7 @@ impl TargetScan for NatsSubjectScan {
         // Request the exact count, since the server does not always signal that there are no more
         // messages.
         let count = self.remaining.min(FETCH_SIZE);
-        let fetching = async {
+        let fetch = async {
             let fetched = consumer.fetch().max_messages(count as usize).messages();
             let mut messages = fetched
                 .await
@@ -97,7 +99,7 @@ impl TargetScan for NatsSubjectScan {
             }
             Ok(payloads)
         };
-        let payloads = self.connection.run(fetching).await?;
+        let payloads = self.connection.run(fetch).await?;
         // Messages that the stream has discarded in the meantime will not arrive.
         self.remaining = if payloads.is_empty() {
             0

@@ -28,10 +28,10 @@ pub(crate) fn check_source(config: &NatsConfig, info: &Info) -> Vec<PreflightFin
 }
 
 /// Returns whether any subject can match both filters.
-fn filters_overlap(one: &str, other: &str) -> bool {
-    let (mut one, mut other) = (one.split('.'), other.split('.'));
+fn filters_overlap(left: &str, right: &str) -> bool {
+    let (mut left, mut right) = (left.split('.'), right.split('.'));
     loop {
-        match (one.next(), other.next()) {
+        match (left.next(), right.next()) {
             (Some(">"), Some(_)) | (Some(_), Some(">")) | (None, None) => return true,
             (Some(a), Some(b)) if a == b || a == "*" || b == "*" => {}
             _ => return false,
@@ -45,7 +45,7 @@ mod tests {
 
     #[test]
     fn filters_overlap_when_a_subject_matches_both() {
-        for (one, other, expected) in [
+        for (left, right, expected) in [
             ("a.b", "a.b", true),
             ("a.*", "a.b", true),
             ("a.>", "a.b.c", true),
@@ -54,8 +54,8 @@ mod tests {
             ("a.b", "a.c", false),
             ("a.*", "a.b.c", false),
         ] {
-            assert_eq!(filters_overlap(one, other), expected, "{one} {other}");
-            assert_eq!(filters_overlap(other, one), expected, "{other} {one}");
+            assert_eq!(filters_overlap(left, right), expected, "{left} {right}");
+            assert_eq!(filters_overlap(right, left), expected, "{right} {left}");
         }
     }
 }

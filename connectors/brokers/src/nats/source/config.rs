@@ -83,8 +83,8 @@ impl NatsConfig {
     }
 
     pub(crate) fn consumer_name(&self, cx: &SourceContext) -> String {
-        let given = self.durable_name.clone();
-        given.unwrap_or_else(|| consumer::default_name(cx))
+        let configured = self.durable_name.clone();
+        configured.unwrap_or_else(|| consumer::default_name(cx))
     }
 }
 

@@ -19,14 +19,14 @@ pub(crate) fn default_name(cx: &SourceContext) -> String {
     name::unique_name(&[&cx.workflow, &cx.source], MAX_NAME_BYTES / 2)
 }
 
-/// Recreates the consumer `name`, starting at sequence `first`.
+/// Recreates the consumer `name`, starting at the given sequence.
 pub(crate) async fn recreate(
     stream: &Stream<Info>,
     name: &str,
     filter: Option<&str>,
-    first: u64,
+    start_sequence: u64,
 ) -> Result<Consumer<pull::Config>, ConnectorError> {
-    let config = |name: &str| config(stream, name, filter, first);
+    let config = |name: &str| config(stream, name, filter, start_sequence);
     if stream.cached_info().config.retention != RetentionPolicy::Interest {
         remove(stream, name).await?;
         return create(stream, config(name)).await;
@@ -43,7 +43,12 @@ pub(crate) async fn recreate(
     Ok(consumer)
 }
 
-fn config(stream: &Stream<Info>, name: &str, filter: Option<&str>, first: u64) -> pull::Config {
+fn config(
+    stream: &Stream<Info>,
+    name: &str,
+    filter: Option<&str>,
+    start_sequence: u64,
+) -> pull::Config {
     // A work queue delivers all of its messages and requires an explicit acknowledgment for each.
     let is_queue = is_work_queue(stream.cached_info());
     pull::Config {
@@ -52,9 +57,7 @@ fn config(stream: &Stream<Info>, name: &str, filter: Option<&str>, first: u64) -
         deliver_policy: if is_queue {
             DeliverPolicy::All
         } else {
-            DeliverPolicy::ByStartSequence {
-                start_sequence: first,
-            }
+            DeliverPolicy::ByStartSequence { start_sequence }
         },
         ack_policy: if is_queue {
             AckPolicy::Explicit

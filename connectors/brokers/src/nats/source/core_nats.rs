@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use async_nats::{Message as Come, Subscriber};
+use async_nats::{Message as NatsMessage, Subscriber};
 use async_trait::async_trait;
 use futures_util::{FutureExt as _, StreamExt as _};
 use hermod_sdk::{
@@ -97,7 +97,7 @@ pub struct NatsCoreSource {
 }
 
 impl NatsCoreSource {
-    fn convert(&mut self, received: &Come) -> Result<Message, ConnectorError> {
+    fn convert(&mut self, received: &NatsMessage) -> Result<Message, ConnectorError> {
         self.position.number += 1;
         let id = format!("{}-{}", self.id_prefix, self.position.number);
         let payload = received.payload.clone();
@@ -118,8 +118,9 @@ impl NatsCoreSource {
             received = self.subscriber.next() => received,
             error = self.connection.wait_for_fault() => return Err(error),
         };
-        let ended = || ConnectorError::new(ErrorKind::Unavailable, "the subscription was closed");
-        self.convert(&received.ok_or_else(ended)?)
+        let closed_error =
+            || ConnectorError::new(ErrorKind::Unavailable, "the subscription was closed");
+        self.convert(&received.ok_or_else(closed_error)?)
     }
 }
 
@@ -144,10 +145,12 @@ impl Source for NatsCoreSource {
             }
             messages.push(next);
         }
-        let last = messages.last().and_then(|last| last.position.clone());
+        let position = messages
+            .last()
+            .and_then(|position| position.position.clone());
         let no_position = || ConnectorError::new(ErrorKind::Internal, "a message has no position");
         Ok(ReadOutcome::Batch(SourceBatch {
-            position: last.ok_or_else(no_position)?,
+            position: position.ok_or_else(no_position)?,
             messages,
         }))
     }
@@ -196,11 +199,13 @@ impl SourceConnector for NatsCoreSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let previous = position.map(|position| position.decode::<NatsCoreSequence>());
-        let previous = previous.transpose()?.map_or(0, |place| place.since_ms);
+        let previous_since_ms = position.map(|position| position.decode::<NatsCoreSequence>());
+        let previous_since_ms = previous_since_ms
+            .transpose()?
+            .map_or(0, |sequence| sequence.since_ms);
         let connection = NatsConnection::open(&config.access).await?;
         let subject = config.subject.clone();
-        let subscribing = async {
+        let subscribe = async {
             let subscribed = match config.queue.clone() {
                 Some(queue) => connection.client.queue_subscribe(subject, queue).await,
                 None => connection.client.subscribe(subject).await,
@@ -210,7 +215,7 @@ impl SourceConnector for NatsCoreSource {
                 ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
             })
         };
-        let subscriber = connection.run(subscribing).await?;
+        let subscriber = connection.run(subscribe).await?;
         // After this round trip, the subscription is active on the server.
         connection.round_trip().await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
@@ -221,7 +226,7 @@ impl SourceConnector for NatsCoreSource {
             generation: cx.generation,
             position: NatsCoreSequence {
                 // The clock may have been set back.
-                since_ms: now.max(previous + 1),
+                since_ms: now.max(previous_since_ms + 1),
                 number: 0,
             },
             id_prefix: inbox.rsplit('.').next().unwrap_or_default().to_owned(),
@@ -243,9 +248,9 @@ impl SourceConnector for NatsCoreSource {
 
     async fn check(_config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         let text = "messages published while the workflow is not subscribed are lost";
-        let fix = "bind a stream to the subject and read it with the `nats` source";
+        let hint = "bind a stream to the subject and read it with the `nats` source";
         Ok(vec![
-            PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix),
+            PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint),
         ])
     }
 }

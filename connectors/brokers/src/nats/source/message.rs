@@ -39,11 +39,11 @@ pub(crate) async fn sample(
 ) -> Result<Vec<Message>, ConnectorError> {
     let info = stream.cached_info();
     let (first, last) = (info.state.first_sequence, info.state.last_sequence);
-    let mut found = Vec::new();
+    let mut samples = Vec::new();
     // Some messages may have been deleted, so try a bounded number of extra sequences.
     let candidates = (first.max(1)..=last).rev().take(4 * messages);
     for sequence in candidates {
-        if found.len() == messages {
+        if samples.len() == messages {
             break;
         }
         let Ok(raw) = stream.get_raw_message(sequence).await else {
@@ -59,8 +59,8 @@ pub(crate) async fn sample(
         let id = message_id(&info.config.name, NatsStreamPosition::new(info, sequence));
         let mut message = message(id, &subject, payload, Some(&headers));
         message.event_time_ms = Some((time.unix_timestamp_nanos() / 1_000_000) as i64);
-        found.push(message);
+        samples.push(message);
     }
-    found.reverse();
-    Ok(found)
+    samples.reverse();
+    Ok(samples)
 }

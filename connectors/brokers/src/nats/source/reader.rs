@@ -36,10 +36,10 @@ const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 pub(crate) struct JetStreamReader {
     connection: NatsConnection,
     stream: Stream<Info>,
-    consumer: String,
+    consumer_name: String,
     messages: pull::Stream,
     generation: u64,
-    pub(crate) marks_each: bool,
+    pub(crate) position_per_message: bool,
     config: NatsConfig,
     /// Whether a gap in the sequence numbers can indicate data loss.
     detects_gaps: bool,
@@ -57,9 +57,9 @@ pub(crate) struct JetStreamReader {
     emit_position: bool,
     /// Reply subjects of messages that were handed to the workflow but are not yet safe to
     /// acknowledge.
-    acks: VecDeque<(u64, Subject)>,
+    pending_acks: VecDeque<(u64, Subject)>,
     /// Number of messages pending in the stream after the last one read.
-    pending: u64,
+    num_pending: u64,
 }
 
 /// A converted message with its stream sequence.
@@ -67,7 +67,7 @@ struct JetStreamDelivery {
     sequence: u64,
     reply: Option<Subject>,
     message: Message,
-    pending: u64,
+    num_pending: u64,
 }
 
 impl JetStreamReader {
@@ -88,26 +88,26 @@ impl JetStreamReader {
         };
         let filter = config.subject.as_deref();
         let unreadable = unreadable_after(&connection, &stream, config, &name, cursor).await;
-        // Other streams drop messages that no consumer wants, so there a message is skipped only
-        // after its dead letter is stored.
+        // Only streams with limits retention keep a skipped message. Others drop messages that no
+        // consumer wants, so they skip a message only after its dead letter is stored.
         let keeps_skipped = info.config.retention == RetentionPolicy::Limits;
         let skipped = unreadable.back().filter(|_| keeps_skipped);
         let last = skipped.map_or(cursor.sequence, |received| received.sequence);
-        let creating = consumer::recreate(&stream, &name, filter, last + 1);
-        let consumer = connection.run(creating).await?;
-        let pulling = consumer
+        let create = consumer::recreate(&stream, &name, filter, last + 1);
+        let consumer = connection.run(create).await?;
+        let pull = consumer
             .stream()
             .max_messages_per_batch(PREFETCH_MESSAGES)
             .max_bytes_per_batch(PREFETCH_BYTES + 2 * connection.client.max_payload())
             // Heartbeats are the only way to notice a deleted consumer.
             .heartbeat(Duration::from_secs(5))
             .messages();
-        let messages = pulling.await.map_err(|error| read_error(&name, &error))?;
+        let messages = pull.await.map_err(|error| read_error(&name, &error))?;
         Ok(Self {
-            consumer: name,
+            consumer_name: name,
             messages,
             generation,
-            marks_each: true,
+            position_per_message: true,
             config: config.clone(),
             detects_gaps: filter.is_none() && position::removes_oldest_only(info),
             cursor,
@@ -118,8 +118,8 @@ impl JetStreamReader {
             // Otherwise, a restart before the first message would skip everything published in
             // between.
             emit_position: is_new,
-            acks: VecDeque::new(),
-            pending: 0,
+            pending_acks: VecDeque::new(),
+            num_pending: 0,
             connection,
             stream,
         })
@@ -160,19 +160,21 @@ impl JetStreamReader {
 
     fn emit(&mut self, received: JetStreamDelivery) -> Result<Message, ConnectorError> {
         self.cursor.sequence = received.sequence;
-        self.pending = received.pending;
+        self.num_pending = received.num_pending;
         if let Some(reply) = received.reply {
             if !self.is_work_queue() {
                 // Acknowledgments are cumulative, so only a few reply subjects need to be kept.
                 let is_near = |(last, _): &(u64, Subject)| received.sequence - last < 64;
-                if self.acks.len() > 1 && self.acks.iter().nth_back(1).is_some_and(is_near) {
-                    self.acks.pop_back();
+                if self.pending_acks.len() > 1
+                    && self.pending_acks.iter().nth_back(1).is_some_and(is_near)
+                {
+                    self.pending_acks.pop_back();
                 }
             }
-            self.acks.push_back((received.sequence, reply));
+            self.pending_acks.push_back((received.sequence, reply));
         }
         let mut message = received.message;
-        if self.marks_each {
+        if self.position_per_message {
             message.position = Some(self.position()?);
         }
         Ok(message)
@@ -235,12 +237,12 @@ impl JetStreamReader {
         &mut self,
         delivery: Option<Result<jetstream::Message, MessagesError>>,
     ) -> Result<Option<JetStreamDelivery>, ConnectorError> {
-        let consumer_error = |what: &str| {
-            let message = format!("consumer `{}` {what}", self.consumer);
+        let consumer_error = |problem: &str| {
+            let message = format!("consumer `{}` {problem}", self.consumer_name);
             ConnectorError::new(ErrorKind::Unavailable, message)
         };
         let delivery = delivery.ok_or_else(|| consumer_error("was closed"))?;
-        let delivery = delivery.map_err(|error| read_error(&self.consumer, &error))?;
+        let delivery = delivery.map_err(|error| read_error(&self.consumer_name, &error))?;
         let info = delivery
             .info()
             .map_err(|_| consumer_error("sent a message without JetStream metadata"))?;
@@ -249,7 +251,7 @@ impl JetStreamReader {
             return Err(consumer_error("sent messages that were lost in transit"));
         }
         self.delivered += 1;
-        let (sequence, pending) = (info.stream_sequence, info.pending);
+        let (sequence, num_pending) = (info.stream_sequence, info.pending);
         let time_ms = info.published.unix_timestamp_nanos() / 1_000_000;
         let is_first = info.delivered == 1;
         // Copy the subject so that it does not pin the shared receive buffer.
@@ -261,7 +263,8 @@ impl JetStreamReader {
             // The workflow already has it, but a work queue may not have been acknowledged before
             // Hermod stopped.
             if self.is_work_queue() && is_first {
-                self.acks.extend(reply.map(|reply| (sequence, reply)));
+                self.pending_acks
+                    .extend(reply.map(|reply| (sequence, reply)));
                 self.emit_position = true;
             }
             return Ok(None);
@@ -283,7 +286,7 @@ impl JetStreamReader {
             sequence,
             reply,
             message,
-            pending,
+            num_pending,
         }))
     }
 
@@ -323,7 +326,7 @@ impl JetStreamReader {
     async fn stream_info(&self) -> Result<Info, ConnectorError> {
         let request = async {
             let info = self.stream.get_info().await;
-            info.map_err(|error| read_error(&self.consumer, &error))
+            info.map_err(|error| read_error(&self.consumer_name, &error))
         };
         self.connection.run(request).await
     }
@@ -334,8 +337,8 @@ impl JetStreamReader {
         // Query the stream first, so that any message published afterward lies beyond `end`.
         let end = self.stream_info().await?.state.last_sequence;
         let request = async {
-            let info = self.stream.consumer_info(&self.consumer).await;
-            info.map_err(|error| read_error(&self.consumer, &error))
+            let info = self.stream.consumer_info(&self.consumer_name).await;
+            info.map_err(|error| read_error(&self.consumer_name, &error))
         };
         let consumer = self.connection.run(request).await?;
         let is_caught_up =
@@ -348,37 +351,38 @@ impl JetStreamReader {
     }
 
     pub(crate) async fn acknowledge(&mut self, sequence: u64) -> Result<(), ConnectorError> {
-        let safe = self.acks.partition_point(|(number, _)| *number <= sequence);
+        let safe_count = self
+            .pending_acks
+            .partition_point(|(ack_sequence, _)| *ack_sequence <= sequence);
         let skipped = if self.is_work_queue() {
             0
         } else {
-            safe.saturating_sub(1)
+            safe_count.saturating_sub(1)
         };
-        for (_, reply) in self.acks.drain(..safe).skip(skipped) {
-            let sending = self
+        for (_, reply) in self.pending_acks.drain(..safe_count).skip(skipped) {
+            let send = self
                 .connection
                 .client
                 .publish(reply, Bytes::from_static(b"+ACK"));
-            let sending = async {
-                sending
-                    .await
-                    .map_err(|error| read_error(&self.consumer, &error))
+            let send = async {
+                send.await
+                    .map_err(|error| read_error(&self.consumer_name, &error))
             };
-            self.connection.run(sending).await?;
+            self.connection.run(send).await?;
         }
         Ok(())
     }
 
     pub(crate) async fn close(&mut self) -> Result<(), ConnectorError> {
         // If an acknowledgment is lost, the message is redelivered and recognized as already read.
-        let flushing = async {
+        let flush = async {
             self.connection
                 .client
                 .flush()
                 .await
-                .map_err(|e| read_error("", &e))
+                .map_err(|error| read_error("", &error))
         };
-        self.connection.run(flushing).await.ok();
+        self.connection.run(flush).await.ok();
         Ok(())
     }
 
@@ -387,7 +391,7 @@ impl JetStreamReader {
         report.phase = "reading".into();
         report
             .gauges
-            .push(SourceGauge::new("messages_behind", self.pending as f64));
+            .push(SourceGauge::new("messages_behind", self.num_pending as f64));
         report
     }
 }
@@ -406,18 +410,18 @@ async fn unreadable_after(
     if !matches!(previous, Ok(Ok(previous)) if previous.num_ack_pending > 0) {
         return VecDeque::new();
     }
-    let found = recovery::unreadable_after(config, stream.cached_info(), cursor).await;
-    let found = found.unwrap_or_else(|error| {
+    let dead_letters = recovery::unreadable_after(config, stream.cached_info(), cursor).await;
+    let dead_letters = dead_letters.unwrap_or_else(|error| {
         tracing::warn!(error = error.report(), "cannot check whether the next message is readable; an unreadable one would block the source");
         Vec::new()
     });
-    let received = |(sequence, message)| JetStreamDelivery {
+    let to_delivery = |(sequence, message)| JetStreamDelivery {
         sequence,
         reply: None,
         message,
-        pending: 0,
+        num_pending: 0,
     };
-    found.into_iter().map(received).collect()
+    dead_letters.into_iter().map(to_delivery).collect()
 }
 
 /// Returns the position to resume from, applying the `on_loss` policy if messages are missing.

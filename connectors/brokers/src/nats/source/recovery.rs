@@ -51,10 +51,10 @@ pub(crate) async fn unreadable_after(
             if is_queue && position.sequence > 0 {
                 delete_if_unreadable(&context, config, position.sequence).await?;
             }
-            let (mut found, mut bytes, mut sequence) = (Vec::new(), 0, position.sequence);
+            let (mut dead_letters, mut bytes, mut sequence) = (Vec::new(), 0, position.sequence);
             while bytes < MAX_RECOVERED_BYTES
                 && let Some(raw) = first_message_from(&context, config, sequence + 1).await?
-                && let Some(defect) = defect(&raw)
+                && let Some(defect) = find_defect(&raw)
             {
                 sequence = raw.sequence;
                 let id = message::message_id(
@@ -66,13 +66,13 @@ pub(crate) async fn unreadable_after(
                 );
                 let entry = dead_letter(id, &config.stream, &raw, defect);
                 bytes += entry.size();
-                found.push((sequence, entry));
+                dead_letters.push((sequence, entry));
                 // The next open deletes only the last message.
                 if is_queue {
                     break;
                 }
             }
-            Ok(found)
+            Ok(dead_letters)
         })
         .await
 }
@@ -85,7 +85,7 @@ async fn delete_if_unreadable(
     sequence: u64,
 ) -> Result<(), ConnectorError> {
     let raw = first_message_from(context, config, sequence).await?;
-    if raw.is_none_or(|raw| raw.sequence != sequence || defect(&raw).is_none()) {
+    if raw.is_none_or(|raw| raw.sequence != sequence || find_defect(&raw).is_none()) {
         return Ok(());
     }
     let subject = format!("STREAM.MSG.DELETE.{}", config.stream);
@@ -116,7 +116,7 @@ async fn first_message_from(
 
 /// Returns why the library cannot parse a message, if it cannot. Source: `Connection::try_read_op`
 /// in async-nats 0.53.
-fn defect(raw: &RawMessage) -> Option<&'static str> {
+fn find_defect(raw: &RawMessage) -> Option<&'static str> {
     // The server replaces invalid bytes in its JSON response.
     if raw.subject.contains(char::REPLACEMENT_CHARACTER) {
         return Some("its subject is not valid UTF-8");
@@ -145,13 +145,13 @@ fn defect(raw: &RawMessage) -> Option<&'static str> {
 }
 
 fn dead_letter(id: String, stream: &str, raw: &RawMessage, defect: &str) -> Message {
-    let decoded = |text: &str| BASE64_STANDARD.decode(text).unwrap_or_default();
+    let decode = |text: &str| BASE64_STANDARD.decode(text).unwrap_or_default();
     let subject = raw.subject.clone().into();
-    let mut entry = message::message(id, &subject, decoded(&raw.payload).into(), None);
+    let mut entry = message::message(id, &subject, decode(&raw.payload).into(), None);
     if let Some(headers) = &raw.headers {
         entry
             .metadata
-            .set(ORIGINAL_HEADERS, escaped(&decoded(headers)));
+            .set(ORIGINAL_HEADERS, escaped(&decode(headers)));
     }
     let sequence = raw.sequence;
     entry.with_unreadable(format!(

@@ -34,11 +34,11 @@ pub(crate) type AmqpRuntimeParts = RuntimeParts<Tokio, TimerOnlyReactor>;
 /// does.
 pub(crate) fn runtime(alive: &watch::Sender<()>) -> Runtime<AmqpRuntimeParts> {
     let (tokio, alive) = (Tokio::current(), alive.subscribe());
-    let clock = TimerOnlyReactor {
+    let reactor = TimerOnlyReactor {
         tokio: tokio.clone(),
         alive,
     };
-    Runtime::new(AmqpRuntimeParts::new(tokio, clock))
+    Runtime::new(AmqpRuntimeParts::new(tokio, reactor))
 }
 
 fn unsupported() -> io::Error {

@@ -24,12 +24,12 @@ const HEADER_FRAME: u8 = 2;
 const FRAME_HEAD_BYTES: usize = 7;
 /// Brokers default to 128 KiB. A larger frame than this limit is not AMQP and is left for the
 /// library to reject.
-const FRAME_BYTES_MAX: usize = 128 << 20;
+const MAX_FRAME_BYTES: usize = 128 << 20;
 const READ_BYTES: usize = 16_000;
 /// Below the 64 levels of nested tables that the library parses.
-const NESTING_MAX: usize = 60;
+const MAX_NESTING: usize = 60;
 /// Maximum number of defects recorded per delivery (I9).
-const DEFECTS_MAX: usize = 16;
+const MAX_DEFECTS: usize = 16;
 
 /// The name of the property that identifies a message.
 pub(crate) const MESSAGE_ID: &str = "message_id";
@@ -89,7 +89,7 @@ impl SanitizedStream {
             self.buffer[self.ready..].first_chunk::<FRAME_HEAD_BYTES>()
         {
             let size = u32::from_be_bytes([s0, s1, s2, s3]) as usize;
-            if !matches!(kind, 1..=3 | 8) || size > FRAME_BYTES_MAX {
+            if !matches!(kind, 1..=3 | 8) || size > MAX_FRAME_BYTES {
                 self.ready = self.buffer.len();
                 return;
             }
@@ -139,8 +139,8 @@ struct FrameCursor<'a> {
 }
 
 impl<'a> FrameCursor<'a> {
-    fn take(&mut self, bytes: usize) -> Option<&'a mut [u8]> {
-        self.rest.split_off_mut(..bytes)
+    fn take(&mut self, length: usize) -> Option<&'a mut [u8]> {
+        self.rest.split_off_mut(..length)
     }
 
     fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
@@ -153,7 +153,7 @@ impl<'a> FrameCursor<'a> {
     }
 
     fn record(&mut self, field: &'static str, original: Option<String>) {
-        if self.defects.len() < DEFECTS_MAX || field == MESSAGE_ID {
+        if self.defects.len() < MAX_DEFECTS || field == MESSAGE_ID {
             self.defects.push(DeliveryDefect { field, original });
         }
     }
@@ -212,21 +212,21 @@ impl<'a> FrameCursor<'a> {
         Some(())
     }
 
-    fn skip(&mut self, bytes: usize) -> Option<()> {
-        self.take(bytes).map(|_| ())
+    fn skip(&mut self, length: usize) -> Option<()> {
+        self.take(length).map(|_| ())
     }
 
     /// Walks a field table, whose values have names, or an array.
     fn container(&mut self, has_names: bool, depth: usize) -> Option<()> {
         let content = self.long_bytes()?;
-        let after = std::mem::replace(&mut self.rest, content);
+        let remainder = std::mem::replace(&mut self.rest, content);
         while !self.rest.is_empty() {
             if has_names {
                 self.short_string("header name")?;
             }
             self.value(depth)?;
         }
-        self.rest = after;
+        self.rest = remainder;
         Some(())
     }
 
@@ -240,7 +240,7 @@ impl<'a> FrameCursor<'a> {
             b'D' => self.skip(5),
             b'l' | b'L' | b'd' | b'T' => self.skip(8),
             b'S' | b'x' => self.long_bytes().map(|_| ()),
-            b'F' | b'A' if depth < NESTING_MAX => self.container(*kind == b'F', depth + 1),
+            b'F' | b'A' if depth < MAX_NESTING => self.container(*kind == b'F', depth + 1),
             b'F' | b'A' => {
                 // A byte array has the same layout.
                 *kind = b'x';
@@ -270,10 +270,10 @@ impl AsyncRead for SanitizedStream {
             this.buffer.extend_from_slice(chunk.filled());
             this.scan();
         }
-        let bytes = this.ready.min(out.remaining());
-        out.put_slice(&this.buffer[..bytes]);
-        this.buffer.advance(bytes);
-        this.ready -= bytes;
+        let count = this.ready.min(out.remaining());
+        out.put_slice(&this.buffer[..count]);
+        this.buffer.advance(count);
+        this.ready -= count;
         Poll::Ready(Ok(()))
     }
 }

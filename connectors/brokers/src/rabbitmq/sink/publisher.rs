@@ -64,8 +64,8 @@ impl RabbitmqRoute {
         ];
         let mut key = String::with_capacity(self.key.len() + 32);
         let mut rest = &self.key[..];
-        while let Some(at) = rest.find('{') {
-            let (before, placeholder) = rest.split_at(at);
+        while let Some(brace) = rest.find('{') {
+            let (before, placeholder) = rest.split_at(brace);
             key.push_str(before);
             let mut substitutions = PLACEHOLDERS.iter().zip(values);
             match substitutions.find(|(name, _)| placeholder.starts_with(**name)) {
@@ -121,7 +121,7 @@ type PendingConfirm = BoxFuture<'static, lapin::Result<Confirmation>>;
 struct PublishProgress<'a> {
     batch: &'a Batch,
     outcomes: Vec<RecordOutcome>,
-    sent: VecDeque<(usize, PendingConfirm)>,
+    unconfirmed: VecDeque<(usize, PendingConfirm)>,
     /// Reply text of each returned message, by message ID. A return arrives with the next confirm,
     /// which may belong to another message.
     returned: HashMap<String, String>,
@@ -158,16 +158,17 @@ impl RabbitmqPublisher {
 
     async fn connect(&mut self) -> Result<PublisherSession, ConnectorError> {
         self.window = 1;
-        let link = AmqpClient::open(&self.access).await?;
+        let connection = AmqpClient::open(&self.access).await?;
         if let Some(kind) = self.create {
-            target::ensure(&link, &target::validated_name(&self.route.key)?, kind).await?;
+            target::ensure(&connection, &target::validated_name(&self.route.key)?, kind).await?;
         }
-        let channel = link.channel().await?;
-        let confirming = channel.confirm_select(ConfirmSelectOptions::default());
-        link.request("enabling publisher confirms", confirming)
+        let channel = connection.channel().await?;
+        let enable_confirms = channel.confirm_select(ConfirmSelectOptions::default());
+        connection
+            .request("enabling publisher confirms", enable_confirms)
             .await?;
         Ok(PublisherSession {
-            connection: link,
+            connection,
             channel,
         })
     }
@@ -179,9 +180,9 @@ impl RabbitmqPublisher {
             Some(session) => session,
             None => self.connect().await?,
         };
-        let written = self.send(&session, batch).await?;
+        let result = self.send(&session, batch).await?;
         self.session = Some(session);
-        Ok(written)
+        Ok(result)
     }
 
     async fn send(
@@ -192,12 +193,12 @@ impl RabbitmqPublisher {
         let mut progress = PublishProgress {
             batch,
             outcomes: vec![RecordOutcome::Written; batch.records.len()],
-            sent: VecDeque::new(),
+            unconfirmed: VecDeque::new(),
             returned: HashMap::new(),
             first_retry: None,
         };
         for (index, record) in batch.records.iter().enumerate() {
-            while progress.sent.len() >= self.window {
+            while progress.unconfirmed.len() >= self.window {
                 self.confirm(session, &mut progress).await?;
             }
             if progress.first_retry.is_some()
@@ -206,12 +207,12 @@ impl RabbitmqPublisher {
                 break;
             }
             match self.publish(session, &record.message).await {
-                Ok(Ok(confirm)) => progress.sent.push_back((index, confirm)),
+                Ok(Ok(confirm)) => progress.unconfirmed.push_back((index, confirm)),
                 Ok(Err(reason)) => progress.outcomes[index] = RecordOutcome::Rejected { reason },
                 Err(error) => return Err(progress.channel_error(session).await.unwrap_or(error)),
             }
         }
-        while !progress.sent.is_empty() {
+        while !progress.unconfirmed.is_empty() {
             self.confirm(session, &mut progress).await?;
         }
         progress.finish(&self.route)
@@ -234,14 +235,14 @@ impl RabbitmqPublisher {
         };
         let body = self.format.body(message);
         let exchange = self.route.exchange.clone();
-        let sending = session
+        let publish = session
             .channel
             .basic_publish(exchange, key, options, &body, properties);
-        let sent = session
+        let confirm = session
             .connection
-            .request("publishing a message", sending)
+            .request("publishing a message", publish)
             .await?;
-        Ok(Ok(Box::pin(sent)))
+        Ok(Ok(Box::pin(confirm)))
     }
 
     /// Waits for the confirm of the oldest unconfirmed message.
@@ -250,7 +251,7 @@ impl RabbitmqPublisher {
         session: &PublisherSession,
         progress: &mut PublishProgress<'_>,
     ) -> Result<(), ConnectorError> {
-        let Some((index, confirm)) = progress.sent.pop_front() else {
+        let Some((index, confirm)) = progress.unconfirmed.pop_front() else {
             return Ok(());
         };
         let returned = match session
@@ -284,8 +285,8 @@ impl RabbitmqPublisher {
     }
 
     pub(crate) async fn close(&mut self) {
-        if let Some(open) = self.session.take() {
-            open.connection.close().await;
+        if let Some(session) = self.session.take() {
+            session.connection.close().await;
         }
     }
 }
@@ -293,9 +294,9 @@ impl RabbitmqPublisher {
 impl PublishProgress<'_> {
     /// Returns the reason the broker closed the channel, which is reported on an earlier message's
     /// confirm.
-    async fn channel_error(&mut self, open: &PublisherSession) -> Option<ConnectorError> {
-        while let Some((_, confirm)) = self.sent.pop_front() {
-            if let Err(error) = open
+    async fn channel_error(&mut self, session: &PublisherSession) -> Option<ConnectorError> {
+        while let Some((_, confirm)) = self.unconfirmed.pop_front() {
+            if let Err(error) = session
                 .connection
                 .request("publishing a message", confirm)
                 .await

@@ -69,15 +69,15 @@ impl SinkConnector for RabbitmqQueueSink {
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let link = AmqpClient::open(&options.access).await?;
-        link.close().await;
+        let connection = AmqpClient::open(&options.access).await?;
+        connection.close().await;
         Ok(())
     }
 
     async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let link = AmqpClient::open(&options.access).await?;
-        let findings = check::check_queue_sink(&link, options).await;
-        link.close().await;
+        let connection = AmqpClient::open(&options.access).await?;
+        let findings = check::check_queue_sink(&connection, options).await;
+        connection.close().await;
         findings
     }
 

@@ -131,16 +131,16 @@ impl SinkConnector for RabbitmqStreamSink {
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let link = AmqpClient::open(&options.access).await?;
-        link.close().await;
+        let connection = AmqpClient::open(&options.access).await?;
+        connection.close().await;
         Ok(())
     }
 
     async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let link = AmqpClient::open(&options.access).await?;
+        let connection = AmqpClient::open(&options.access).await?;
         let stream = target::validated_name(&options.stream_name)?;
-        let findings = preflight::check_stream_sink(&link, &stream, options.create).await;
-        link.close().await;
+        let findings = preflight::check_stream_sink(&connection, &stream, options.create).await;
+        connection.close().await;
         findings
     }
 

@@ -69,10 +69,10 @@ impl SourceConnector for RabbitmqQueueSource {
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = AmqpClient::open(&config.access).await?;
-        let found = target::find(&link, &config.queue()?).await;
-        link.close().await;
-        if found?.is_some() || config.create.is_some() {
+        let connection = AmqpClient::open(&config.access).await?;
+        let queue = target::find(&connection, &config.queue()?).await;
+        connection.close().await;
+        if queue?.is_some() || config.create.is_some() {
             return Ok(());
         }
         Err(queue_not_found(&config.queue_name))
@@ -83,9 +83,9 @@ impl SourceConnector for RabbitmqQueueSource {
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let link = AmqpClient::open(&config.access).await?;
-        let findings = check::check_queue_source(&link, config).await;
-        link.close().await;
+        let connection = AmqpClient::open(&config.access).await?;
+        let findings = check::check_queue_source(&connection, config).await;
+        connection.close().await;
         findings
     }
 

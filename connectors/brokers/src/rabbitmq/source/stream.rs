@@ -27,8 +27,8 @@ impl Source for RabbitmqStreamSource {
         self.0.read(limit).await.map(ReadOutcome::Batch)
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.0.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.0.position_per_message = enabled;
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -74,18 +74,18 @@ impl SourceConnector for RabbitmqStreamSource {
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = AmqpClient::open(&config.access).await?;
-        let found = target::find(&link, &config.stream()?).await;
-        link.close().await;
-        found?
+        let connection = AmqpClient::open(&config.access).await?;
+        let stream = target::find(&connection, &config.stream()?).await;
+        connection.close().await;
+        stream?
             .map(drop)
             .ok_or_else(|| stream_not_found(&config.stream_name))
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let link = AmqpClient::open(&config.access).await?;
-        let findings = preflight::check_stream_source(&link, &config.stream()?).await;
-        link.close().await;
+        let connection = AmqpClient::open(&config.access).await?;
+        let findings = preflight::check_stream_source(&connection, &config.stream()?).await;
+        connection.close().await;
         findings
     }
 

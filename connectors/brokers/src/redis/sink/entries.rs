@@ -99,8 +99,8 @@ impl RedisEntryEncoder {
     /// Returns the prefix of a stream's deduplication keys. Its hash tag puts them in the same
     /// cluster slot as the stream.
     fn dedup_key_prefix(&self, stream: &str) -> String {
-        let (namespace, owner) = (&self.namespace, &self.scope);
-        format!("{namespace}:{{{}}}:{owner}", hash_tag(stream))
+        let (namespace, scope) = (&self.namespace, &self.scope);
+        format!("{namespace}:{{{}}}:{scope}", hash_tag(stream))
     }
 
     /// Returns harmless commands that require the same permissions as deduplication, or `None` if
@@ -228,8 +228,8 @@ impl<'a> RedisEntryBatch<'a> {
     }
 
     /// Returns the stream of an entry.
-    pub(crate) fn stream(&self, number: usize) -> &str {
-        let entry = self.entries.get(number);
+    pub(crate) fn stream(&self, entry_index: usize) -> &str {
+        let entry = self.entries.get(entry_index);
         entry.map_or("", |entry| &self.streams[entry.stream])
     }
 
@@ -250,12 +250,12 @@ impl<'a> RedisEntryBatch<'a> {
 
     /// Removes duplicates, given as 1-based indexes in the order that the script uses.
     pub(crate) fn remove_duplicates(&mut self, duplicates: &[usize]) {
-        let existing: HashSet<usize> = duplicates.iter().copied().collect();
+        let duplicate_indexes: HashSet<usize> = duplicates.iter().copied().collect();
         let mut by_stream: Vec<usize> = (0..self.entries.len()).collect();
-        by_stream.sort_by_key(|number| self.entries[*number].stream);
+        by_stream.sort_by_key(|entry_index| self.entries[*entry_index].stream);
         let mut is_duplicate = vec![false; self.entries.len()];
-        for (script_index, number) in (1..).zip(by_stream) {
-            is_duplicate[number] = existing.contains(&script_index);
+        for (script_index, entry_index) in (1..).zip(by_stream) {
+            is_duplicate[entry_index] = duplicate_indexes.contains(&script_index);
         }
         let mut is_duplicate = is_duplicate.into_iter();
         self.entries.retain(|_| is_duplicate.next() != Some(true));
@@ -287,7 +287,7 @@ impl<'a> RedisEntryBatch<'a> {
     }
 
     /// Returns the script call that looks up or records the message IDs.
-    fn dedup_command(&self, task: &str, ttl: Duration) -> RedisPipeline {
+    fn dedup_command(&self, action: &str, ttl: Duration) -> RedisPipeline {
         let mut command = cmd("EVAL");
         command.arg(DEDUP_SCRIPT).number(2 * self.streams.len());
         for stream in &self.streams {
@@ -295,7 +295,7 @@ impl<'a> RedisEntryBatch<'a> {
                 .arg(stream)
                 .arg(self.encoder.dedup_key_prefix(stream));
         }
-        command.arg(task).number(ttl.as_millis().max(1));
+        command.arg(action).number(ttl.as_millis().max(1));
         for stream in 0..self.streams.len() {
             let stream_entries = || self.entries.iter().filter(|entry| entry.stream == stream);
             command.number(stream_entries().count());

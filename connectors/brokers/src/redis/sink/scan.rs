@@ -12,7 +12,7 @@ use crate::redis::{
 };
 
 /// Number of entries per request.
-const CHUNK: usize = 500;
+const PAGE_SIZE: usize = 500;
 
 /// A scan of a stream, up to the entry that was last when the scan started.
 pub(crate) struct RedisStreamScan {
@@ -32,16 +32,17 @@ impl RedisStreamScan {
             ConnectorError::new(ErrorKind::Invalid, message)
                 .with_remedy("use a `stream` without placeholders and set `fields: message`")
         })?;
-        let link = RedisConnection::open(&config.server).await?;
+        let connection = RedisConnection::open(&config.server).await?;
         let mut last = cmd("XREVRANGE");
         last.arg(&stream)
             .arg("+")
             .arg("-")
             .arg("COUNT")
             .number(1_u64);
-        let last = RedisEntryList::from_reply(link.query(last, "reading the stream back").await?)?;
+        let last =
+            RedisEntryList::from_reply(connection.query(last, "reading the stream back").await?)?;
         Ok(Self {
-            connection: link,
+            connection,
             stream,
             last_read: RedisEntryId::ZERO,
             end: last.last_id().unwrap_or(RedisEntryId::ZERO),
@@ -60,7 +61,7 @@ impl TargetScan for RedisStreamScan {
             range
                 .arg(self.end.to_string())
                 .arg("COUNT")
-                .number(CHUNK + 1);
+                .number(PAGE_SIZE + 1);
             let mut entry_list = RedisEntryList::from_reply(
                 self.connection
                     .query(range, "reading the stream back")

@@ -24,30 +24,30 @@ impl RedisStreamCursor {
             if id == RedisEntryId::ZERO {
                 return None;
             }
-            let lost = format!(
+            let loss = format!(
                 "stream `{stream}` disappeared after entry `{id}`: it was deleted, evicted or \
                  lost by the server"
             );
             (self.id, self.number) = (RedisEntryId::ZERO, Some(0));
-            return Some(lost);
+            return Some(loss);
         };
         let no_longer_stored = info.added.map(|added| added.saturating_sub(info.length));
         let is_recreated = info.newest < id || info.added < self.number && info.added.is_some();
         if is_recreated {
-            let lost = format!(
+            let loss = format!(
                 "stream `{stream}` was recreated: it had been read up to entry `{id}`, but its \
                  newest entry is `{}`",
                 info.newest
             );
             (self.id, self.number) = (RedisEntryId::ZERO, no_longer_stored);
-            return Some(lost);
+            return Some(loss);
         }
-        let mut lost = None;
+        let mut loss = None;
         if let (Some(number), Some(no_longer_stored)) = (self.number, no_longer_stored)
             && no_longer_stored > number
             && info.max_deleted <= id
         {
-            lost = Some(format!(
+            loss = Some(format!(
                 "{} entries of stream `{stream}` after `{id}` were trimmed before they were read",
                 no_longer_stored - number
             ));
@@ -60,7 +60,7 @@ impl RedisStreamCursor {
         } else if id == RedisEntryId::ZERO {
             self.number = no_longer_stored;
         }
-        lost
+        loss
     }
 
     /// Advances past an entry that was read.
@@ -74,12 +74,12 @@ impl RedisStreamCursor {
 mod tests {
     use super::*;
 
-    fn stream_info(length: u64, newest: &str, added: u64, removed: &str) -> RedisStreamInfo {
+    fn stream_info(length: u64, newest: &str, added: u64, max_deleted: &str) -> RedisStreamInfo {
         RedisStreamInfo {
             length,
             newest: newest.parse().unwrap(),
             added: Some(added),
-            max_deleted: removed.parse().unwrap(),
+            max_deleted: max_deleted.parse().unwrap(),
         }
     }
 
@@ -98,12 +98,12 @@ mod tests {
             cursor.detect_loss(Some(&stream_info(3, "5-0", 5, "0-0"))),
             None
         );
-        let lost = cursor
+        let loss = cursor
             .detect_loss(Some(&stream_info(1, "5-0", 5, "0-0")))
             .unwrap();
         assert!(
-            lost.starts_with("2 entries of stream `s` after `2-0`"),
-            "{lost}"
+            loss.starts_with("2 entries of stream `s` after `2-0`"),
+            "{loss}"
         );
         assert_eq!(
             cursor.detect_loss(Some(&stream_info(1, "5-0", 5, "0-0"))),
@@ -131,12 +131,12 @@ mod tests {
     #[test]
     fn reports_ids_that_went_backward() {
         let mut cursor = cursor("700-0", Some(9));
-        let lost = cursor
+        let loss = cursor
             .detect_loss(Some(&stream_info(2, "3-0", 2, "0-0")))
             .unwrap();
         assert!(
-            lost.contains("recreated") && lost.contains("`700-0`"),
-            "{lost}"
+            loss.contains("recreated") && loss.contains("`700-0`"),
+            "{loss}"
         );
         assert_eq!((cursor.id, cursor.number), (RedisEntryId::ZERO, Some(0)));
     }

@@ -79,28 +79,28 @@ impl EntrySizeEstimator {
     }
 
     /// Returns the `COUNT` to request, which the server applies to each stream separately.
-    pub(crate) fn count(self, limit: ReadLimit, streams: usize) -> usize {
+    pub(crate) fn count(self, limit: ReadLimit, stream_count: usize) -> usize {
         let max_entries = match self.mean {
             Some(mean) => limit.bytes / mean.max(1),
             None => INITIAL_COUNT,
         };
-        (max_entries.min(limit.messages) / streams.max(1)).max(1)
+        (max_entries.min(limit.messages) / stream_count.max(1)).max(1)
     }
 }
 
 /// Applies `on_loss`: logs the loss or stops the source.
 pub(crate) fn handle_loss(
-    lost: String,
+    loss: String,
     on_loss: RedisLossPolicy,
 ) -> Result<String, ConnectorError> {
     match on_loss {
         RedisLossPolicy::Stop => {
             let hint = "set `on_loss` to `continue` to resume with the remaining entries";
-            Err(ConnectorError::gap(lost).with_remedy(hint))
+            Err(ConnectorError::gap(loss).with_remedy(hint))
         }
         RedisLossPolicy::Continue => {
-            tracing::warn!("{lost}");
-            Ok(lost)
+            tracing::warn!("{loss}");
+            Ok(loss)
         }
     }
 }

@@ -51,7 +51,7 @@ impl RedisGroupConsumer {
         name: String,
         consumer: String,
         streams: impl IntoIterator<Item = String>,
-        idle: Duration,
+        claim_idle: Duration,
     ) -> Self {
         let stream_state = |stream| GroupStreamState {
             stream,
@@ -62,7 +62,7 @@ impl RedisGroupConsumer {
             name,
             consumer,
             streams: streams.into_iter().map(stream_state).collect(),
-            claim_idle: idle,
+            claim_idle,
             next_claim: Instant::now(),
             removed: 0,
         }
@@ -71,14 +71,14 @@ impl RedisGroupConsumer {
     /// Waits for entries and returns them, possibly none, along with the updated state.
     pub(crate) async fn fetch(
         mut self,
-        link: RedisConnection,
+        connection: RedisConnection,
         count: usize,
     ) -> Result<(Self, FetchedRedisEntries), ConnectorError> {
-        let pending = self.read_pending(&link, count).await?;
+        let pending = self.read_pending(&connection, count).await?;
         if !pending.is_empty() {
             return Ok((self, pending));
         }
-        let abandoned = self.claim_idle_entries(&link, count).await?;
+        let abandoned = self.claim_idle_entries(&connection, count).await?;
         if !abandoned.is_empty() {
             return Ok((self, abandoned));
         }
@@ -91,21 +91,22 @@ impl RedisGroupConsumer {
         for _ in &self.streams {
             command.arg(">");
         }
-        let reply = link.query_with_timeout(command, "reading", BLOCK_TIMEOUT + link.timeout());
+        let reply =
+            connection.query_with_timeout(command, "reading", BLOCK_TIMEOUT + connection.timeout());
         let reply = reply
             .await?
             .map_err(|error_reply| error_reply.to_error("reading"))?;
         let mut fetched = FetchedRedisEntries::new();
         for (name, entry_list) in parse_xread_reply(reply)? {
-            fetched.push((self.index(&name)?, entry_list.entries));
+            fetched.push((self.stream_index(&name)?, entry_list.entries));
         }
         Ok((self, fetched))
     }
 
-    fn index(&self, name: &[u8]) -> Result<usize, ConnectorError> {
+    fn stream_index(&self, name: &[u8]) -> Result<usize, ConnectorError> {
         let mut states = self.streams.iter();
-        let found = states.position(|stream_state| stream_state.stream.as_bytes() == name);
-        found.ok_or_else(unexpected_reply)
+        let index = states.position(|stream_state| stream_state.stream.as_bytes() == name);
+        index.ok_or_else(unexpected_reply)
     }
 
     fn command(&self, count: usize, wait: Option<Duration>) -> RedisPipeline {
@@ -121,22 +122,22 @@ impl RedisGroupConsumer {
     /// Returns this consumer's pending entries from its previous run.
     async fn read_pending(
         &mut self,
-        link: &RedisConnection,
+        connection: &RedisConnection,
         count: usize,
     ) -> Result<FetchedRedisEntries, ConnectorError> {
         let mut fetched = FetchedRedisEntries::new();
         for index in 0..self.streams.len() {
-            while let Some(from) = self.streams[index].pending_cursor {
+            while let Some(cursor) = self.streams[index].pending_cursor {
                 let mut command = self.command(count, None);
                 command.arg("STREAMS").arg(&self.streams[index].stream);
-                command.arg(from.to_string());
-                let reply = link.query(command, "reading pending entries").await?;
+                command.arg(cursor.to_string());
+                let reply = connection.query(command, "reading pending entries").await?;
                 let entry_list = parse_xread_reply(reply)?
                     .pop()
                     .map(|(_, entry_list)| entry_list);
                 let entry_list = entry_list.unwrap_or_default();
                 self.streams[index].pending_cursor = entry_list.last_id();
-                self.acknowledge_deleted(link, index, &entry_list.removed)
+                self.acknowledge_deleted(connection, index, &entry_list.removed)
                     .await?;
                 if !entry_list.entries.is_empty() {
                     fetched.push((index, entry_list.entries));
@@ -150,7 +151,7 @@ impl RedisGroupConsumer {
     /// Claims entries abandoned by other consumers, or by this one when a reply was lost.
     async fn claim_idle_entries(
         &mut self,
-        link: &RedisConnection,
+        connection: &RedisConnection,
         count: usize,
     ) -> Result<FetchedRedisEntries, ConnectorError> {
         if Instant::now() >= self.next_claim {
@@ -161,14 +162,16 @@ impl RedisGroupConsumer {
         }
         let mut fetched = FetchedRedisEntries::new();
         for index in 0..self.streams.len() {
-            while let Some(from) = self.streams[index].claim_cursor {
+            while let Some(cursor) = self.streams[index].claim_cursor {
                 let mut command = cmd("XAUTOCLAIM");
                 command.arg(&self.streams[index].stream).arg(&self.name);
                 command
                     .arg(&self.consumer)
                     .number(self.claim_idle.as_millis());
-                command.arg(from.to_string()).arg("COUNT").number(count);
-                let reply = link.try_query(command, "claiming idle entries").await?;
+                command.arg(cursor.to_string()).arg("COUNT").number(count);
+                let reply = connection
+                    .try_query(command, "claiming idle entries")
+                    .await?;
                 let reply = match reply {
                     Ok(reply) => reply,
                     // `XAUTOCLAIM` requires Redis 6.2; older servers get no claiming.
@@ -181,8 +184,8 @@ impl RedisGroupConsumer {
                 let (next, entry_list, removed) = parse_autoclaim_reply(reply)?;
                 self.streams[index].claim_cursor = (next != RedisEntryId::ZERO).then_some(next);
                 // Redis 7.0 and later drop these from the pending list automatically.
-                self.count_removed(index, &removed);
-                self.acknowledge_deleted(link, index, &entry_list.removed)
+                self.record_removed(index, &removed);
+                self.acknowledge_deleted(connection, index, &entry_list.removed)
                     .await?;
                 if !entry_list.entries.is_empty() {
                     fetched.push((index, entry_list.entries));
@@ -196,15 +199,15 @@ impl RedisGroupConsumer {
     /// Acknowledges pending entries that are no longer in the stream.
     async fn acknowledge_deleted(
         &mut self,
-        link: &RedisConnection,
+        connection: &RedisConnection,
         index: usize,
         removed: &[RedisEntryId],
     ) -> Result<(), ConnectorError> {
-        self.count_removed(index, removed);
-        acknowledge(link, &self.name, &self.streams[index].stream, removed).await
+        self.record_removed(index, removed);
+        acknowledge(connection, &self.name, &self.streams[index].stream, removed).await
     }
 
-    fn count_removed(&mut self, index: usize, removed: &[RedisEntryId]) {
+    fn record_removed(&mut self, index: usize, removed: &[RedisEntryId]) {
         let (Some(first), Some(last)) = (removed.first(), removed.last()) else {
             return;
         };
@@ -236,7 +239,7 @@ fn parse_autoclaim_reply(
 }
 
 async fn acknowledge(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     group: &str,
     stream: &str,
     ids: &[RedisEntryId],
@@ -247,7 +250,7 @@ async fn acknowledge(
         for id in ids {
             command.arg(id.to_string());
         }
-        link.query(command, "acknowledging").await?;
+        connection.query(command, "acknowledging").await?;
     }
     Ok(())
 }
@@ -278,15 +281,15 @@ impl RedisPendingEntries {
     /// Acknowledges all entries up to a sequence number.
     pub(crate) async fn acknowledge(
         &mut self,
-        link: &RedisConnection,
+        connection: &RedisConnection,
         (group, stream): (&str, &str),
-        count: u64,
+        up_to: u64,
     ) -> Result<(), ConnectorError> {
         let first = self.count - self.ids.len() as u64;
-        let ack_count = usize::try_from(count.saturating_sub(first)).unwrap_or(usize::MAX);
+        let ack_count = usize::try_from(up_to.saturating_sub(first)).unwrap_or(usize::MAX);
         let ack_count = ack_count.min(self.ids.len());
         let ids: Vec<RedisEntryId> = self.ids.iter().take(ack_count).copied().collect();
-        acknowledge(link, group, stream, &ids).await?;
+        acknowledge(connection, group, stream, &ids).await?;
         self.ids.drain(..ack_count);
         for id in ids {
             self.id_set.remove(&id);

@@ -33,18 +33,24 @@ pub(crate) async fn source(
     for stream in &streams {
         stored_positions.push(stored_position(position.as_ref(), stream)?);
     }
-    let link = RedisConnection::open(&config.server).await?;
-    let mut initial = Vec::new();
+    let connection = RedisConnection::open(&config.server).await?;
+    let mut initial_positions = Vec::new();
     let reader = if let Some(name) = config.group.clone() {
         for (stream, stream_position) in streams.iter().zip(&stored_positions) {
-            ensure_group(&link, &config, (&name, stream), stream_position.as_ref()).await?;
+            ensure_group(
+                &connection,
+                &config,
+                (&name, stream),
+                stream_position.as_ref(),
+            )
+            .await?;
         }
         let consumer = config.consumer.clone();
         let consumer = consumer.unwrap_or_else(|| format!("hermod:{}/{}", cx.workflow, cx.source));
-        let idle = Duration::from_millis(config.claim_idle_ms);
+        let claim_idle = Duration::from_millis(config.claim_idle_ms);
         RedisReadMode::Group {
-            group: RedisGroupConsumer::new(name, consumer, streams.clone(), idle),
-            fetching: None,
+            group: RedisGroupConsumer::new(name, consumer, streams.clone(), claim_idle),
+            in_flight: None,
             session_id: new_session_id(),
             pending: streams
                 .iter()
@@ -56,25 +62,25 @@ pub(crate) async fn source(
         let mut cursors = Vec::new();
         for (index, (stream, stream_position)) in streams.iter().zip(stored_positions).enumerate() {
             let is_new = stream_position.is_none() && config.start == RedisStartFrom::New;
-            let cursor = initial_cursor(&link, &config, stream, stream_position).await?;
+            let cursor = initial_cursor(&connection, &config, stream, stream_position).await?;
             if is_new {
                 let (id, number) = (cursor.id, cursor.number);
-                initial.push((index, RedisPositionKind::Entry { id, number }));
+                initial_positions.push((index, RedisPositionKind::Entry { id, number }));
             }
             cursors.push(cursor);
         }
         RedisReadMode::Standalone {
-            log: RedisStandaloneReader {
+            reader: RedisStandaloneReader {
                 cursors,
                 on_loss: config.on_loss,
                 backlog: None,
-                lost: None,
+                last_loss: None,
             },
-            fetching: None,
+            in_flight: None,
         }
     };
     let mut source = RedisStreamSource {
-        connection: link,
+        connection,
         reader,
         streams: streams.into_iter().map(Text::from).collect(),
         ready: VecDeque::new(),
@@ -82,10 +88,10 @@ pub(crate) async fn source(
         size_estimator: EntrySizeEstimator::default(),
         payload_field: config.payload_field,
         generation: cx.generation,
-        marks_each: true,
+        position_every_message: true,
     };
     // I2: store the starting point of `new` now, however late the first entry arrives.
-    for (index, stream_position) in initial {
+    for (index, stream_position) in initial_positions {
         let position = source.position(index, stream_position)?;
         source.initial_positions.push_back(position);
     }
@@ -114,16 +120,16 @@ fn stored_position(
 }
 
 async fn stream_info(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     stream: &str,
 ) -> Result<Option<RedisStreamInfo>, ConnectorError> {
     let mut command = cmd("XINFO");
     command.arg("STREAM").arg(stream);
-    parse_stream_info(link.try_query(command, "inspecting a stream").await?)
+    parse_stream_info(connection.try_query(command, "inspecting a stream").await?)
 }
 
 async fn initial_cursor(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     config: &RedisSourceConfig,
     stream: &str,
     stream_position: Option<RedisPositionKind>,
@@ -139,7 +145,7 @@ async fn initial_cursor(
                 .with_remedy("set `group` again, or reset the source position"));
         }
         None if config.start == RedisStartFrom::New => {
-            let info = stream_info(link, stream).await?.unwrap_or_default();
+            let info = stream_info(connection, stream).await?.unwrap_or_default();
             (info.newest, info.added)
         }
         None => (RedisEntryId::ZERO, None),
@@ -153,13 +159,13 @@ async fn initial_cursor(
 
 /// Creates the consumer group if it does not exist.
 async fn ensure_group(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     config: &RedisSourceConfig,
     (group, stream): (&str, &str),
     stream_position: Option<&RedisPositionKind>,
 ) -> Result<(), ConnectorError> {
     let start_id = match stream_position {
-        _ if has_group(link, group, stream).await? => return Ok(()),
+        _ if has_group(connection, group, stream).await? => return Ok(()),
         Some(RedisPositionKind::Entry { id, .. }) => id.to_string(),
         // Entries that were in the stream when the group was lost may be undelivered, so the new
         // group starts at the beginning.
@@ -168,11 +174,11 @@ async fn ensure_group(
             id,
             ..
         }) if stored_group == group => {
-            let lost = format!(
+            let loss = format!(
                 "group `{group}` of stream `{stream}` disappeared after entry `{id}`: the \
                  stream was deleted, evicted or lost by the server"
             );
-            handle_loss(lost, config.on_loss)?;
+            handle_loss(loss, config.on_loss)?;
             "0".to_owned()
         }
         _ => match config.start {
@@ -187,7 +193,7 @@ async fn ensure_group(
         .arg(group)
         .arg(start_id)
         .arg("MKSTREAM");
-    match link
+    match connection
         .try_query(command, "creating the consumer group")
         .await?
     {
@@ -199,13 +205,13 @@ async fn ensure_group(
 }
 
 async fn has_group(
-    link: &RedisConnection,
+    connection: &RedisConnection,
     group: &str,
     stream: &str,
 ) -> Result<bool, ConnectorError> {
     let mut command = cmd("XINFO");
     command.arg("GROUPS").arg(stream);
-    let groups = match link
+    let groups = match connection
         .try_query(command, "looking up the consumer group")
         .await?
     {
@@ -219,12 +225,12 @@ async fn has_group(
 
 fn group_name(info: &RespValue) -> Option<&str> {
     let parts = info.as_array()?;
-    let at = parts.iter().position(|part| text(part) == Some("name"))?;
-    text(parts.get(at + 1)?)
+    let index = parts.iter().position(|part| text(part) == Some("name"))?;
+    text(parts.get(index + 1)?)
 }
 
 /// Returns an ID that distinguishes this session from earlier ones.
 fn new_session_id() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_nanos() as u64)
+    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH);
+    elapsed.map_or(0, |elapsed| elapsed.as_nanos() as u64)
 }

@@ -24,7 +24,8 @@ pub(crate) enum RedisPositionKind {
     Given {
         group: String,
         /// Identifies the session. It changes each time the source is opened.
-        opening: u64,
+        #[serde(rename = "opening")]
+        session_id: u64,
         /// Number of entries received from this stream during the session.
         count: u64,
         id: RedisEntryId,
@@ -40,13 +41,15 @@ impl TypedPosition for RedisStreamPosition {
                 id >= other
             }
             (
-                RedisPositionKind::Given { opening, count, .. },
                 RedisPositionKind::Given {
-                    opening: other_opening,
+                    session_id, count, ..
+                },
+                RedisPositionKind::Given {
+                    session_id: other_session_id,
                     count: other_count,
                     ..
                 },
-            ) => opening == other_opening && count >= other_count,
+            ) => session_id == other_session_id && count >= other_count,
             _ => false,
         }
     }

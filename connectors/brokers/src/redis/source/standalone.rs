@@ -24,24 +24,26 @@ pub(crate) struct RedisStandaloneReader {
     /// Number of unread entries on the server, if known.
     pub(crate) backlog: Option<u64>,
     /// Description of the most recent loss.
-    pub(crate) lost: Option<String>,
+    pub(crate) last_loss: Option<String>,
 }
 
 impl RedisStandaloneReader {
     /// Waits for entries and returns them along with the updated state.
     pub(crate) async fn fetch(
         mut self,
-        link: RedisConnection,
+        connection: RedisConnection,
         count: usize,
     ) -> Result<(Self, FetchedRedisEntries), ConnectorError> {
         loop {
-            let fetched = self.read_and_verify(&link, count).await?;
+            let fetched = self.read_and_verify(&connection, count).await?;
             if !fetched.is_empty() {
                 return Ok((self, fetched));
             }
             let command = self.command(count, true);
-            let limit = BLOCK_TIMEOUT + link.timeout();
-            let reply = link.query_with_timeout(command, "reading", limit).await?;
+            let time_limit = BLOCK_TIMEOUT + connection.timeout();
+            let reply = connection
+                .query_with_timeout(command, "reading", time_limit)
+                .await?;
             let reply = reply.map_err(|error_reply| error_reply.to_error("reading"))?;
             let fetched = self.parse_entries(reply)?;
             if !fetched.is_empty() {
@@ -81,7 +83,7 @@ impl RedisStandaloneReader {
     /// can be trimmed in between.
     async fn read_and_verify(
         &mut self,
-        link: &RedisConnection,
+        connection: &RedisConnection,
         count: usize,
     ) -> Result<FetchedRedisEntries, ConnectorError> {
         let mut commands = RedisPipeline::default();
@@ -90,37 +92,38 @@ impl RedisStandaloneReader {
             commands.cmd("XINFO").arg("STREAM").arg(&cursor.stream);
         }
         commands.append(self.command(count, false)).cmd("EXEC");
-        let mut replies = link.pipeline(commands, "reading").await?;
-        let last = replies.pop().ok_or_else(unexpected_reply)?;
+        let mut replies = connection.pipeline(commands, "reading").await?;
+        let exec_reply = replies.pop().ok_or_else(unexpected_reply)?;
         // A command that fails to queue has its own error reply.
         for reply in replies {
             reply.map_err(|error_reply| error_reply.to_error("reading"))?;
         }
         let mut replies =
-            expect_array(last.map_err(|error_reply| error_reply.to_error("reading"))?)?;
-        let read = replies.pop().ok_or_else(unexpected_reply)?;
-        let mut waiting = Some(0);
+            expect_array(exec_reply.map_err(|error_reply| error_reply.to_error("reading"))?)?;
+        let read_reply = replies.pop().ok_or_else(unexpected_reply)?;
+        let mut backlog = Some(0);
         let mut cursor_moved = false;
         for (cursor, info) in self.cursors.iter_mut().zip(replies) {
             let info = parse_stream_info(into_result(info))?;
-            let before = cursor.id;
-            if let Some(lost) = cursor.detect_loss(info.as_ref()) {
-                self.lost = Some(handle_loss(lost, self.on_loss)?);
+            let previous_id = cursor.id;
+            if let Some(loss) = cursor.detect_loss(info.as_ref()) {
+                self.last_loss = Some(handle_loss(loss, self.on_loss)?);
             }
-            cursor_moved |= cursor.id != before;
+            cursor_moved |= cursor.id != previous_id;
             let added = info.map_or(Some(0), |info| info.added);
-            waiting = waiting
+            backlog = backlog
                 .zip(added)
                 .zip(cursor.number)
-                .map(|((waiting, added), number)| waiting + added.saturating_sub(number));
+                .map(|((backlog, added), number)| backlog + added.saturating_sub(number));
         }
-        self.backlog = waiting;
+        self.backlog = backlog;
         if cursor_moved {
             // The entries were read from a position that no longer exists.
             return Ok(FetchedRedisEntries::new());
         }
-        let read = into_result(read).map_err(|error_reply| error_reply.to_error("reading"))?;
-        self.parse_entries(read)
+        let read_reply =
+            into_result(read_reply).map_err(|error_reply| error_reply.to_error("reading"))?;
+        self.parse_entries(read_reply)
     }
 
     fn parse_entries(&mut self, reply: RespValue) -> Result<FetchedRedisEntries, ConnectorError> {

@@ -45,8 +45,8 @@ fn keeps_last_change_per_document() {
         row("b", Operation::Delete, ""),
         Message::new("c", "no object"),
     ]);
-    let folded = CoalescedBatch::new(&target(ElasticsearchOperation::Index), None, &batch);
-    let actions: Vec<_> = folded
+    let coalesced = CoalescedBatch::new(&target(ElasticsearchOperation::Index), None, &batch);
+    let actions: Vec<_> = coalesced
         .changes
         .iter()
         .map(|change| (&*change.id, change.action.clone()))
@@ -61,7 +61,7 @@ fn keeps_last_change_per_document() {
     let rejected = RecordOutcome::Rejected {
         reason: "date".to_owned(),
     };
-    let outcomes = folded.outcomes(&[rejected.clone(), RecordOutcome::Written]);
+    let outcomes = coalesced.outcomes(&[rejected.clone(), RecordOutcome::Written]);
     // The change that the rejected one superseded is retried on its own.
     assert!(matches!(outcomes[0], RecordOutcome::Retry { .. }));
     assert_eq!(
@@ -85,20 +85,20 @@ fn unchanged_columns_are_filled_from_previous_change() {
         row("a", Operation::Update, payload).with_row(row_info)
     };
     let target = target(ElasticsearchOperation::Index);
-    let both = batch([
+    let two_updates = batch([
         update(r#"{"id":1,"large":"x","n":1.0}"#, &[2]),
         update(r#"{"id":1,"n":2.0}"#, &[1, 2]),
     ]);
-    let folded = CoalescedBatch::new(&target, None, &both);
-    let change = &folded.changes[0];
+    let coalesced = CoalescedBatch::new(&target, None, &two_updates);
+    let change = &coalesced.changes[0];
     assert_eq!(
         change.action,
         IndexChangeAction::Put(r#"{"id":1,"n":2.0,"large":"x"}"#.into())
     );
     assert_eq!(change.unchanged, ["huge"]);
     let after_delete = batch([row("a", Operation::Delete, ""), update(r#"{"id":1}"#, &[1])]);
-    let folded = CoalescedBatch::new(&target, None, &after_delete);
-    assert!(folded.changes[0].unchanged.is_empty());
+    let coalesced = CoalescedBatch::new(&target, None, &after_delete);
+    assert!(coalesced.changes[0].unchanged.is_empty());
 }
 
 #[test]

@@ -78,12 +78,12 @@ impl MongodbConnection {
         command: RawDocumentBuf,
         action: &str,
     ) -> Result<Vec<RawDocumentBuf>, ConnectorError> {
-        let failed = |failure: MongodbCommandError| failure.into_connector_error(action);
-        let mut batch = self.first_batch(command).await.map_err(failed)?;
+        let to_error = |failure: MongodbCommandError| failure.into_connector_error(action);
+        let mut batch = self.first_batch(command).await.map_err(to_error)?;
         let mut documents = std::mem::take(&mut batch.documents);
         while batch.cursor != 0 {
             let next = self.next_batch(batch.cursor, collection, None).await;
-            batch = next.map_err(failed)?;
+            batch = next.map_err(to_error)?;
             documents.append(&mut batch.documents);
         }
         Ok(documents)

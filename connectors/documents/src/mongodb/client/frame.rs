@@ -39,8 +39,8 @@ pub(crate) async fn send(
     });
     let length = HEADER_BYTES + 5 + command.len() + sequence_len;
     let mut message = Vec::with_capacity(length);
-    for part in [length as i32, request_id, 0, OP_MSG, 0] {
-        message.extend_from_slice(&part.to_le_bytes());
+    for field in [length as i32, request_id, 0, OP_MSG, 0] {
+        message.extend_from_slice(&field.to_le_bytes());
     }
     message.push(0);
     message.extend_from_slice(command);
@@ -62,15 +62,15 @@ pub(crate) async fn receive(
 ) -> io::Result<RawDocumentBuf> {
     let mut header = [0; HEADER_BYTES];
     stream.read_exact(&mut header).await?;
-    let part = |at: usize| {
-        let bytes = header[at..].first_chunk().copied();
+    let field_at = |offset: usize| {
+        let bytes = header[offset..].first_chunk().copied();
         bytes.map_or(0, i32::from_le_bytes)
     };
-    let length = usize::try_from(part(0)).unwrap_or_default();
+    let length = usize::try_from(field_at(0)).unwrap_or_default();
     let length = length
         .checked_sub(HEADER_BYTES)
         .filter(|length| *length > 5);
-    let (Some(length), OP_MSG) = (length, part(12)) else {
+    let (Some(length), OP_MSG) = (length, field_at(12)) else {
         return Err(protocol_error("the peer is not a MongoDB server"));
     };
     if length > RESPONSE_BYTES_MAX {
@@ -78,7 +78,7 @@ pub(crate) async fn receive(
             "the response exceeds the maximum message size",
         ));
     }
-    if part(8) != request_id {
+    if field_at(8) != request_id {
         return Err(protocol_error(
             "the response belongs to a different request",
         ));

@@ -49,8 +49,8 @@ impl MongodbScramClient {
 
     /// Responds to the server's challenge. Returns `None` if it is not a valid reply to the
     /// client-first message.
-    pub(crate) fn respond(self, server: &str) -> Option<MongodbScramProof> {
-        let [nonce, salt, iterations] = fields(server, ["r=", "s=", "i="])?;
+    pub(crate) fn respond(self, server_first: &str) -> Option<MongodbScramProof> {
+        let [nonce, salt, iterations] = fields(server_first, ["r=", "s=", "i="])?;
         let salt = BASE64_STANDARD.decode(salt).ok()?;
         let iterations = iterations
             .parse()
@@ -60,14 +60,18 @@ impl MongodbScramClient {
             return None;
         }
         let salted = salted_password(self.password.as_bytes(), &salt, iterations);
-        let last = format!("c=biws,r={nonce}");
-        let auth_message = format!("{},{server},{last}", self.client_first_bare);
-        let key = mac(&salted, b"Client Key");
-        let signature = mac(&Sha256::digest(key), auth_message.as_bytes());
-        let proof: Vec<u8> = key.iter().zip(signature).map(|(a, b)| a ^ b).collect();
+        let client_final = format!("c=biws,r={nonce}");
+        let auth_message = format!("{},{server_first},{client_final}", self.client_first_bare);
+        let client_key = mac(&salted, b"Client Key");
+        let signature = mac(&Sha256::digest(client_key), auth_message.as_bytes());
+        let proof: Vec<u8> = client_key
+            .iter()
+            .zip(signature)
+            .map(|(a, b)| a ^ b)
+            .collect();
         let proof = BASE64_STANDARD.encode(proof);
         Some(MongodbScramProof {
-            message: format!("{last},p={proof}"),
+            message: format!("{client_final},p={proof}"),
             server_signature: mac(&mac(&salted, b"Server Key"), auth_message.as_bytes()),
         })
     }
@@ -75,8 +79,8 @@ impl MongodbScramClient {
 
 impl MongodbScramProof {
     /// Verifies the server's signature, which proves that it knows the user's credentials too.
-    pub(crate) fn verify_server(&self, server: &str) -> bool {
-        let signature = fields(server, ["v="]).map(|[signature]| signature);
+    pub(crate) fn verify_server(&self, server_final: &str) -> bool {
+        let signature = fields(server_final, ["v="]).map(|[signature]| signature);
         signature
             .is_some_and(|signature| signature == BASE64_STANDARD.encode(self.server_signature))
     }
@@ -92,9 +96,9 @@ fn fields<'a, const N: usize>(text: &'a str, names: [&str; N]) -> Option<[&'a st
     Some(values)
 }
 
-fn mac(key: &[u8], text: &[u8]) -> ScramKey {
+fn mac(key: &[u8], data: &[u8]) -> ScramKey {
     let mut mac = new_hmac(key);
-    mac.update(text);
+    mac.update(data);
     mac.finalize().into_bytes().into()
 }
 
@@ -105,22 +109,23 @@ fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
 /// The `Hi` function from RFC 5802, section 2.2.
 fn salted_password(password: &[u8], salt: &[u8], iterations: u32) -> ScramKey {
     let keyed = new_hmac(password);
-    let next = |text: &[&[u8]]| -> ScramKey {
+    let sign = |parts: &[&[u8]]| -> ScramKey {
         let mut mac = keyed.clone();
-        for part in text {
+        for part in parts {
             mac.update(part);
         }
         mac.finalize().into_bytes().into()
     };
-    let mut last = next(&[salt, &1_u32.to_be_bytes()]);
-    let mut sum = last;
+    let mut block = sign(&[salt, &1_u32.to_be_bytes()]);
+    let mut result = block;
     for _ in 1..iterations {
-        last = next(&[&last]);
-        sum.iter_mut()
-            .zip(last)
-            .for_each(|(sum, byte)| *sum ^= byte);
+        block = sign(&[&block]);
+        result
+            .iter_mut()
+            .zip(block)
+            .for_each(|(result, byte)| *result ^= byte);
     }
-    sum
+    result
 }
 
 #[cfg(test)]
@@ -130,11 +135,11 @@ mod tests {
     /// Source: RFC 7677, section 3.
     #[test]
     fn matches_rfc_test_vector() {
-        let mut login = MongodbScramClient::new("user", "pencil", b"");
-        login.nonce = "rOprNGfwEbeRWgbNEkqO".to_owned();
-        login.client_first_bare = format!("n=user,r={}", login.nonce);
-        let server = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
-        let proof = login.respond(server).unwrap();
+        let mut client = MongodbScramClient::new("user", "pencil", b"");
+        client.nonce = "rOprNGfwEbeRWgbNEkqO".to_owned();
+        client.client_first_bare = format!("n=user,r={}", client.nonce);
+        let server_first = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
+        let proof = client.respond(server_first).unwrap();
         assert_eq!(
             proof.message,
             "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
@@ -146,18 +151,21 @@ mod tests {
 
     #[test]
     fn rejects_invalid_server_challenge() {
-        let login = || MongodbScramClient::new("a=b,c", "x", b"nonce");
-        let message = login().client_first();
+        let new_client = || MongodbScramClient::new("a=b,c", "x", b"nonce");
+        let message = new_client().client_first();
         assert_eq!(message, "n,,n=a=3Db=2Cc,r=bm9uY2U=");
-        for server in [
+        for server_first in [
             "",
             "r=other,s=W22Z,i=4096",
             "r=bm9uY2U=,s=W22Z,i=4096",
             "r=bm9uY2U=x,s=W22Z,i=1",
             "r=bm9uY2U=x,s=W22Z,i=4000000000",
         ] {
-            assert!(login().respond(server).is_none(), "{server}");
+            assert!(
+                new_client().respond(server_first).is_none(),
+                "{server_first}"
+            );
         }
-        assert!(login().respond("r=bm9uY2U=x,s=W22Z,i=4096").is_some());
+        assert!(new_client().respond("r=bm9uY2U=x,s=W22Z,i=4096").is_some());
     }
 }

@@ -27,32 +27,36 @@ impl fmt::Display for MongodbHost {
 
 impl MongodbHost {
     /// Parses `host`, `host:port` or `[::1]:port`.
-    pub(crate) fn parse(text: &str, port: Option<u16>) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str, default_port: Option<u16>) -> Result<Self, String> {
         // I10: the value may contain a password, so the error does not quote it.
         let invalid = || "invalid host; use `host` or `host:27017`".to_owned();
-        let (name, number) = match text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-            Some((name, "")) => (name, None),
-            Some((name, rest)) => (name, Some(rest.strip_prefix(':').ok_or_else(invalid)?)),
-            None => match text.split_once(':') {
-                Some((name, number)) => (name, Some(number)),
-                None => (text, None),
-            },
-        };
+        let (name, explicit_port) =
+            match text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+                Some((name, "")) => (name, None),
+                Some((name, rest)) => (name, Some(rest.strip_prefix(':').ok_or_else(invalid)?)),
+                None => match text.split_once(':') {
+                    Some((name, explicit_port)) => (name, Some(explicit_port)),
+                    None => (text, None),
+                },
+            };
         let is_illegal = |c: char| c.is_whitespace() || matches!(c, '/' | '@' | '?' | '#' | ',');
         if name.is_empty() || name.contains(is_illegal) {
             return Err(invalid());
         }
-        let number = number.map(str::parse).transpose().map_err(|_| invalid())?;
+        let explicit_port = explicit_port
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| invalid())?;
         Ok(Self {
             name: name.to_owned(),
-            port: number.or(port).unwrap_or(DEFAULT_PORT),
+            port: explicit_port.or(default_port).unwrap_or(DEFAULT_PORT),
         })
     }
 
     /// Parses a comma-separated list of hosts.
-    pub(crate) fn parse_all(text: &str, port: Option<u16>) -> Result<Vec<Self>, String> {
+    pub(crate) fn parse_all(text: &str, default_port: Option<u16>) -> Result<Vec<Self>, String> {
         let parts = text.split(',').map(str::trim);
-        parts.map(|part| Self::parse(part, port)).collect()
+        parts.map(|part| Self::parse(part, default_port)).collect()
     }
 }
 
@@ -100,8 +104,8 @@ impl MongodbConnectionString {
             None => (None, rest),
         };
         let (servers, database) = rest.split_once('/').unwrap_or((rest, ""));
-        let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-        let non_empty = |text: &str| (!text.is_empty()).then(|| decoded(text));
+        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        let non_empty = |text: &str| (!text.is_empty()).then(|| decode(text));
         let (user, password) = match userinfo {
             Some(userinfo) => {
                 let (user, password) = userinfo.split_once(':').unwrap_or((userinfo, ""));
@@ -109,7 +113,7 @@ impl MongodbConnectionString {
             }
             None => (None, None),
         };
-        let mut address = Self {
+        let mut parsed = Self {
             servers: servers.to_owned(),
             user,
             password,
@@ -120,9 +124,9 @@ impl MongodbConnectionString {
             .map_err(|_| "has no valid host after `mongodb://`".to_owned())?;
         for pair in options.split(['&', ';']).filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            address.set_option(&name.to_ascii_lowercase(), decoded(value))?;
+            parsed.set_option(&name.to_ascii_lowercase(), decode(value))?;
         }
-        Ok(address)
+        Ok(parsed)
     }
 
     fn set_option(&mut self, name: &str, value: String) -> Result<(), String> {
@@ -176,10 +180,10 @@ pub fn connection_targets(
     text: &str,
     port: Option<u16>,
 ) -> Option<hermod_connectors_kit::connection::ConnectionTargets> {
-    let address = MongodbConnectionString::parse(text).ok()?;
-    let hosts = address.hosts(port).into_iter();
+    let parsed = MongodbConnectionString::parse(text).ok()?;
+    let hosts = parsed.hosts(port).into_iter();
     let hosts = hosts.map(|host| (host.name, host.port)).collect();
-    Some((hosts, address.ca_file.into_iter().collect()))
+    Some((hosts, parsed.ca_file.into_iter().collect()))
 }
 
 #[cfg(test)]
@@ -188,34 +192,34 @@ mod tests {
 
     #[test]
     fn parses_connection_string_variants() {
-        let address = MongodbConnectionString::parse(
+        let parsed = MongodbConnectionString::parse(
             "mongodb://her%40mod:p%2Fw:1@a.example.com,[::1]:7000/shop?replicaSet=rs0&authSource=users&tls=true&w=0",
         );
-        let address = address.unwrap();
-        let hosts: Vec<String> = address
+        let parsed = parsed.unwrap();
+        let hosts: Vec<String> = parsed
             .hosts(None)
             .iter()
             .map(MongodbHost::to_string)
             .collect();
         assert_eq!(hosts, ["a.example.com:27017", "[::1]:7000"]);
         let parts = [
-            address.user,
-            address.password,
-            address.database,
-            address.replica_set,
-            address.auth_source,
+            parsed.user,
+            parsed.password,
+            parsed.database,
+            parsed.replica_set,
+            parsed.auth_source,
         ];
         let parts = parts.map(Option::unwrap_or_default);
         assert_eq!(parts, ["her@mod", "p/w:1", "shop", "rs0", "users"]);
-        assert!(address.is_encrypted && !address.is_direct);
-        let plain = MongodbConnectionString::parse("mongodb://db").unwrap();
-        assert_eq!(plain.hosts(Some(7))[0].port, 7);
-        assert_eq!((plain.user, plain.database), (None, None));
+        assert!(parsed.is_encrypted && !parsed.is_direct);
+        let minimal = MongodbConnectionString::parse("mongodb://db").unwrap();
+        assert_eq!(minimal.hosts(Some(7))[0].port, 7);
+        assert_eq!((minimal.user, minimal.database), (None, None));
     }
 
     #[test]
     fn rejects_invalid_connection_string_without_leaking_password() {
-        for (text, part) in [
+        for (text, expected) in [
             ("http://swordfish@db", "use `mongodb://"),
             ("mongodb://u:swordfish@", "has no valid host"),
             ("mongodb://u:swordfish@db:port", "has no valid host"),
@@ -232,7 +236,7 @@ mod tests {
             let message = MongodbConnectionString::parse(text)
                 .err()
                 .unwrap_or_default();
-            assert!(message.contains(part), "{text}: {message}");
+            assert!(message.contains(expected), "{text}: {message}");
             assert!(!message.contains("swordfish"), "{message}");
         }
     }

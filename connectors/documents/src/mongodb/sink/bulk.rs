@@ -78,7 +78,7 @@ pub(crate) async fn write(
     insert_only: bool,
 ) -> Result<Vec<RecordOutcome>, ConnectorError> {
     let mut outcomes = vec![RecordOutcome::Written; changes.len()];
-    let group = |index: &usize| {
+    let group_key = |index: &usize| {
         let change = &changes[*index];
         (
             &change.collection,
@@ -86,13 +86,13 @@ pub(crate) async fn write(
         )
     };
     let mut order: Vec<usize> = (0..changes.len()).collect();
-    order.sort_by(|one, other| group(one).cmp(&group(other)));
-    for indices in order.chunk_by(|one, other| group(one) == group(other)) {
-        let (collection, operation) = group(&indices[0]);
+    order.sort_by(|a, b| group_key(a).cmp(&group_key(b)));
+    for indices in order.chunk_by(|a, b| group_key(a) == group_key(b)) {
+        let (collection, kind) = group_key(&indices[0]);
         let write = MongodbBulkWrite {
             connection: &mut *connection,
             collection,
-            kind: operation,
+            kind,
             changes,
             pending: indices.iter().copied().collect(),
             failed: Vec::new(),
@@ -213,13 +213,13 @@ impl MongodbBulkWrite<'_, '_> {
             BulkWriteKind::Replace => (rawdoc! {"update": collection}, "updates"),
             BulkWriteKind::Insert => (rawdoc! {"insert": collection}, "documents"),
         };
-        let limit = self.connection.timeout_ms();
+        let timeout_ms = self.connection.timeout_ms();
         command.append(cstr!("ordered"), true);
         // Require an acknowledgment that survives a crash.
-        let concern = rawdoc! {"w": "majority", "j": true, "wtimeout": limit};
+        let concern = rawdoc! {"w": "majority", "j": true, "wtimeout": timeout_ms};
         command.append(cstr!("writeConcern"), concern);
         // Prevent a timed-out write from being applied later, when the document may have changed.
-        command.append(cstr!("maxTimeMS"), limit);
+        command.append(cstr!("maxTimeMS"), timeout_ms);
         let sequence = DocumentSequence { name, documents };
         let response = match self.connection.run_command(command, Some(sequence)).await {
             Ok(response) => response,

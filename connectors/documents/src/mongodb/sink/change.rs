@@ -42,25 +42,25 @@ pub(crate) struct MongodbDocumentMapper {
     id: Option<MessageTextTemplate>,
     pub(crate) id_type: MongodbIdType,
     operation: MongodbOperation,
-    document: MongodbDocumentLayout,
+    layout: MongodbDocumentLayout,
     pub(crate) format: OutputFormat,
-    is_extended: bool,
+    extended_json: bool,
 }
 
 impl MongodbDocumentMapper {
-    pub(crate) fn from_config(options: &MongodbSinkConfig) -> Result<Self, String> {
+    pub(crate) fn from_config(config: &MongodbSinkConfig) -> Result<Self, String> {
         Ok(Self {
-            collection: name::parse(&options.collection)?,
-            id: options
+            collection: name::parse(&config.collection)?,
+            id: config
                 .id
                 .as_deref()
                 .map(MessageTextTemplate::parse)
                 .transpose()?,
-            id_type: options.id_type,
-            operation: options.operation,
-            document: options.document,
-            format: options.format,
-            is_extended: options.extended_json,
+            id_type: config.id_type,
+            operation: config.operation,
+            layout: config.document,
+            format: config.format,
+            extended_json: config.extended_json,
         })
     }
 
@@ -84,32 +84,33 @@ impl MongodbDocumentMapper {
         let message = &record.message;
         let context = TemplateMessageContext::new(message, None);
         let collection = name::render(&self.collection, &context)?;
-        let is_deletion = message.operation == Operation::Delete || message.payload.is_absent();
-        let is_delete = is_deletion && !self.is_insert_only();
-        if is_deletion && !is_delete && self.format == OutputFormat::Payload {
+        let is_delete_message =
+            message.operation == Operation::Delete || message.payload.is_absent();
+        let deletes_document = is_delete_message && !self.is_insert_only();
+        if is_delete_message && !deletes_document && self.format == OutputFormat::Payload {
             return Err(
                 "a delete has no document to insert; use `format: json` to record deletes as documents"
                     .to_owned(),
             );
         }
-        let mut fields = match self.document {
-            MongodbDocumentLayout::Fields if !is_delete => self.fields(message)?,
+        let mut fields = match self.layout {
+            MongodbDocumentLayout::Fields if !deletes_document => self.fields(message)?,
             _ => Map::new(),
         };
         let payload_id = fields.shift_remove("_id");
         let id = self.id(stream, record, &context, payload_id)?;
-        let action = if is_delete {
+        let action = if deletes_document {
             DocumentAction::Delete
         } else {
             DocumentAction::Put(self.document(message, &id, &fields)?)
         };
         let is_complete =
-            is_delete || self.is_insert_only() || self.document == MongodbDocumentLayout::Text;
+            deletes_document || self.is_insert_only() || self.layout == MongodbDocumentLayout::Text;
         let row = message.row().filter(|_| !is_complete);
         let unchanged = row.into_iter().flat_map(|row| {
             let columns = row.shape().columns();
-            let at = row.unchanged().iter();
-            at.filter_map(|at| columns.get(usize::from(*at)).map(|column| &*column.name))
+            let index = row.unchanged().iter();
+            index.filter_map(|index| columns.get(usize::from(*index)).map(|column| &*column.name))
         });
         Ok(MongodbChange {
             collection,
@@ -151,7 +152,7 @@ impl MongodbDocumentMapper {
     ) -> Result<RawDocumentBuf, String> {
         let mut document = RawDocumentBuf::new();
         document.append(cstr!("_id"), id.clone());
-        if self.document == MongodbDocumentLayout::Text {
+        if self.layout == MongodbDocumentLayout::Text {
             let bytes = self.format.body(message);
             match std::str::from_utf8(&bytes) {
                 Ok(text) => document.append(cstr!("data"), text),
@@ -169,7 +170,7 @@ impl MongodbDocumentMapper {
             .row()
             .filter(|_| self.format == OutputFormat::Payload);
         let schema = row.map(|row| &**row.shape());
-        value::append_fields(&mut document, fields, schema, self.is_extended)?;
+        value::append_fields(&mut document, fields, schema, self.extended_json)?;
         Ok(document)
     }
 
@@ -194,13 +195,13 @@ impl MongodbDocumentMapper {
             }
             // Include the message ID, because a log that was restored to an earlier state reuses
             // sequence numbers for different messages.
-            let (number, id) = (record.seq, &message.id);
-            format!("{stream}/{number:020}/{id}").into()
+            let (seq, id) = (record.seq, &message.id);
+            format!("{stream}/{seq:020}/{id}").into()
         } else if message.operation == Operation::Event {
             match payload_id {
                 Some(Value::String(text)) => text.into(),
                 Some(value) if self.id_type == MongodbIdType::Auto => {
-                    return value::to_bson(&value, self.is_extended);
+                    return value::to_bson(&value, self.extended_json);
                 }
                 Some(value) => value.to_string().into(),
                 None if message.payload.is_absent() => {

@@ -21,9 +21,9 @@ pub(crate) async fn run(
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
     let mut findings = check_server(&mut connection).await;
-    let target = MongodbDocumentMapper::from_config(config);
-    let target = target.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
-    let Some(name) = target.collection.fixed() else {
+    let mapper = MongodbDocumentMapper::from_config(config);
+    let mapper = mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
+    let Some(name) = mapper.collection.fixed() else {
         // The collection names depend on the messages.
         return Ok(findings);
     };
@@ -46,10 +46,10 @@ pub(crate) async fn run(
         Err(error) => return Err(error),
     }
     let command = rawdoc! {"find": &**name, "projection": {"_id": 1}, "limit": SAMPLE_SIZE};
-    let found = connection
+    let documents = connection
         .fetch_all(name, command, "reading a sample")
         .await?;
-    let ids = found
+    let ids = documents
         .iter()
         .filter_map(|document| document.get("_id").ok().flatten());
     findings.extend(check_id_type(name, ids, config.id_type));
@@ -88,8 +88,8 @@ async fn check_server(connection: &mut MongodbConnection) -> Vec<PreflightFindin
 }
 
 fn check_collection(name: &str, info: &RawDocument) -> Vec<PreflightFinding> {
-    let fault = |text: String, remedy: &str| {
-        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy)
+    let fault = |text: String, hint: &str| {
+        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint)
     };
     let mut findings = Vec::new();
     match info.get_str("type").unwrap_or("collection") {
@@ -148,10 +148,10 @@ fn check_id_type<'a>(
         describe(existing),
         describe(id_type)
     );
-    let remedy = match existing {
+    let hint = match existing {
         MongodbIdType::ObjectId => "id_type: object_id",
         MongodbIdType::Number => "id_type: number",
         MongodbIdType::Text | MongodbIdType::Auto => "id_type: text",
     };
-    Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy))
+    Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint))
 }

@@ -26,7 +26,7 @@ enum MongodbMessageDisposition {
 pub(crate) struct FoldedMongodbBatch<'a> {
     pub(crate) changes: Vec<MongodbChange<'a>>,
     /// For each change, the index of the last message for its document.
-    last: Vec<usize>,
+    last_message: Vec<usize>,
     /// One entry per message.
     dispositions: Vec<MongodbMessageDisposition>,
 }
@@ -36,7 +36,7 @@ impl<'a> FoldedMongodbBatch<'a> {
         let count = batch.records.len();
         let mut folded = Self {
             changes: Vec::with_capacity(count),
-            last: Vec::with_capacity(count),
+            last_message: Vec::with_capacity(count),
             dispositions: Vec::with_capacity(count),
         };
         let mut slots: HashMap<(Text, Vec<u8>), usize> = HashMap::with_capacity(count);
@@ -50,7 +50,7 @@ impl<'a> FoldedMongodbBatch<'a> {
                     Entry::Vacant(slot) => {
                         slot.insert(folded.changes.len());
                         folded.changes.push(change);
-                        folded.last.push(index);
+                        folded.last_message.push(index);
                         MongodbMessageDisposition::Change(folded.changes.len() - 1)
                     }
                     Entry::Occupied(slot) => folded.merge(*slot.get(), change, index, mapper),
@@ -64,44 +64,46 @@ impl<'a> FoldedMongodbBatch<'a> {
     /// Merges a later change into an earlier one for the same document.
     fn merge(
         &mut self,
-        at: usize,
+        slot: usize,
         mut change: MongodbChange<'a>,
         index: usize,
         mapper: &MongodbDocumentMapper,
     ) -> MongodbMessageDisposition {
-        let earlier = &self.changes[at];
-        if mapper.is_insert_only() && earlier.action != change.action {
+        let existing = &self.changes[slot];
+        if mapper.is_insert_only() && existing.action != change.action {
             let reason = "another message in the batch has the same ID but different content";
             return MongodbMessageDisposition::Rejected(reason.to_owned());
         }
-        match &earlier.action {
+        match &existing.action {
             // After a delete there are no earlier values to keep.
             DocumentAction::Delete => change.unchanged.clear(),
             DocumentAction::Put(document) => {
                 unchanged::copy_unchanged(&mut change, document, mapper.format);
                 change
                     .unchanged
-                    .retain(|name| earlier.unchanged.contains(name));
+                    .retain(|name| existing.unchanged.contains(name));
             }
         }
-        self.changes[at] = change;
-        self.last[at] = index;
-        MongodbMessageDisposition::Change(at)
+        self.changes[slot] = change;
+        self.last_message[slot] = index;
+        MongodbMessageDisposition::Change(slot)
     }
 
     /// Maps the outcomes of the changes back to the messages.
-    pub(crate) fn outcomes(self, written: &[RecordOutcome]) -> Vec<RecordOutcome> {
-        let last = &self.last;
+    pub(crate) fn outcomes(self, change_outcomes: &[RecordOutcome]) -> Vec<RecordOutcome> {
+        let last_message = &self.last_message;
         let dispositions = self.dispositions.into_iter().enumerate();
         dispositions
             .map(|(index, disposition)| match disposition {
                 MongodbMessageDisposition::Rejected(reason) => RecordOutcome::Rejected { reason },
-                MongodbMessageDisposition::Change(at) => match &written[at] {
+                MongodbMessageDisposition::Change(slot) => match &change_outcomes[slot] {
                     // Retry the earlier message on its own, once the later one has been dealt with.
-                    RecordOutcome::Rejected { .. } if last[at] != index => RecordOutcome::Retry {
-                        reason: "a later change to the same document was rejected".to_owned(),
-                        after: None,
-                    },
+                    RecordOutcome::Rejected { .. } if last_message[slot] != index => {
+                        RecordOutcome::Retry {
+                            reason: "a later change to the same document was rejected".to_owned(),
+                            after: None,
+                        }
+                    }
                     outcome => outcome.clone(),
                 },
             })

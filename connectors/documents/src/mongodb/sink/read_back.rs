@@ -84,11 +84,11 @@ impl ReadBack for MongodbReadBack {
             "limit": i64::try_from(limit).unwrap_or(i64::MAX),
         };
         let action = format!("reading back `{}`", self.collection);
-        let found = connection
+        let documents = connection
             .fetch_all(&self.collection, command, &action)
             .await?;
         // Skip documents that other clients wrote.
-        Ok(found
+        Ok(documents
             .iter()
             .filter_map(|document| self.stored_message(document).ok())
             .collect())

@@ -27,17 +27,17 @@ pub(crate) async fn fill_unchanged(
 ) -> Result<(), ConnectorError> {
     let incomplete = |change: &&mut MongodbChange<'_>| !change.unchanged.is_empty();
     let mut incomplete: Vec<_> = changes.iter_mut().filter(incomplete).collect();
-    incomplete.sort_by(|one, other| one.collection.cmp(&other.collection));
-    for group in incomplete.chunk_by_mut(|one, other| one.collection == other.collection) {
+    incomplete.sort_by(|a, b| a.collection.cmp(&b.collection));
+    for group in incomplete.chunk_by_mut(|a, b| a.collection == b.collection) {
         for chunk in group.chunks_mut(DOCUMENTS_MAX) {
             let mut ids = RawArrayBuf::new();
             for change in chunk.iter() {
                 ids.push(change.id.clone());
             }
-            let found = find_by_ids(connection, &chunk[0].collection, ids, rawdoc! {}).await?;
+            let stored = find_by_ids(connection, &chunk[0].collection, ids, rawdoc! {}).await?;
             for change in chunk {
                 // If the document does not exist, it is created from the known fields.
-                if let Some(document) = found.get(&canonical_id(change.id.as_raw_bson_ref())) {
+                if let Some(document) = stored.get(&canonical_id(change.id.as_raw_bson_ref())) {
                     copy_unchanged(change, document, format);
                 }
                 change.unchanged.clear();
@@ -52,20 +52,20 @@ pub(crate) async fn find_by_ids(
     connection: &mut MongodbConnection,
     collection: &str,
     ids: RawArrayBuf,
-    fields: RawDocumentBuf,
+    projection: RawDocumentBuf,
 ) -> Result<HashMap<Vec<u8>, RawDocumentBuf>, ConnectorError> {
     let command = rawdoc! {
         "find": collection,
         "filter": {"_id": {"$in": ids}},
-        "projection": fields,
+        "projection": projection,
     };
     let action = format!("reading documents from `{collection}`");
-    let found = connection.fetch_all(collection, command, &action).await?;
-    let found = found.into_iter().filter_map(|document| {
+    let documents = connection.fetch_all(collection, command, &action).await?;
+    let documents = documents.into_iter().filter_map(|document| {
         let id = document.get("_id").ok().flatten().map(canonical_id)?;
         Some((id, document))
     });
-    Ok(found.collect())
+    Ok(documents.collect())
 }
 
 /// Copies a change's unchanged fields from an earlier version of the document.

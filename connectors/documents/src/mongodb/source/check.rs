@@ -42,10 +42,10 @@ pub(crate) async fn run(
     });
     if config.images == MongodbImages::Recorded && images != Some(1) {
         let text = format!("pre- and post-images are not enabled for `{name}`");
-        let remedy = format!(
+        let hint = format!(
             "db.runCommand({{collMod: \"{name}\", changeStreamPreAndPostImages: {{enabled: true}}}})"
         );
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint));
     }
     Ok(findings)
 }
@@ -78,29 +78,29 @@ async fn oplog_window(connection: &mut MongodbConnection) -> Option<PreflightFin
         "the oplog covers the last {hours} hours; if the workflow is stopped for longer, the \
          collection needs a new snapshot"
     );
-    let weight = if hours < 24 {
+    let severity = if hours < 24 {
         FindingSeverity::Warning
     } else {
         FindingSeverity::Note
     };
-    Some(PreflightFinding::new(weight, text))
+    Some(PreflightFinding::new(severity, text))
 }
 
 /// Returns a few documents as a snapshot would emit them.
 pub(crate) async fn sample(
     config: &MongodbSourceConfig,
     collection: &str,
-    messages: usize,
+    count: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
     let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
-    let limit = i64::try_from(messages).unwrap_or(i64::MAX);
+    let limit = i64::try_from(count).unwrap_or(i64::MAX);
     let command = rawdoc! {"find": collection, "limit": limit};
-    let found: Vec<RawDocumentBuf> = connection
+    let documents: Vec<RawDocumentBuf> = connection
         .fetch_all(collection, command, "reading a sample")
         .await?;
     let mut converter = MongodbMessageConverter::new(config.extended_json);
     let origin = (&*connection.database, collection);
-    Ok(found
+    Ok(documents
         .iter()
         .map(|document| converter.convert_document(origin, document))
         .collect())

@@ -187,9 +187,9 @@ impl MongodbMessageConverter {
         if self.schemas.len() >= CACHED_SCHEMAS_MAX {
             self.schemas.clear();
         }
-        let shape = self.schemas.entry(columns);
-        let shape = shape.or_insert_with_key(|columns| RowSchema::new(columns.clone()));
-        Ok(RowMetadata::new(Arc::clone(shape)))
+        let schema = self.schemas.entry(columns);
+        let schema = schema.or_insert_with_key(|columns| RowSchema::new(columns.clone()));
+        Ok(RowMetadata::new(Arc::clone(schema)))
     }
 
     /// Returns the fields that an update set and removed.
@@ -197,14 +197,15 @@ impl MongodbMessageConverter {
         let Ok(change) = event.get_document("updateDescription") else {
             return Ok("{}".to_owned());
         };
-        let part = |name: &str| {
-            let part = change.get(name).ok().flatten();
-            part.map(|part| spelled(part, self.json_mode).map_err(invalid_bson_error))
+        let field = |name: &str| {
+            let field = change.get(name).ok().flatten();
+            field
+                .map(|field| spelled(field, self.json_mode).map_err(invalid_bson_error))
                 .transpose()
         };
         let delta = json!({
-            "updated": part("updatedFields")?,
-            "removed": part("removedFields")?,
+            "updated": field("updatedFields")?,
+            "removed": field("removedFields")?,
         });
         Ok(delta.to_string())
     }
@@ -253,12 +254,12 @@ fn time_ms(event: &RawDocument) -> Option<i64> {
 
 /// Returns the fragment number of a split event and the total number of fragments.
 pub(crate) fn fragment(event: &RawDocument) -> Option<(i64, i64)> {
-    let part = event.get_document("splitEvent").ok()?;
-    Some((get_number(part, "fragment")?, get_number(part, "of")?))
+    let split = event.get_document("splitEvent").ok()?;
+    Some((get_number(split, "fragment")?, get_number(split, "of")?))
 }
 
-fn missing_field_error(what: &str) -> ConnectorError {
-    let message = format!("it has no {what}");
+fn missing_field_error(field: &str) -> ConnectorError {
+    let message = format!("it has no {field}");
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 

@@ -14,13 +14,15 @@ pub struct MongodbPosition {
     pub(crate) token: Map<String, Value>,
     /// When the source was first opened, in milliseconds since the Unix epoch. Positions with
     /// different values are not comparable.
-    pub(crate) since: i64,
+    #[serde(rename = "since")]
+    pub(crate) started_ms: i64,
     /// The number of changes since streaming started, or of snapshot documents since the source was
     /// last opened.
     pub(crate) number: u64,
     /// Present during the snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) copied: Option<MongodbSnapshotCursor>,
+    #[serde(rename = "copied")]
+    pub(crate) snapshot: Option<MongodbSnapshotCursor>,
 }
 
 /// The progress of a snapshot.
@@ -30,23 +32,26 @@ pub(crate) struct MongodbSnapshotCursor {
     pub(crate) id: Option<Value>,
     /// When the source instance that read the document was opened, in milliseconds since the Unix
     /// epoch.
-    pub(crate) opened: i64,
+    #[serde(rename = "opened")]
+    pub(crate) opened_ms: i64,
 }
 
 impl TypedPosition for MongodbPosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
-        if self.since != other.since {
+        if self.started_ms != other.started_ms {
             return false;
         }
-        match (&self.copied, &other.copied) {
+        match (&self.snapshot, &other.snapshot) {
             (None, Some(_)) => true,
             (Some(_), None) => false,
             (None, None) => self.number >= other.number,
             // Counts from different opens are not comparable, because documents are added and
             // removed in between.
-            (Some(own), Some(copied)) => own.opened == copied.opened && self.number >= other.number,
+            (Some(ours), Some(theirs)) => {
+                ours.opened_ms == theirs.opened_ms && self.number >= other.number
+            }
         }
     }
 }
@@ -100,13 +105,16 @@ mod tests {
 
     use super::*;
 
-    fn position(number: u64, copied: Option<i64>) -> MongodbPosition {
+    fn position(number: u64, snapshot_opened_ms: Option<i64>) -> MongodbPosition {
         let token = rawdoc! {"_data": "8265A1B2C3000000012B0229296E04"};
         MongodbPosition {
             token: encode_token(&token).unwrap(),
-            since: 7,
+            started_ms: 7,
             number,
-            copied: copied.map(|opened| MongodbSnapshotCursor { id: None, opened }),
+            snapshot: snapshot_opened_ms.map(|opened_ms| MongodbSnapshotCursor {
+                id: None,
+                opened_ms,
+            }),
         }
     }
 
@@ -123,7 +131,7 @@ mod tests {
         assert!(position(2, Some(1)).covers(&position(1, Some(1))));
         assert!(!position(2, Some(2)).covers(&position(1, Some(1))));
         let mut other = position(1, None);
-        other.since = 8;
+        other.started_ms = 8;
         assert!(!position(2, None).covers(&other));
     }
 
@@ -142,7 +150,7 @@ mod tests {
                 id
             );
         }
-        let shown = position(1, None).time().unwrap().to_string();
-        assert_eq!(shown, "2024-01-12T21:44:35Z");
+        let time = position(1, None).time().unwrap().to_string();
+        assert_eq!(time, "2024-01-12T21:44:35Z");
     }
 }

@@ -39,7 +39,7 @@ pub(crate) type MongodbFetchFuture = Pin<
 /// The result of one fetch.
 #[derive(Default)]
 pub(crate) struct MongodbFetchResult {
-    pub(crate) steps: PositionedMessages<MongodbPosition>,
+    pub(crate) messages: PositionedMessages<MongodbPosition>,
     /// A position to store although no message precedes it.
     pub(crate) bare_position: Option<MongodbPosition>,
 }
@@ -80,13 +80,13 @@ impl MongodbCollectionReader {
         let snapshot =
             (config.snapshot == MongodbSnapshot::Initial).then_some(MongodbSnapshotCursor {
                 id: None,
-                opened: now_ms,
+                opened_ms: now_ms,
             });
         let position = position.unwrap_or_else(|| MongodbPosition {
             token: serde_json::Map::new(),
-            since: now_ms,
+            started_ms: now_ms,
             number: 0,
-            copied: snapshot,
+            snapshot,
         });
         let token = match decode_value(&position.token.clone().into())? {
             Bson::Document(token) => RawDocumentBuf::try_from(token).unwrap_or_default(),
@@ -96,7 +96,7 @@ impl MongodbCollectionReader {
         let mut reader = Self {
             connection,
             converter: MongodbMessageConverter::new(config.extended_json),
-            stage: match position.copied {
+            stage: match position.snapshot {
                 Some(_) => MongodbReadStage::Snapshot(0),
                 None => MongodbReadStage::Changes(0),
             },
@@ -110,7 +110,7 @@ impl MongodbCollectionReader {
             warning: None,
         };
         let mut fetched = MongodbFetchResult::default();
-        let is_snapshot = reader.position.copied.is_some();
+        let is_snapshot = reader.position.snapshot.is_some();
         if is_new || is_snapshot {
             // Open the change stream first: finishing a snapshot is pointless if the changes since
             // its start are gone.
@@ -129,12 +129,12 @@ impl MongodbCollectionReader {
                 reader.stage = MongodbReadStage::Changes(batch.cursor);
             }
         }
-        if let Some(snapshot) = &mut reader.position.copied {
-            snapshot.opened = now_ms;
+        if let Some(snapshot) = &mut reader.position.snapshot {
+            snapshot.opened_ms = now_ms;
             let after = snapshot.id.clone();
             reader.position.number = 0;
             let batch = reader.start_snapshot(after.as_ref()).await?;
-            reader.emit_documents(&batch, &mut fetched.steps);
+            reader.emit_documents(&batch, &mut fetched.messages);
         }
         Ok((reader, fetched))
     }
@@ -148,7 +148,7 @@ impl MongodbCollectionReader {
         {
             let batch = self.connection.next_batch(cursor, &collection, None).await;
             let batch = batch.map_err(|failure| self.classify_error(failure))?;
-            self.emit_documents(&batch, &mut fetched.steps);
+            self.emit_documents(&batch, &mut fetched.messages);
             return Ok((self, fetched));
         }
         let batch = match self.stage {
@@ -161,7 +161,7 @@ impl MongodbCollectionReader {
             }
             _ => self.open_change_stream().await?,
         };
-        if self.position.copied.take().is_some() {
+        if self.position.snapshot.take().is_some() {
             self.position.number = 0;
             self.progress = None;
         }
@@ -201,7 +201,7 @@ impl MongodbCollectionReader {
         let count = self.connection.run_command(count, None).await.ok();
         let count = count.and_then(|response| get_number(&response, "n"));
         let mut progress = SnapshotProgress::default();
-        (progress.tables, progress.began_ms) = (1, self.position.since);
+        (progress.tables, progress.began_ms) = (1, self.position.started_ms);
         progress.rows = count
             .and_then(|count| u64::try_from(count).ok())
             .unwrap_or_default();
@@ -221,7 +221,7 @@ impl MongodbCollectionReader {
     fn emit_documents(
         &mut self,
         batch: &MongodbCursorBatch,
-        steps: &mut PositionedMessages<MongodbPosition>,
+        messages: &mut PositionedMessages<MongodbPosition>,
     ) {
         self.stage = MongodbReadStage::Snapshot(batch.cursor);
         let origin = (
@@ -235,12 +235,13 @@ impl MongodbCollectionReader {
             self.position.number += 1;
             // An unreadable `_id` cannot be stored, so a restart resumes after the previous
             // document.
-            if let (Some(snapshot), Ok(Some(id))) = (&mut self.position.copied, document.get("_id"))
+            if let (Some(snapshot), Ok(Some(id))) =
+                (&mut self.position.snapshot, document.get("_id"))
                 && let Ok(id) = encode_id(id)
             {
                 snapshot.id = Some(id);
             }
-            steps.push(message, self.position.clone());
+            messages.push(message, self.position.clone());
         }
         if let Some(progress) = &mut self.progress {
             progress.rows_done = self.position.number;
@@ -250,7 +251,7 @@ impl MongodbCollectionReader {
     /// Opens the change stream after the resume token, or from now if there is none.
     async fn open_change_stream(&mut self) -> Result<MongodbCursorBatch, ConnectorError> {
         loop {
-            let mut stream = match self.config.images {
+            let mut options = match self.config.images {
                 MongodbImages::Lookup => rawdoc! {"fullDocument": "updateLookup"},
                 MongodbImages::Recorded => {
                     rawdoc! {"fullDocument": "required", "fullDocumentBeforeChange": "required"}
@@ -259,10 +260,10 @@ impl MongodbCollectionReader {
             if !self.resume_token.is_empty() {
                 // Unlike `resumeAfter`, this also works after the collection was dropped or
                 // renamed.
-                stream.append(cstr!("startAfter"), self.resume_token.clone());
+                options.append(cstr!("startAfter"), self.resume_token.clone());
             }
             let mut pipeline = RawArrayBuf::new();
-            pipeline.push(rawdoc! {"$changeStream": stream});
+            pipeline.push(rawdoc! {"$changeStream": options});
             if self.supports_split_events {
                 pipeline.push(rawdoc! {"$changeStreamSplitLargeEvent": {}});
             }
@@ -316,7 +317,7 @@ impl MongodbCollectionReader {
                 .convert_event(&self.config.collection, &event)
             {
                 MongodbChangeEvent::Message(message) => {
-                    fetched.steps.push(*message, self.position.clone());
+                    fetched.messages.push(*message, self.position.clone());
                 }
                 MongodbChangeEvent::CollectionGone(event_type) => {
                     let collection = &self.config.collection;
@@ -331,7 +332,7 @@ impl MongodbCollectionReader {
                 MongodbChangeEvent::Other => {}
             }
         }
-        if !fetched.steps.is_empty() {
+        if !fetched.messages.is_empty() {
             self.position_emitted_at = Instant::now();
         } else if self.position_emitted_at.elapsed().as_millis()
             >= u128::from(self.config.heartbeat_ms)
@@ -351,24 +352,24 @@ impl MongodbCollectionReader {
 
     /// Reassembles a split event, returning it once its last fragment has arrived.
     fn reassemble(&mut self, event: RawDocumentBuf) -> Option<RawDocumentBuf> {
-        let Some((at, total)) = fragment(&event) else {
+        let Some((number, total)) = fragment(&event) else {
             return Some(event);
         };
         self.fragments.push(event);
-        if at < total {
+        if number < total {
             return None;
         }
-        let mut whole = RawDocumentBuf::new();
-        let parts = std::mem::take(&mut self.fragments);
+        let mut merged = RawDocumentBuf::new();
+        let fragments = std::mem::take(&mut self.fragments);
         // The last fragment has the resume token that follows the whole event.
-        for batch in parts.iter().rev() {
-            for (name, value) in batch.iter().filter_map(Result::ok) {
-                if whole.get(name).ok().flatten().is_none() {
-                    whole.append(name, value);
+        for part in fragments.iter().rev() {
+            for (name, value) in part.iter().filter_map(Result::ok) {
+                if merged.get(name).ok().flatten().is_none() {
+                    merged.append(name, value);
                 }
             }
         }
-        Some(whole)
+        Some(merged)
     }
 
     /// Classifies a command error for a change stream reader.
@@ -407,10 +408,10 @@ impl MongodbCollectionReader {
 
     fn history_lost_message(&self, server_error: &MongodbServerError) -> String {
         let collection = &self.config.collection;
-        let from = self.position.time();
-        let from = from.map_or_else(|| "the stored position".to_owned(), |time| time.to_string());
+        let since = self.position.time();
+        let since = since.map_or_else(|| "the stored position".to_owned(), |time| time.to_string());
         format!(
-            "changes to `{collection}` since {from} are no longer in the oplog, which has \
+            "changes to `{collection}` since {since} are no longer in the oplog, which has \
              limited retention: {server_error}; take a new snapshot of the collection"
         )
     }

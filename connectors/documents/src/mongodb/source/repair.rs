@@ -19,7 +19,7 @@ pub(crate) struct RepairedDocument {
 /// Repairs a document. Returns `None` if its defect is anything other than invalid UTF-8.
 pub(crate) fn repair(document: &RawDocument) -> Option<RepairedDocument> {
     let mut copier = BsonCopier::default();
-    copier.document(&mut document.as_bytes())?;
+    copier.copy_document(&mut document.as_bytes())?;
     Some(RepairedDocument {
         defect: copier.defect?,
         document: RawDocumentBuf::from_bytes(copier.out).ok()?,
@@ -34,12 +34,12 @@ struct BsonCopier {
 }
 
 impl BsonCopier {
-    fn document(&mut self, input: &mut &[u8]) -> Option<()> {
+    fn copy_document(&mut self, input: &mut &[u8]) -> Option<()> {
         if self.path.len() > DEPTH_MAX {
             return None;
         }
-        let bytes = length(input)?.checked_sub(4)?;
-        let mut elements = input.split_off(..bytes)?;
+        let size = read_length(input)?.checked_sub(4)?;
+        let mut elements = input.split_off(..size)?;
         let start = self.begin_length();
         loop {
             let kind = *elements.split_off_first()?;
@@ -47,15 +47,15 @@ impl BsonCopier {
             if kind == 0 {
                 return self.end_length(start, 0);
             }
-            let name = c_string(&mut elements)?;
+            let name = read_c_string(&mut elements)?;
             self.path.push(escaped(name));
-            self.text(name, "name");
-            self.value(kind, &mut elements)?;
+            self.write_text(name, "name");
+            self.copy_value(kind, &mut elements)?;
             self.path.pop();
         }
     }
 
-    fn value(&mut self, kind: u8, input: &mut &[u8]) -> Option<()> {
+    fn copy_value(&mut self, kind: u8, input: &mut &[u8]) -> Option<()> {
         let verbatim = match kind {
             // Undefined, null, min key, max key.
             0x06 | 0x0a | 0x7f | 0xff => 0,
@@ -66,27 +66,27 @@ impl BsonCopier {
             0x07 => 12,
             0x13 => 16,
             // Binary: length, subtype, bytes.
-            0x05 => length(&mut &**input)? + 5,
+            0x05 => read_length(&mut &**input)? + 5,
             // String, code, symbol.
-            0x02 | 0x0d | 0x0e => return self.string(input),
-            0x03 | 0x04 => return self.document(input),
+            0x02 | 0x0d | 0x0e => return self.copy_string(input),
+            0x03 | 0x04 => return self.copy_document(input),
             // Regular expression: pattern and options.
             0x0b => {
-                self.text(c_string(input)?, "value");
-                self.text(c_string(input)?, "value");
+                self.write_text(read_c_string(input)?, "value");
+                self.write_text(read_c_string(input)?, "value");
                 0
             }
             // DBPointer: namespace and ObjectId.
             0x0c => {
-                self.string(input)?;
+                self.copy_string(input)?;
                 12
             }
             // Code with scope.
             0x0f => {
-                length(input)?;
+                read_length(input)?;
                 let start = self.begin_length();
-                self.string(input)?;
-                self.document(input)?;
+                self.copy_string(input)?;
+                self.copy_document(input)?;
                 return self.end_length(start, 0);
             }
             _ => return None,
@@ -95,16 +95,16 @@ impl BsonCopier {
         Some(())
     }
 
-    fn string(&mut self, input: &mut &[u8]) -> Option<()> {
-        let bytes = length(input)?;
-        let (_, text) = input.split_off(..bytes)?.split_last()?;
+    fn copy_string(&mut self, input: &mut &[u8]) -> Option<()> {
+        let size = read_length(input)?;
+        let (_, text) = input.split_off(..size)?.split_last()?;
         let start = self.begin_length();
-        self.text(text, "value");
+        self.write_text(text, "value");
         self.end_length(start, 4)
     }
 
     /// Writes a string and its NUL terminator.
-    fn text(&mut self, bytes: &[u8], part: &str) {
+    fn write_text(&mut self, bytes: &[u8], part: &str) {
         if self.defect.is_none() && str::from_utf8(bytes).is_err() {
             let path = self.path.join(".");
             self.defect = Some(format!(
@@ -123,18 +123,18 @@ impl BsonCopier {
     /// Fills in the length prefix at `start`. A string's length excludes the four bytes of the
     /// prefix.
     fn end_length(&mut self, start: usize, uncounted: usize) -> Option<()> {
-        let bytes = i32::try_from(self.out.len() - start - uncounted).ok()?;
-        self.out[start..start + 4].copy_from_slice(&bytes.to_le_bytes());
+        let size = i32::try_from(self.out.len() - start - uncounted).ok()?;
+        self.out[start..start + 4].copy_from_slice(&size.to_le_bytes());
         Some(())
     }
 }
 
-fn length(input: &mut &[u8]) -> Option<usize> {
+fn read_length(input: &mut &[u8]) -> Option<usize> {
     let bytes = input.split_off(..4)?.try_into().ok()?;
     usize::try_from(i32::from_le_bytes(bytes)).ok()
 }
 
-fn c_string<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
+fn read_c_string<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
     let end = memchr::memchr(0, input)?;
     input.split_off(..=end)?.get(..end)
 }
@@ -147,7 +147,7 @@ mod tests {
 
     #[test]
     fn repair_preserves_values_of_every_type() {
-        let with = |text: &str| {
+        let document_with = |text: &str| {
             let document = doc! {
                 "id": ObjectId::from_bytes([1; 12]), "n": 1, "l": 2_i64, "f": 0.5, "b": true, "null": Bson::Null, "min": Bson::MinKey,
                 "bytes": Binary { subtype: BinarySubtype::Generic, bytes: vec![0xff, 0] },
@@ -158,13 +158,13 @@ mod tests {
             };
             RawDocumentBuf::try_from(document).unwrap()
         };
-        assert!(repair(&with("Ren~")).is_none());
-        let bytes = with("Ren~").into_bytes().into_iter();
+        assert!(repair(&document_with("Ren~")).is_none());
+        let bytes = document_with("Ren~").into_bytes().into_iter();
         let bytes: Vec<u8> = bytes
             .map(|byte| if byte == b'~' { 0xe9 } else { byte })
             .collect();
         let repaired = repair(RawDocument::from_bytes(&bytes).unwrap()).unwrap();
-        assert_eq!(repaired.document, with(r"Ren\xe9"));
+        assert_eq!(repaired.document, document_with(r"Ren\xe9"));
         assert_eq!(
             repaired.defect,
             "the value of the field `list.1.deep` is not valid UTF-8"

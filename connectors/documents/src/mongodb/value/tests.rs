@@ -39,13 +39,13 @@ fn numbers_use_smallest_exact_type() {
             decimal("3.141592653589793238462643383279"),
         ),
     ] {
-        let found = read(&format!("{{\"n\":{text}}}"), None, false).unwrap();
-        assert_eq!(found, bson!({"n": expected}), "{text}");
+        let actual = read(&format!("{{\"n\":{text}}}"), None, false).unwrap();
+        assert_eq!(actual, bson!({"n": expected}), "{text}");
     }
-    let found = read(r#"{"n":-0.0,"m":-0}"#, None, false).unwrap();
-    let found = found.as_document().unwrap();
+    let actual = read(r#"{"n":-0.0,"m":-0}"#, None, false).unwrap();
+    let actual = actual.as_document().unwrap();
     for name in ["n", "m"] {
-        assert!(found.get_f64(name).unwrap().is_sign_negative(), "{name}");
+        assert!(actual.get_f64(name).unwrap().is_sign_negative(), "{name}");
     }
     for text in ["1234567890123456789012345678901234567.8", "1e-7000"] {
         let reason = read(&format!("{{\"a\":{{\"b\":{text}}}}}"), None, false).unwrap_err();
@@ -79,9 +79,9 @@ fn row_schema_determines_bson_types() {
     ]);
     let text = r#"{"id":"5e56aabbccddeeff00112233","small":1,"large":1,"price":12.50,"at":"2026-12-20T10:00:00.25Z",
         "uuid":"00000000-0000-0000-0000-0000000000ff","nan":"NaN","list":["AP8=",null],"day":"2026-12-20","odd":"infinity","more":1}"#;
-    let found = read(text, Some(&schema), false).unwrap();
-    let found = found.as_document().unwrap();
-    assert!(found.get_f64("nan").unwrap().is_nan());
+    let actual = read(text, Some(&schema), false).unwrap();
+    let actual = actual.as_document().unwrap();
+    assert!(actual.get_f64("nan").unwrap().is_nan());
     let mut uuid = [0; 16];
     uuid[15] = 255;
     let bytes = Binary {
@@ -101,8 +101,8 @@ fn row_schema_determines_bson_types() {
         "odd": "infinity",
         "more": 1,
     };
-    expected.insert("nan", found.get("nan").unwrap().clone());
-    assert_eq!(found.to_string(), expected.to_string());
+    expected.insert("nan", actual.get("nan").unwrap().clone());
+    assert_eq!(actual.to_string(), expected.to_string());
 }
 
 #[test]
@@ -112,32 +112,32 @@ fn key_becomes_id_with_its_column_types() {
         column.key = true;
         column
     };
-    let one = RowSchema::new(vec![key("id", ColumnKind::Integer)]);
-    assert_eq!(id_from_key("17", &one).unwrap(), RawBson::Int64(17));
-    assert_eq!(id_from_key("x", &one).unwrap(), RawBson::from("x"));
-    let text = RowSchema::new(vec![key("id", ColumnKind::Text)]);
-    assert_eq!(id_from_key("17", &text).unwrap(), RawBson::from("17"));
-    let two = RowSchema::new(vec![
+    let integer_key = RowSchema::new(vec![key("id", ColumnKind::Integer)]);
+    assert_eq!(id_from_key("17", &integer_key).unwrap(), RawBson::Int64(17));
+    assert_eq!(id_from_key("x", &integer_key).unwrap(), RawBson::from("x"));
+    let text_key = RowSchema::new(vec![key("id", ColumnKind::Text)]);
+    assert_eq!(id_from_key("17", &text_key).unwrap(), RawBson::from("17"));
+    let composite_key = RowSchema::new(vec![
         key("a", ColumnKind::Integer),
         key("b", ColumnKind::Text),
     ]);
-    let id = id_from_key(r#"[1,"x"]"#, &two).unwrap();
+    let id = id_from_key(r#"[1,"x"]"#, &composite_key).unwrap();
     assert_eq!(id, RawBson::from(bson::rawdoc! {"a": 1_i64, "b": "x"}));
 }
 
 #[test]
 fn extended_json_types_apply_only_when_enabled() {
     let text = r#"{"a":{"$oid":"5e56aabbccddeeff00112233"},"b":[{"$date":"2026-12-20T10:00:00Z"}],"c":{"$numberLong":"5"},"d":{"$x":1}}"#;
-    let found = read(text, None, true).unwrap();
+    let actual = read(text, None, true).unwrap();
     let expected = bson!({
         "a": ObjectId::parse_str("5e56aabbccddeeff00112233").unwrap(),
         "b": [DateTime::from_millis(1_797_760_800_000)],
         "c": 5_i64,
         "d": {"$x": 1},
     });
-    assert_eq!(found, expected);
-    let plain = read(r#"{"a":{"$oid":"5e56"}}"#, None, false).unwrap();
-    assert_eq!(plain, bson!({"a": {"$oid": "5e56"}}));
+    assert_eq!(actual, expected);
+    let not_extended = read(r#"{"a":{"$oid":"5e56"}}"#, None, false).unwrap();
+    assert_eq!(not_extended, bson!({"a": {"$oid": "5e56"}}));
 }
 
 #[test]

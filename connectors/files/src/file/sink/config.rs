@@ -110,7 +110,7 @@ impl FileSinkSettings {
     }
 
     /// Returns the CSV encoding rules.
-    pub(super) fn table(&self) -> CsvEncoderSettings {
+    pub(super) fn csv_settings(&self) -> CsvEncoderSettings {
         CsvEncoderSettings {
             columns: self.columns.clone(),
             header: self.header,

@@ -55,29 +55,29 @@ enum LastRowState {
 pub(super) fn repair(
     file: &File,
     path: &Path,
-    rows: &RowFraming,
+    framing: &RowFraming,
     header: &[u8],
 ) -> Result<(), ConnectorError> {
     let read_error = |source| disk::error("read", path, source);
     let length = file.metadata().map_err(read_error)?.len();
-    let last = match rows {
+    let last = match framing {
         RowFraming::Lines => last_line(file, length),
         RowFraming::Csv { delimiter } => last_record(file, length, (*delimiter, header)),
     };
-    let Some((from, end)) = last.map_err(read_error)? else {
+    let Some((from, state)) = last.map_err(read_error)? else {
         return Ok(());
     };
     let display_path = path.display();
-    match end {
+    match state {
         LastRowState::Truncated => {
-            let torn = quarantine_tail(file, path, from)?;
+            let torn_path = quarantine_tail(file, path, from)?;
             file.set_len(from)
                 .and_then(|()| file.sync_data())
                 .map_err(|source| {
                     disk::error("remove the incomplete last row from", path, source)
                 })?;
             tracing::warn!(
-                file = %display_path, offset = from, bytes = length - from, moved_to = %torn.display(),
+                file = %display_path, offset = from, bytes = length - from, moved_to = %torn_path.display(),
                 "last row is truncated; moved it to a separate file"
             );
             return Ok(());
@@ -96,56 +96,62 @@ pub(super) fn repair(
         .map_err(|source| disk::error("terminate the last row of", path, source))
 }
 
-fn quarantine_tail(mut file: &File, path: &Path, from: u64) -> Result<PathBuf, ConnectorError> {
-    let name = disk::with_suffix(
+fn quarantine_tail(mut file: &File, path: &Path, offset: u64) -> Result<PathBuf, ConnectorError> {
+    let torn_path = disk::with_suffix(
         path,
         &format!(".torn-{}", timestamp::utc_basic(SystemTime::now())),
     );
-    let mut copy = |name: &Path| -> io::Result<()> {
-        let mut torn = OpenOptions::new().write(true).create_new(true).open(name)?;
-        file.seek(SeekFrom::Start(from))?;
+    let mut copy = |torn_path: &Path| -> io::Result<()> {
+        let mut torn = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .open(torn_path)?;
+        file.seek(SeekFrom::Start(offset))?;
         io::copy(&mut file, &mut torn)?;
         torn.flush()?;
         torn.sync_all()
     };
-    copy(&name).map_err(|source| disk::error("move an incomplete last row to", &name, source))?;
-    disk::sync_directory(disk::parent(&name))?;
-    Ok(name)
+    copy(&torn_path)
+        .map_err(|source| disk::error("move an incomplete last row to", &torn_path, source))?;
+    disk::sync_directory(disk::parent(&torn_path))?;
+    Ok(torn_path)
 }
 
 /// Returns the offset and state of the last line if it is unterminated.
 fn last_line(file: &File, length: u64) -> io::Result<Option<(u64, LastRowState)>> {
     let mut chunk = vec![0; CHUNK_BYTES];
-    let mut begin = length;
-    while begin > 0 {
-        let start = begin.saturating_sub(CHUNK_BYTES as u64);
-        let bytes = &mut chunk[..(begin - start) as usize];
-        file.read_exact_at(bytes, start)?;
-        if let Some(at) = memchr::memrchr(b'\n', bytes) {
-            begin = start + at as u64 + 1;
+    let mut line_start = length;
+    while line_start > 0 {
+        let chunk_start = line_start.saturating_sub(CHUNK_BYTES as u64);
+        let bytes = &mut chunk[..(line_start - chunk_start) as usize];
+        file.read_exact_at(bytes, chunk_start)?;
+        if let Some(index) = memchr::memrchr(b'\n', bytes) {
+            line_start = chunk_start + index as u64 + 1;
             break;
         }
-        begin = start;
+        line_start = chunk_start;
     }
-    if begin == length {
+    if line_start == length {
         return Ok(None);
     }
     if ends_with_zeros(file, length)? {
-        return Ok(Some((begin, LastRowState::Truncated)));
+        return Ok(Some((line_start, LastRowState::Truncated)));
     }
-    let mut first = [0];
-    file.read_exact_at(&mut first, begin)?;
+    let mut first_byte = [0];
+    file.read_exact_at(&mut first_byte, line_start)?;
     let mut line = file;
-    line.seek(SeekFrom::Start(begin))?;
+    line.seek(SeekFrom::Start(line_start))?;
     // Parse as a stream, because the line can be arbitrarily long.
-    let end = match serde_json::from_reader::<_, IgnoredAny>(BufReader::new(line)) {
+    let state = match serde_json::from_reader::<_, IgnoredAny>(BufReader::new(line)) {
         Ok(_) => LastRowState::Complete,
         Err(error) if error.is_io() => return Err(error.into()),
         // A truncated object or array. Anything else might not be JSON at all.
-        Err(error) if error.is_eof() && matches!(first, [b'{' | b'[']) => LastRowState::Truncated,
+        Err(error) if error.is_eof() && matches!(first_byte, [b'{' | b'[']) => {
+            LastRowState::Truncated
+        }
         Err(_) => LastRowState::Ambiguous,
     };
-    Ok(Some((begin, end)))
+    Ok(Some((line_start, state)))
 }
 
 /// Checks for trailing zeros, which some file systems leave after a power failure if the length was
@@ -167,36 +173,36 @@ fn last_record(
 ) -> io::Result<Option<(u64, LastRowState)>> {
     let mut chunk = vec![0; CHUNK_BYTES];
     let mut scanner = CsvScanner::new(delimiter);
-    let (mut start, mut begin, mut first) = (0, 0, None);
-    while start < length {
-        let size = (length - start).min(CHUNK_BYTES as u64) as usize;
+    let (mut chunk_start, mut record_start, mut first_record) = (0, 0, None);
+    while chunk_start < length {
+        let size = (length - chunk_start).min(CHUNK_BYTES as u64) as usize;
         let bytes = &mut chunk[..size];
-        file.read_exact_at(bytes, start)?;
+        file.read_exact_at(bytes, chunk_start)?;
         let mut used = 0;
         while let Some(consumed) = scanner.end(&bytes[used..]) {
             used += consumed;
-            begin = start + used as u64;
-            first.get_or_insert(begin);
+            record_start = chunk_start + used as u64;
+            first_record.get_or_insert(record_start);
         }
-        start += size as u64;
+        chunk_start += size as u64;
     }
-    if begin == length {
+    if record_start == length {
         return Ok(None);
     }
     // If a line break would not end the record, a quote is still open.
     let in_quotes = scanner.end(b"\n").is_none();
     if in_quotes || ends_with_zeros(file, length)? {
-        return Ok(Some((begin, LastRowState::Truncated)));
+        return Ok(Some((record_start, LastRowState::Truncated)));
     }
-    if length - begin > RECORD_BYTES_MAX {
-        return Ok(Some((begin, LastRowState::Ambiguous)));
+    if length - record_start > RECORD_BYTES_MAX {
+        return Ok(Some((record_start, LastRowState::Ambiguous)));
     }
-    let record = bytes_between(file, begin, length)?;
-    let fields = |record: &[u8]| csv::fields(record, delimiter).len();
-    let end = match first {
-        Some(first) => {
-            let first = bytes_between(file, 0, first.min(RECORD_BYTES_MAX))?;
-            match fields(&record).cmp(&fields(&first)) {
+    let record = bytes_between(file, record_start, length)?;
+    let field_count = |record: &[u8]| csv::fields(record, delimiter).len();
+    let state = match first_record {
+        Some(first_record) => {
+            let first_record = bytes_between(file, 0, first_record.min(RECORD_BYTES_MAX))?;
+            match field_count(&record).cmp(&field_count(&first_record)) {
                 std::cmp::Ordering::Less => LastRowState::Truncated,
                 std::cmp::Ordering::Equal => LastRowState::Complete,
                 std::cmp::Ordering::Greater => LastRowState::Ambiguous,
@@ -207,7 +213,7 @@ fn last_record(
         None if header.starts_with(&record) => LastRowState::Truncated,
         None => LastRowState::Complete,
     };
-    Ok(Some((begin, end)))
+    Ok(Some((record_start, state)))
 }
 
 fn bytes_between(mut file: &File, from: u64, to: u64) -> io::Result<Vec<u8>> {

@@ -24,7 +24,7 @@ use super::{
 /// Maximum length of a header line read from an existing file.
 const HEADER_BYTES_MAX: usize = 1 << 20;
 /// Maximum open attempts, in case another process moves the file between opening and locking it.
-const OPEN_TRIES: usize = 10;
+const OPEN_ATTEMPTS_MAX: usize = 10;
 
 /// The path that a sink appends to, across rotations and failures.
 pub(super) struct OutputFile {
@@ -50,7 +50,7 @@ struct LockedOutputFile {
 
 impl OutputFile {
     pub(super) fn new(config: &FileSinkSettings) -> Self {
-        let rows = match config.format {
+        let framing = match config.format {
             FileFormat::Payload | FileFormat::Json => RowFraming::Lines,
             FileFormat::Csv => RowFraming::Csv {
                 delimiter: config.delimiter_byte(),
@@ -58,7 +58,7 @@ impl OutputFile {
         };
         Self {
             path: PathBuf::from(&config.filename),
-            framing: rows,
+            framing,
             rotate_bytes: config.rotate_bytes,
             rotate_keep: config.rotate_keep,
             last_rotated_at: SystemTime::UNIX_EPOCH,
@@ -75,14 +75,15 @@ impl OutputFile {
         last_row::repair(&locked.file, &self.path, &self.framing, header)?;
         // The file may have just been created.
         disk::sync_directory(disk::parent(&self.path))?;
-        let first = match self.framing {
+        let first_record = match self.framing {
             RowFraming::Lines => None,
             RowFraming::Csv { delimiter } => {
-                let first = locked.first_record(delimiter);
-                let first = first.map_err(|source| disk::error("read", &self.path, source))?;
-                if let Some(first) = &first
+                let first_record = locked.first_record(delimiter);
+                let first_record =
+                    first_record.map_err(|source| disk::error("read", &self.path, source))?;
+                if let Some(first_record) = &first_record
                     && !header.is_empty()
-                    && !csv_records::same_columns(first, header, delimiter)
+                    && !csv_records::same_columns(first_record, header, delimiter)
                 {
                     let message = format!(
                         "`{}` already has a CSV header with different columns",
@@ -90,11 +91,11 @@ impl OutputFile {
                     );
                     return Err(ConnectorError::new(ErrorKind::Unavailable, message));
                 }
-                first
+                first_record
             }
         };
         self.locked = Some(locked);
-        Ok(first)
+        Ok(first_record)
     }
 
     /// Closes the file and releases its lock.
@@ -258,7 +259,7 @@ impl Drop for LockedOutputFile {
 impl LockedOutputFile {
     fn open(path: &Path) -> Result<Self, ConnectorError> {
         disk::check_access(path, FileAccess::Write)?;
-        for _ in 0..OPEN_TRIES {
+        for _ in 0..OPEN_ATTEMPTS_MAX {
             let file = OpenOptions::new()
                 .read(true)
                 .append(true)
@@ -323,7 +324,7 @@ impl LockedOutputFile {
 
     fn is_at(&self, path: &Path) -> bool {
         fs::metadata(path)
-            .is_ok_and(|found| (found.dev(), found.ino()) == (self.device, self.inode))
+            .is_ok_and(|metadata| (metadata.dev(), metadata.ino()) == (self.device, self.inode))
     }
 
     fn length(&self, path: &Path) -> Result<u64, ConnectorError> {
@@ -355,16 +356,16 @@ impl LockedOutputFile {
 /// Returns the rotated files of `path`.
 pub(super) fn rotated_files(path: &Path) -> io::Result<Vec<PathBuf>> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let mut found = Vec::new();
+    let mut rotated = Vec::new();
     for entry in fs::read_dir(disk::parent(path))? {
         let entry = entry?;
-        let other = entry.file_name();
-        let time = other
+        let entry_name = entry.file_name();
+        let time = entry_name
             .to_str()
-            .and_then(|other| other.strip_prefix(&*name)?.strip_prefix('.'));
+            .and_then(|entry_name| entry_name.strip_prefix(&*name)?.strip_prefix('.'));
         if time.is_some_and(timestamp::is_utc_basic) {
-            found.push(entry.path());
+            rotated.push(entry.path());
         }
     }
-    Ok(found)
+    Ok(rotated)
 }

@@ -19,35 +19,35 @@ const CHUNK_BYTES: usize = 1 << 20;
 
 /// The sink's files that remain to be read.
 pub(super) struct SinkFileScan {
-    next: VecDeque<PathBuf>,
-    open: Option<(PathBuf, BufReader<File>)>,
+    remaining: VecDeque<PathBuf>,
+    current: Option<(PathBuf, BufReader<File>)>,
 }
 
 impl SinkFileScan {
     /// Lists the rotated files and the active file.
     pub(super) fn new(path: &Path) -> Result<Self, ConnectorError> {
-        let mut next = match rotated_files(path) {
+        let mut paths = match rotated_files(path) {
             Ok(rotated) => rotated,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(disk::error("list", disk::parent(path), error)),
         };
-        next.sort();
-        next.push(path.to_owned());
+        paths.sort();
+        paths.push(path.to_owned());
         Ok(Self {
-            next: next.into(),
-            open: None,
+            remaining: paths.into(),
+            current: None,
         })
     }
 
     fn read_lines(&mut self) -> Result<Vec<Bytes>, ConnectorError> {
         let (mut lines, mut bytes) = (Vec::new(), 0);
         while bytes < CHUNK_BYTES {
-            let Some((path, file)) = &mut self.open else {
-                let Some(path) = self.next.pop_front() else {
+            let Some((path, file)) = &mut self.current else {
+                let Some(path) = self.remaining.pop_front() else {
                     break;
                 };
                 match disk::open(&path) {
-                    Ok(file) => self.open = Some((path, BufReader::new(file))),
+                    Ok(file) => self.current = Some((path, BufReader::new(file))),
                     // The file was deleted in the meantime, or nothing has been written yet.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     Err(error) => return Err(disk::error("read", &path, error)),
@@ -61,7 +61,7 @@ impl SinkFileScan {
             if line.pop() == Some(b'\n') {
                 lines.push(line.into());
             } else {
-                self.open = None;
+                self.current = None;
             }
         }
         Ok(lines)

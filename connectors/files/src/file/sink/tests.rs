@@ -79,8 +79,8 @@ fn text(path: &Path) -> String {
 
 /// Returns the siblings of `path` whose name is its name followed by `.` and `marker`, sorted.
 fn sibling_files(path: &Path, marker: &str) -> Vec<PathBuf> {
-    let start = format!("{}.{marker}", path.file_name().unwrap().to_str().unwrap());
-    let mut found: Vec<_> = fs::read_dir(path.parent().unwrap())
+    let prefix = format!("{}.{marker}", path.file_name().unwrap().to_str().unwrap());
+    let mut siblings: Vec<_> = fs::read_dir(path.parent().unwrap())
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .filter(|path| {
@@ -88,11 +88,11 @@ fn sibling_files(path: &Path, marker: &str) -> Vec<PathBuf> {
                 .unwrap()
                 .to_str()
                 .unwrap()
-                .starts_with(&start)
+                .starts_with(&prefix)
         })
         .collect();
-    found.sort();
-    found
+    siblings.sort();
+    siblings
 }
 
 #[tokio::test]
@@ -253,13 +253,13 @@ async fn csv_infers_columns_from_first_message_and_rejects_unknown_fields() {
 async fn csv_open_fails_when_columns_differ_from_file() {
     let (_directory, path) = temp_output();
     fs::write(&path, "\u{feff}\"a\",b\r\n1,2\r\n").unwrap();
-    let with = |columns: &[&str]| FileSinkConfig {
+    let with_columns = |columns: &[&str]| FileSinkConfig {
         columns: columns.iter().map(|&name| name.to_owned()).collect(),
         ..csv(&path)
     };
-    let error = open_error(&with(&["b", "a"])).await;
+    let error = open_error(&with_columns(&["b", "a"])).await;
     assert!(error.to_string().contains("columns"), "{error}");
-    let mut sink = open(&with(&["a", "b"])).await;
+    let mut sink = open(&with_columns(&["a", "b"])).await;
     sink.write(&batch(&[r#"{"a": 3, "b": 4}"#])).await.unwrap();
     assert!(text(&path).ends_with("1,2\r\n3,4\n"));
 }
@@ -270,11 +270,11 @@ async fn open_and_probe_reject_directory_or_device() {
     let config = config(directory.path());
     assert_eq!(open_error(&config).await.kind(), ErrorKind::Unavailable);
     assert!(FileSink::probe(&config).await.is_err());
-    let null = FileSinkConfig::new("/dev/null");
-    let error = open_error(&null).await;
+    let dev_null = FileSinkConfig::new("/dev/null");
+    let error = open_error(&dev_null).await;
     assert!(error.to_string().contains("regular"), "{error}");
-    let below = FileSinkConfig::new("/dev/null/x/y");
-    assert!(FileSink::probe(&below).await.is_err());
+    let below_dev_null = FileSinkConfig::new("/dev/null/x/y");
+    assert!(FileSink::probe(&below_dev_null).await.is_err());
 }
 
 #[test]

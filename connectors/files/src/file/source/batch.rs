@@ -27,9 +27,9 @@ impl FileReadBatch {
         self.full || self.messages.len() >= self.messages_max
     }
 
-    /// Caps the batch at `messages`, or at its read limit if that is lower.
-    pub(super) fn stop_after(&mut self, messages: usize) {
-        self.messages_max = messages.min(self.limit.messages.max(1));
+    /// Caps the batch at `count`, or at its read limit if that is lower.
+    pub(super) fn stop_after(&mut self, count: usize) {
+        self.messages_max = count.min(self.limit.messages.max(1));
     }
 
     /// Marks the batch as full, so that further messages go into the next one.

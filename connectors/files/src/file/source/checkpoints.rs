@@ -18,12 +18,12 @@ use super::{
 /// Checkpoints for the files that are still relevant, and a summary of older ones.
 ///
 /// A position is stored with every batch and is limited to 64 KiB, so it keeps the most detail
-/// about the most recently read files:
+/// about the most recently read files. It has three tiers:
 ///
-/// - `files`: the most recently read files, with everything needed to recognize them after a
+/// - checkpoints: the most recently read files, with everything needed to recognize them after a
 ///   rename,
-/// - `read`: how much of other files was read, by name,
-/// - `behind`: the cutoff up to which older files count as read unless they change.
+/// - extents: how much of other files was read, by name,
+/// - watermarks: the cutoff up to which older files count as read unless they change.
 ///
 /// A version 1 position, a [`FilePosition`], is decoded as the checkpoint of a single file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -31,10 +31,12 @@ use super::{
 #[non_exhaustive]
 pub struct FileCheckpoints {
     pub(super) files: Vec<FileCheckpoint>,
-    pub(super) read: BTreeMap<Text, ReadExtent>,
-    pub(super) behind: Vec<FileWatermark>,
-    // Matching files that sort before this name count as read, as they did when the position was
-    // written.
+    #[serde(rename = "read")]
+    pub(super) extents: BTreeMap<Text, ReadExtent>,
+    #[serde(rename = "behind")]
+    pub(super) watermarks: Vec<FileWatermark>,
+    // Set when decoding a version 1 position, which treats all matching files that sort before its
+    // own as read.
     pub(super) sorted_before: Option<Text>,
 }
 
@@ -42,14 +44,18 @@ pub struct FileCheckpoints {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct FileCheckpoint {
-    pub(super) at: FilePosition,
+    #[serde(rename = "at")]
+    pub(super) position: FilePosition,
     /// The format the file is read with.
     #[serde(default, skip_serializing_if = "DetectedFormat::is_default")]
-    pub(super) manner: DetectedFormat,
+    #[serde(rename = "manner")]
+    pub(super) format: DetectedFormat,
     /// CRC-32 of all bytes read so far, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) sum: Option<u32>,
-    /// The file's stamp when it had been fully read; 0 if data remained.
+    #[serde(rename = "sum")]
+    pub(super) checksum: Option<u32>,
+    /// The file's stamp (a hash of its inode, length and modification time) when it had been fully
+    /// read; 0 if data remained.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) stamp: u32,
     /// Last known modification time, in nanoseconds since the Unix epoch.
@@ -62,11 +68,11 @@ pub(super) struct FileCheckpoint {
 pub(super) struct ReadExtent {
     pub(super) bytes: u64,
     /// CRC-32 of these bytes, if known.
-    pub(super) sum: Option<u32>,
+    pub(super) checksum: Option<u32>,
     /// The file's stamp when these bytes were its entire content.
     pub(super) stamp: u32,
     /// The format the file is read with, if it has been detected.
-    pub(super) manner: Option<DetectedFormat>,
+    pub(super) format: Option<DetectedFormat>,
 }
 
 /// The stored form of an extent: bytes, checksum, stamp and the 1-based index of its format.
@@ -77,18 +83,21 @@ struct StoredExtent(u64, Option<u32>, u32, usize);
 struct StoredCheckpointsRef<'a> {
     files: &'a [FileCheckpoint],
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    read: BTreeMap<&'a Text, StoredExtent>,
+    #[serde(rename = "read")]
+    extents: BTreeMap<&'a Text, StoredExtent>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    manners: Vec<DetectedFormat>,
+    #[serde(rename = "manners")]
+    formats: Vec<DetectedFormat>,
     #[serde(skip_serializing_if = "<[FileWatermark]>::is_empty")]
-    behind: &'a [FileWatermark],
+    #[serde(rename = "behind")]
+    watermarks: &'a [FileWatermark],
 }
 
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum VersionedCheckpoints {
-    Each(StoredCheckpoints),
-    One(FilePosition),
+    PerFile(StoredCheckpoints),
+    SingleFile(FilePosition),
 }
 
 #[derive(Deserialize)]
@@ -96,45 +105,51 @@ enum VersionedCheckpoints {
 struct StoredCheckpoints {
     files: Vec<FileCheckpoint>,
     #[serde(default)]
-    read: BTreeMap<Text, StoredExtent>,
+    #[serde(rename = "read")]
+    extents: BTreeMap<Text, StoredExtent>,
     #[serde(default)]
-    manners: Vec<DetectedFormat>,
+    #[serde(rename = "manners")]
+    formats: Vec<DetectedFormat>,
     #[serde(default)]
-    behind: Vec<FileWatermark>,
+    #[serde(rename = "behind")]
+    watermarks: Vec<FileWatermark>,
 }
 
 impl Serialize for FileCheckpoints {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut manners: Vec<DetectedFormat> = Vec::new();
-        let mut number = |dialect: Option<DetectedFormat>| {
-            let Some(dialect) = dialect else {
+        let mut formats: Vec<DetectedFormat> = Vec::new();
+        let mut format_index = |format: Option<DetectedFormat>| {
+            let Some(format) = format else {
                 return 0;
             };
             // Files that match one pattern usually share a format.
-            let existing = manners.iter().rposition(|existing| *existing == dialect);
+            let existing = formats.iter().rposition(|existing| *existing == format);
             existing.map_or_else(
                 || {
-                    manners.push(dialect);
-                    manners.len()
+                    formats.push(format);
+                    formats.len()
                 },
                 |index| index + 1,
             )
         };
-        let row = |extent: &ReadExtent| {
+        let to_stored = |extent: &ReadExtent| {
             StoredExtent(
                 extent.bytes,
-                extent.sum,
+                extent.checksum,
                 extent.stamp,
-                number(extent.manner),
+                format_index(extent.format),
             )
         };
-        let mut row = row;
-        let read = self.read.iter().map(|(name, extent)| (name, row(extent)));
+        let mut to_stored = to_stored;
+        let extents = self
+            .extents
+            .iter()
+            .map(|(name, extent)| (name, to_stored(extent)));
         StoredCheckpointsRef {
             files: &self.files,
-            read: read.collect(),
-            manners,
-            behind: &self.behind,
+            extents: extents.collect(),
+            formats,
+            watermarks: &self.watermarks,
         }
         .serialize(serializer)
     }
@@ -142,44 +157,47 @@ impl Serialize for FileCheckpoints {
 
 impl From<VersionedCheckpoints> for FileCheckpoints {
     fn from(stored: VersionedCheckpoints) -> Self {
-        let each = match stored {
-            VersionedCheckpoints::Each(each) => each,
-            VersionedCheckpoints::One(at) => return Self::from(at),
+        let v2 = match stored {
+            VersionedCheckpoints::PerFile(v2) => v2,
+            VersionedCheckpoints::SingleFile(position) => return Self::from(position),
         };
-        let extent = |StoredExtent(bytes, sum, stamp, number)| ReadExtent {
+        let to_extent = |StoredExtent(bytes, checksum, stamp, format_index)| ReadExtent {
             bytes,
-            sum,
+            checksum,
             stamp,
-            manner: number
+            format: format_index
                 .checked_sub(1)
-                .and_then(|index| each.manners.get(index).copied()),
+                .and_then(|index| v2.formats.get(index).copied()),
         };
-        let read = each.read.into_iter().map(|(name, row)| (name, extent(row)));
+        let extents = v2
+            .extents
+            .into_iter()
+            .map(|(name, stored_extent)| (name, to_extent(stored_extent)));
         Self {
-            files: each.files,
-            read: read.collect(),
-            behind: each.behind,
+            files: v2.files,
+            extents: extents.collect(),
+            watermarks: v2.watermarks,
             sorted_before: None,
         }
     }
 }
 
 impl From<FilePosition> for FileCheckpoints {
-    fn from(at: FilePosition) -> Self {
+    fn from(position: FilePosition) -> Self {
         Self {
-            sorted_before: Some(at.file.clone()),
-            files: vec![FileCheckpoint::from(at)],
+            sorted_before: Some(position.file.clone()),
+            files: vec![FileCheckpoint::from(position)],
             ..Self::default()
         }
     }
 }
 
 impl From<FilePosition> for FileCheckpoint {
-    fn from(at: FilePosition) -> Self {
+    fn from(position: FilePosition) -> Self {
         Self {
-            at,
-            manner: DetectedFormat::default(),
-            sum: None,
+            position,
+            format: DetectedFormat::default(),
+            checksum: None,
             stamp: 0,
             changed_ns: 0,
         }
@@ -187,12 +205,13 @@ impl From<FilePosition> for FileCheckpoint {
 }
 
 impl FileCheckpoint {
-    /// Compares offsets within a series, and decompressed bytes at the same offset. A series that
-    /// was finished earlier is covered.
+    /// Returns whether this checkpoint is at or past `other`. Within one series (one incarnation of
+    /// a file), compares the file offset and then the decompressed offset. A series that this
+    /// checkpoint lists as finished is always covered.
     fn covers(&self, other: &Self) -> bool {
-        let checkpoint = |of: &Self| of.manner.place(of.at.offset);
-        self.at.covers(&other.at)
-            && (self.at.series != other.at.series || checkpoint(self) >= checkpoint(other))
+        let progress = |entry: &Self| entry.format.place(entry.position.offset);
+        self.position.covers(&other.position)
+            && (self.position.series != other.position.series || progress(self) >= progress(other))
     }
 
     /// Builds the checkpoint at the end of `extent`. Returns `None` if the file no longer matches
@@ -201,18 +220,20 @@ impl FileCheckpoint {
         name: &Text,
         file: &File,
         extent: ReadExtent,
-        dialect: DetectedFormat,
+        format: DetectedFormat,
     ) -> io::Result<Option<Self>> {
         let identity = SourceFileIdentity::from_file(file)?;
         let ReadExtent {
             bytes: offset,
-            sum,
+            checksum,
             stamp,
             ..
         } = extent;
-        let is_unchanged = match sum {
+        let is_unchanged = match checksum {
             _ if identity.bytes < offset => false,
-            Some(sum) if is_verifiable(offset) => prefix_checksum(file, offset)? == Some(sum),
+            Some(checksum) if is_verifiable(offset) => {
+                prefix_checksum(file, offset)? == Some(checksum)
+            }
             Some(_) => true,
             // Without a checksum, a changed file is assumed to be the same only if it has grown
             // after a complete line.
@@ -228,7 +249,7 @@ impl FileCheckpoint {
         let head = bytes_at(file, 0, offset.min(HEAD_BYTES))?;
         let length = offset.min(TAIL_BYTES);
         let tail = bytes_at(file, offset - length, length)?;
-        let at = FilePosition {
+        let position = FilePosition {
             file: name.clone(),
             device: identity.device,
             inode: identity.inode,
@@ -240,9 +261,9 @@ impl FileCheckpoint {
             past: Arc::from([]),
         };
         Ok(Some(Self {
-            at,
-            manner: dialect,
-            sum,
+            position,
+            format,
+            checksum,
             stamp,
             changed_ns: 0,
         }))
@@ -255,12 +276,12 @@ impl FileCheckpoints {
         let files = self
             .files
             .iter()
-            .map(|checkpoint| (&*checkpoint.at.file, checkpoint.at.offset));
-        let read = self
-            .read
+            .map(|checkpoint| (&*checkpoint.position.file, checkpoint.position.offset));
+        let extents = self
+            .extents
             .iter()
             .map(|(name, extent)| (&**name, extent.bytes));
-        files.chain(read)
+        files.chain(extents)
     }
 }
 
@@ -277,28 +298,31 @@ impl FileCheckpoints {
     /// an earlier file would be skipped.
     pub(super) fn single_file_position(&self) -> Option<(&FileCheckpoint, FilePosition)> {
         let mut files: Vec<_> = self.files.iter().collect();
-        files.sort_by(|one, other| str::cmp(&one.at.file, &other.at.file));
-        let first = files
+        files.sort_by(|a, b| str::cmp(&a.position.file, &b.position.file));
+        let first_unfinished = files
             .iter()
             .find(|checkpoint| !is_fully_read(checkpoint.stamp));
-        let checkpoint = *first.or(files.last())?;
-        let is_before = |name: &Text| **name < *checkpoint.at.file;
-        let mut extents = self.read.iter();
+        let checkpoint = *first_unfinished.or(files.last())?;
+        let is_before = |name: &Text| **name < *checkpoint.position.file;
+        let mut extents = self.extents.iter();
         if extents.any(|(name, extent)| is_before(name) && !is_fully_read(extent.stamp)) {
             return None;
         }
-        let others = files.iter().filter(|other| is_fully_read(other.stamp));
-        let others = others.map(|other| other.at.series);
-        let is_known =
-            |series: &u64| *series == checkpoint.at.series || checkpoint.at.past.contains(series);
-        let past = others.filter(|series| !is_known(series));
-        let past: Vec<_> = past.chain(checkpoint.at.past.iter().copied()).collect();
-        let past = past[past.len().saturating_sub(PAST_MAX)..].into();
-        let at = FilePosition {
-            past,
-            ..checkpoint.at.clone()
+        let finished = files.iter().filter(|b| is_fully_read(b.stamp));
+        let finished = finished.map(|b| b.position.series);
+        let is_known = |series: &u64| {
+            *series == checkpoint.position.series || checkpoint.position.past.contains(series)
         };
-        Some((checkpoint, at))
+        let past = finished.filter(|series| !is_known(series));
+        let past: Vec<_> = past
+            .chain(checkpoint.position.past.iter().copied())
+            .collect();
+        let past = past[past.len().saturating_sub(PAST_MAX)..].into();
+        let position = FilePosition {
+            past,
+            ..checkpoint.position.clone()
+        };
+        Some((checkpoint, position))
     }
 }
 
@@ -308,38 +332,42 @@ impl TypedPosition for FileCheckpoints {
     /// Returns a version 1 position, which exists only if earlier versions would parse the file the
     /// same way.
     fn earlier(&self, generation: u64) -> Option<Position> {
-        let (checkpoint, at) = self.single_file_position()?;
-        let mut dialect = checkpoint.manner;
-        dialect.decimal_comma = None;
-        dialect
+        let (checkpoint, position) = self.single_file_position()?;
+        let mut format = checkpoint.format;
+        format.decimal_comma = None;
+        format
             .is_default()
-            .then(|| Position::encode(generation, &at))
+            .then(|| Position::encode(generation, &position))
     }
 
     /// A position covers another if it does so for each of the other's files. An unknown file is
     /// not covered, because rereading it is safe.
     fn covers(&self, other: &Self) -> bool {
-        let reached = |name: &Text, offset: u64| {
+        let has_reached = |name: &Text, offset: u64| {
             let checkpoint = self
                 .files
                 .iter()
-                .find(|checkpoint| checkpoint.at.file == *name);
-            let extent = self.read.get(name).map(|extent| extent.bytes);
-            checkpoint.map(|checkpoint| checkpoint.at.offset).or(extent) >= Some(offset)
+                .find(|checkpoint| checkpoint.position.file == *name);
+            let extent = self.extents.get(name).map(|extent| extent.bytes);
+            checkpoint
+                .map(|checkpoint| checkpoint.position.offset)
+                .or(extent)
+                >= Some(offset)
         };
-        let covered =
-            |checkpoint: &FileCheckpoint| self.files.iter().any(|own| own.covers(checkpoint));
-        other.files.iter().all(covered)
+        let is_covered =
+            |checkpoint: &FileCheckpoint| self.files.iter().any(|ours| ours.covers(checkpoint));
+        other.files.iter().all(is_covered)
             && other
-                .read
+                .extents
                 .iter()
-                .all(|(name, extent)| reached(name, extent.bytes))
+                .all(|(name, extent)| has_reached(name, extent.bytes))
     }
 
-    /// The first file is the one the message came from.
+    /// Compares only the first file of `other`: a message's position lists the file that the
+    /// message came from first.
     fn holds(&self, other: &Self) -> bool {
         match other.files.first() {
-            Some(checkpoint) => self.files.iter().any(|own| own.covers(checkpoint)),
+            Some(checkpoint) => self.files.iter().any(|ours| ours.covers(checkpoint)),
             None => self.covers(other),
         }
     }
@@ -351,7 +379,7 @@ mod tests {
 
     use super::*;
 
-    fn at(file: &str, series: u64, offset: u64) -> FileCheckpoint {
+    fn checkpoint(file: &str, series: u64, offset: u64) -> FileCheckpoint {
         FileCheckpoint::from(FilePosition {
             file: file.into(),
             device: 1,
@@ -368,7 +396,7 @@ mod tests {
     fn checkpoints(files: &[(&str, u64, u64)]) -> FileCheckpoints {
         let files = files
             .iter()
-            .map(|&(file, series, offset)| at(file, series, offset));
+            .map(|&(file, series, offset)| checkpoint(file, series, offset));
         FileCheckpoints {
             files: files.collect(),
             ..FileCheckpoints::default()
@@ -377,7 +405,7 @@ mod tests {
 
     #[test]
     fn covers_requires_every_file_to_be_covered() {
-        let here = checkpoints(&[("a", 1, 10), ("b", 2, 20)]);
+        let current = checkpoints(&[("a", 1, 10), ("b", 2, 20)]);
         for (other, expected) in [
             (checkpoints(&[("b", 2, 20), ("a", 1, 10)]), true),
             (checkpoints(&[("a", 1, 9)]), true),
@@ -385,95 +413,95 @@ mod tests {
             (checkpoints(&[("a", 1, 9), ("b", 2, 21)]), false),
             (checkpoints(&[("a", 1, 9), ("c", 3, 0)]), false),
         ] {
-            assert_eq!(here.covers(&other), expected, "{other:?}");
+            assert_eq!(current.covers(&other), expected, "{other:?}");
         }
-        let mut earlier = here.clone();
+        let mut with_extent = current.clone();
         let extent = ReadExtent {
             bytes: 5,
-            sum: None,
+            checksum: None,
             stamp: 1,
-            manner: None,
+            format: None,
         };
-        earlier.read.insert("c".into(), extent);
-        assert!(!here.covers(&earlier) && earlier.covers(&here));
-        assert!(earlier.covers(&earlier));
+        with_extent.extents.insert("c".into(), extent);
+        assert!(!current.covers(&with_extent) && with_extent.covers(&current));
+        assert!(with_extent.covers(&with_extent));
     }
 
     #[test]
     fn holds_ignores_files_other_than_the_message_file() {
-        let here = checkpoints(&[("a", 1, 10), ("b", 2, 20)]);
+        let current = checkpoints(&[("a", 1, 10), ("b", 2, 20)]);
         for (other, expected) in [
             (checkpoints(&[("b", 2, 20), ("a", 1, 15)]), true),
             (checkpoints(&[("a", 1, 15), ("b", 2, 20)]), false),
             (checkpoints(&[("c", 3, 5), ("a", 1, 10)]), false),
         ] {
-            assert_eq!(here.holds(&other), expected, "{other:?}");
-            assert!(!here.covers(&other));
+            assert_eq!(current.holds(&other), expected, "{other:?}");
+            assert!(!current.covers(&other));
         }
     }
 
     #[test]
     fn decodes_v1_position_as_single_file() {
-        let one = at("app.log", 7, 100).at;
-        let stored = Bytes::from(Position::encode(5, &one).to_bytes());
-        let found: FileCheckpoints = Position::from_bytes(&stored).unwrap().decode().unwrap();
-        assert_eq!(found, FileCheckpoints::from(one));
-        assert_eq!(found.offsets().collect::<Vec<_>>(), [("app.log", 100)]);
+        let v1 = checkpoint("app.log", 7, 100).position;
+        let stored = Bytes::from(Position::encode(5, &v1).to_bytes());
+        let decoded: FileCheckpoints = Position::from_bytes(&stored).unwrap().decode().unwrap();
+        assert_eq!(decoded, FileCheckpoints::from(v1));
+        assert_eq!(decoded.offsets().collect::<Vec<_>>(), [("app.log", 100)]);
     }
 
     #[test]
     fn i2_v1_position_resumes_in_first_unfinished_file() {
-        let earlier = |places: &FileCheckpoints| {
-            let position = places.earlier(5)?;
+        let as_v1 = |state: &FileCheckpoints| {
+            let position = state.earlier(5)?;
             assert_eq!(position.generation(), 5);
-            let at: FilePosition = position.decode().unwrap();
-            Some((at.file.to_string(), at.offset, at.past.to_vec()))
+            let v1: FilePosition = position.decode().unwrap();
+            Some((v1.file.to_string(), v1.offset, v1.past.to_vec()))
         };
-        let mut here = checkpoints(&[("b", 2, 20), ("c", 3, 30), ("a", 1, 10)]);
-        here.files[2].stamp = 9;
-        assert_eq!(earlier(&here), Some(("b".to_owned(), 20, vec![1])));
-        here.files[0].stamp = 9;
-        here.files[1].stamp = 9;
-        assert_eq!(earlier(&here), Some(("c".to_owned(), 30, vec![1, 2])));
+        let mut current = checkpoints(&[("b", 2, 20), ("c", 3, 30), ("a", 1, 10)]);
+        current.files[2].stamp = 9;
+        assert_eq!(as_v1(&current), Some(("b".to_owned(), 20, vec![1])));
+        current.files[0].stamp = 9;
+        current.files[1].stamp = 9;
+        assert_eq!(as_v1(&current), Some(("c".to_owned(), 30, vec![1, 2])));
 
         // Version 1 would skip the rest of an earlier file, or parse the file differently.
-        let rest = ReadExtent {
+        let unfinished = ReadExtent {
             bytes: 5,
-            sum: None,
+            checksum: None,
             stamp: 0,
-            manner: None,
+            format: None,
         };
         let skipping = FileCheckpoints {
-            read: [("aa".into(), rest)].into(),
-            ..here.clone()
+            extents: [("aa".into(), unfinished)].into(),
+            ..current.clone()
         };
-        assert_eq!(earlier(&skipping), None);
-        here.files[1].manner.separator = Some(';');
-        assert_eq!(earlier(&here), None);
-        assert_eq!(earlier(&FileCheckpoints::default()), None);
+        assert_eq!(as_v1(&skipping), None);
+        current.files[1].format.separator = Some(';');
+        assert_eq!(as_v1(&current), None);
+        assert_eq!(as_v1(&FileCheckpoints::default()), None);
     }
 
     #[test]
     fn position_round_trips() {
-        let mut places = checkpoints(&[("a", 1, 10)]);
-        places.files[0].stamp = 9;
+        let mut current = checkpoints(&[("a", 1, 10)]);
+        current.files[0].stamp = 9;
         let comma = DetectedFormat::default();
         let mut semicolon = comma;
         semicolon.separator = Some(';');
-        for (name, dialect) in [("b", Some(comma)), ("c", Some(semicolon)), ("d", None)] {
+        for (name, format) in [("b", Some(comma)), ("c", Some(semicolon)), ("d", None)] {
             let extent = ReadExtent {
                 bytes: 5,
-                sum: Some(6),
+                checksum: Some(6),
                 stamp: 7,
-                manner: dialect,
+                format,
             };
-            places.read.insert(name.into(), extent);
+            current.extents.insert(name.into(), extent);
         }
-        places.behind.push(FileWatermark {
+        current.watermarks.push(FileWatermark {
             changed_ns: 8,
             name: Some("c".into()),
         });
-        let position = Position::encode(1, &places);
-        assert_eq!(position.decode::<FileCheckpoints>().unwrap(), places);
+        let position = Position::encode(1, &current);
+        assert_eq!(position.decode::<FileCheckpoints>().unwrap(), current);
     }
 }

@@ -19,11 +19,11 @@ use super::{
 const EXTENSIONS: [&str; 4] = [".gz", ".zst", ".xz", ".bz2"];
 
 /// Returns the original name of a compressed file.
-pub(super) fn plain_name(name: &str) -> Option<&str> {
+pub(super) fn uncompressed_name(name: &str) -> Option<&str> {
     let mut names = EXTENSIONS
         .iter()
         .map(|extension| name.strip_suffix(extension));
-    names.find_map(|plain| plain.filter(|plain| !plain.is_empty()))
+    names.find_map(|stem| stem.filter(|stem| !stem.is_empty()))
 }
 
 /// A CRC-32 and the number of bytes it covers.
@@ -35,10 +35,10 @@ pub(super) fn checksum(file: &File, max_bytes: u64) -> io::Result<Option<Content
     let Some((mut text, _)) = open_decompressed(file)? else {
         return Ok(None);
     };
-    let (mut sum, mut length) = (Hasher::new(), 0);
+    let (mut hasher, mut length) = (Hasher::new(), 0);
     while length <= max_bytes {
         let unread = text.unread();
-        sum.update(unread);
+        hasher.update(unread);
         length += unread.len() as u64;
         text.consume(unread.len());
         match text.fill() {
@@ -49,7 +49,7 @@ pub(super) fn checksum(file: &File, max_bytes: u64) -> io::Result<Option<Content
             Err(error) => return Err(error),
         }
     }
-    Ok(Some((sum.finalize(), length)))
+    Ok(Some((hasher.finalize(), length)))
 }
 
 /// Maps a checkpoint to a compressed copy of its file. Returns `None` if the copy does not match
@@ -58,7 +58,8 @@ pub(super) fn locate_checkpoint(
     file: &File,
     checkpoint: &FileCheckpoint,
 ) -> io::Result<Option<FileCheckpoint>> {
-    let (Some(sum), Compression::None) = (checkpoint.sum, checkpoint.manner.compression) else {
+    let (Some(checksum), Compression::None) = (checkpoint.checksum, checkpoint.format.compression)
+    else {
         return Ok(None);
     };
     let Some((mut text, compression)) = open_decompressed(file)? else {
@@ -66,27 +67,30 @@ pub(super) fn locate_checkpoint(
     };
     let mut hasher = Hasher::new();
     // The first bytes are enough to rule out most files.
-    let offset = checkpoint.at.offset;
-    for (end, expected) in [(offset.min(HEAD_BYTES), checkpoint.at.head), (offset, sum)] {
+    let offset = checkpoint.position.offset;
+    for (end, expected) in [
+        (offset.min(HEAD_BYTES), checkpoint.position.head),
+        (offset, checksum),
+    ] {
         match text.advance(end, |text| hasher.update(text)) {
             Ok(()) if hasher.clone().finalize() == expected => {}
             Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
             _ => return Ok(None),
         }
     }
-    let mut dialect = checkpoint.manner;
-    dialect.compression = compression;
+    let mut format = checkpoint.format;
+    format.compression = compression;
     let extent = ReadExtent {
         bytes: text.window.offset(),
-        sum: None,
+        checksum: None,
         stamp: SourceFileIdentity::from_file(file)?.stamp(),
-        manner: None,
+        format: None,
     };
-    let dialect = dialect.at(offset);
-    let relocated = FileCheckpoint::from_extent(&checkpoint.at.file, file, extent, dialect)?;
+    let format = format.at(offset);
+    let relocated = FileCheckpoint::from_extent(&checkpoint.position.file, file, extent, format)?;
     Ok(relocated.map(|mut relocated| {
-        relocated.at.series = checkpoint.at.series;
-        relocated.at.past = checkpoint.at.past.clone();
+        relocated.position.series = checkpoint.position.series;
+        relocated.position.past = checkpoint.position.past.clone();
         relocated.stamp = 0;
         relocated
     }))
@@ -98,8 +102,8 @@ fn open_decompressed(file: &File) -> io::Result<Option<(FileText, Compression)>>
     if matches!(compression, Compression::None | Compression::Workbook) {
         return Ok(None);
     }
-    let mut dialect = DetectedFormat::default();
-    dialect.compression = compression;
-    let text = FileText::open(file.try_clone()?, &dialect, None)?;
+    let mut format = DetectedFormat::default();
+    format.compression = compression;
+    let text = FileText::open(file.try_clone()?, &format, None)?;
     Ok(Some((text, compression)))
 }

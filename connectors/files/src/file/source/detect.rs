@@ -54,18 +54,18 @@ fn sample_and_detect(
     is_complete: bool,
 ) -> Result<Option<DetectedFormat>, ConnectorError> {
     let settings = config.format_settings();
-    let ends = is_complete || config.mode == ReadMode::Once;
-    let sample = match sample(file, config, ends) {
+    let is_final = is_complete || config.mode == ReadMode::Once;
+    let sample = match sample(file, config, is_final) {
         Ok(Some(sample)) => sample,
         Ok(None) => return Ok(None),
         Err(error) => return Err(read_error(path, error)),
     };
     let found = detect_format(&sample, &settings)
         .map_err(|ambiguity| ambiguous_format_error(path, &ambiguity))?;
-    if let Some(dialect) = &found {
-        let found = dialect.findings(&settings, &sample).join(", ");
+    if let Some(format) = &found {
+        let found = format.findings(&settings, &sample).join(", ");
         tracing::info!(file = %path.display(), found, "detected file format");
-        if let Some(line) = first_invalid_json_line(&sample, dialect, &settings) {
+        if let Some(line) = first_invalid_json_line(&sample, format, &settings) {
             tracing::warn!(
                 file = %path.display(),
                 line,
@@ -98,15 +98,15 @@ pub(super) fn findings(
     let Some(sample) = sample.filter(|sample| !sample.bytes.is_empty()) else {
         return Ok(vec!["the file is empty".to_owned()]);
     };
-    let found = detect_format(&sample, &settings)
+    let details = detect_format(&sample, &settings)
         .map_err(|ambiguity| ambiguous_format_error(path, &ambiguity))?;
-    Ok(found.map_or_else(Vec::new, |dialect| {
-        let mut found = dialect.findings(&settings, &sample);
-        let other = first_invalid_json_line(&sample, &dialect, &settings);
-        if let Some(line) = other.filter(|_| dialect.starts_as_json(&sample)) {
-            found.push(format!("line {line} is not valid JSON (`format`)"));
+    Ok(details.map_or_else(Vec::new, |format| {
+        let mut details = format.findings(&settings, &sample);
+        let invalid_line = first_invalid_json_line(&sample, &format, &settings);
+        if let Some(line) = invalid_line.filter(|_| format.starts_as_json(&sample)) {
+            details.push(format!("line {line} is not valid JSON (`format`)"));
         }
-        found
+        details
     }))
 }
 
@@ -127,14 +127,18 @@ fn ambiguous_format_error(path: &Path, ambiguity: &RecordFormatError) -> Connect
 
 /// Reads and decompresses the first bytes of a file. Returns `None` if there are too few and more
 /// may arrive.
-fn sample(file: &File, config: &LocalFilesConfig, ends: bool) -> io::Result<Option<InputSample>> {
-    let Some(begin) = leading_hole_len(file)?.or_else(|| ends.then_some(0)) else {
+fn sample(
+    file: &File,
+    config: &LocalFilesConfig,
+    is_final: bool,
+) -> io::Result<Option<InputSample>> {
+    let Some(start) = leading_hole_len(file)?.or_else(|| is_final.then_some(0)) else {
         return Ok(None);
     };
-    let mut bytes = bytes_at(file, begin, SAMPLE_BYTES)?;
-    let is_whole = (bytes.len() as u64) < SAMPLE_BYTES;
-    let is_all = !is_whole || ends;
-    if bytes.len() < 4 && !is_all {
+    let mut bytes = bytes_at(file, start, SAMPLE_BYTES)?;
+    let reached_end = (bytes.len() as u64) < SAMPLE_BYTES;
+    let is_final_sample = !reached_end || is_final;
+    if bytes.len() < 4 && !is_final_sample {
         return Ok(None);
     }
     let compression = config.compression.unwrap_or_else(|| compression(&bytes));
@@ -146,7 +150,7 @@ fn sample(file: &File, config: &LocalFilesConfig, ends: bool) -> io::Result<Opti
                 sheet: Some(sheet),
                 is_all: true,
             })),
-            Err(error) if error.kind() == io::ErrorKind::InvalidData && !ends => {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData && !is_final => {
                 let since_ns = now_ns() - SourceFileIdentity::from_file(file)?.modified_ns;
                 let is_being_written = since_ns < WORKBOOK_WRITE_GRACE.as_nanos() as i128;
                 if is_being_written {
@@ -169,23 +173,23 @@ fn sample(file: &File, config: &LocalFilesConfig, ends: bool) -> io::Result<Opti
         bytes,
         compression,
         sheet: None,
-        is_all: is_all || is_truncated,
+        is_all: is_final_sample || is_truncated,
     }))
 }
 
 /// Returns the number of leading zeros, or `None` if nothing follows them. A writer that keeps its
 /// offset after the file is truncated leaves such a hole.
 fn leading_hole_len(file: &File) -> io::Result<Option<u64>> {
-    let first = bytes_at(file, 0, HOLE_BYTES_MIN as u64)?;
+    let head = bytes_at(file, 0, HOLE_BYTES_MIN as u64)?;
     // UTF-16 text may start with a zero byte.
-    if first.len() < HOLE_BYTES_MIN || first.iter().any(|&byte| byte != 0) {
+    if head.len() < HOLE_BYTES_MIN || head.iter().any(|&byte| byte != 0) {
         return Ok(Some(0));
     }
     let mut skipped = 0;
     loop {
         let bytes = bytes_at(file, skipped, HOLE_STEP_BYTES)?;
-        if let Some(at) = bytes.iter().position(|&byte| byte != 0) {
-            return Ok(Some(skipped + at as u64));
+        if let Some(index) = bytes.iter().position(|&byte| byte != 0) {
+            return Ok(Some(skipped + index as u64));
         }
         if bytes.is_empty() {
             return Ok(None);

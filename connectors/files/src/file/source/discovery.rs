@@ -27,11 +27,11 @@ use super::{
 /// The directory and names of the files to read.
 pub(super) struct SourceDirectory {
     directory: PathBuf,
-    names: FileSelector,
+    selector: FileSelector,
 }
 
 enum FileSelector {
-    One(Text),
+    Single(Text),
     Pattern {
         text: String,
         pattern: FileNamePattern,
@@ -50,7 +50,7 @@ impl SourceDirectory {
         if let Some(text) = &config.pattern {
             return Self {
                 directory: path.to_path_buf(),
-                names: FileSelector::Pattern {
+                selector: FileSelector::Pattern {
                     text: text.clone(),
                     pattern: FileNamePattern::new(text),
                 },
@@ -59,7 +59,7 @@ impl SourceDirectory {
         let name = path.file_name().unwrap_or(path.as_os_str());
         Self {
             directory: disk::parent(path).to_path_buf(),
-            names: FileSelector::One(name.to_string_lossy().into_owned().into()),
+            selector: FileSelector::Single(name.to_string_lossy().into_owned().into()),
         }
     }
 
@@ -73,8 +73,8 @@ impl SourceDirectory {
     }
 
     fn check_readable(&self) -> Result<(), ConnectorError> {
-        let path = match &self.names {
-            FileSelector::One(name) => self.path(name),
+        let path = match &self.selector {
+            FileSelector::Single(name) => self.path(name),
             FileSelector::Pattern { .. } => {
                 return fs::read_dir(&self.directory)
                     .map(drop)
@@ -99,8 +99,8 @@ impl SourceDirectory {
 
     /// Returns the configured path or pattern for display.
     pub(super) fn display_path(&self) -> String {
-        let name: &str = match &self.names {
-            FileSelector::One(name) => name,
+        let name: &str = match &self.selector {
+            FileSelector::Single(name) => name,
             FileSelector::Pattern { text, .. } => text,
         };
         self.path(name).display().to_string()
@@ -108,8 +108,8 @@ impl SourceDirectory {
 
     /// Returns the file name if the source reads a single file.
     pub(super) fn single_name(&self) -> Option<&Text> {
-        match &self.names {
-            FileSelector::One(name) => Some(name),
+        match &self.selector {
+            FileSelector::Single(name) => Some(name),
             FileSelector::Pattern { .. } => None,
         }
     }
@@ -118,8 +118,8 @@ impl SourceDirectory {
     pub(super) fn files(&self) -> Result<Vec<(Text, SourceFileIdentity)>, ConnectorError> {
         let mut files = Vec::new();
         for path in self.entries(|name| self.matches_pattern(name))? {
-            if let (Some(name), Some(found)) = (file_name(&path), identity_at(&path)?) {
-                files.push((name.into(), found));
+            if let (Some(name), Some(identity)) = (file_name(&path), identity_at(&path)?) {
+                files.push((name.into(), identity));
             }
         }
         Ok(files)
@@ -127,14 +127,14 @@ impl SourceDirectory {
 
     /// Returns the paths of all existing matching files in read order.
     pub(super) fn paths(&self) -> Result<Vec<PathBuf>, ConnectorError> {
-        let Some(only) = self.single_name() else {
+        let Some(single_name) = self.single_name() else {
             let mut files = self.files()?;
-            files.sort_by_cached_key(|(name, found)| read_order_key(name, found));
+            files.sort_by_cached_key(|(name, identity)| read_order_key(name, identity));
             return Ok(files.iter().map(|(name, _)| self.path(name)).collect());
         };
         Ok(self
-            .identity(only)?
-            .map(|_| self.path(only))
+            .identity(single_name)?
+            .map(|_| self.path(single_name))
             .into_iter()
             .collect())
     }
@@ -150,22 +150,22 @@ impl SourceDirectory {
     /// Returns the message ID prefix of a file that has not been read before, or `None` if the file
     /// no longer exists.
     pub(super) fn series(&self, name: &str) -> Result<Option<u64>, ConnectorError> {
-        match CandidateFile::at(self.path(name))? {
+        match CandidateFile::from_path(self.path(name))? {
             Some(candidate) => candidate.series().map(Some),
             None => Ok(None),
         }
     }
 
-    /// Returns whether the content of the file `part` is a prefix of the file `name`.
-    pub(super) fn begins_with(&self, name: &str, part: &str) -> Result<bool, ConnectorError> {
-        let Some(part) = CandidateFile::at(self.path(part))? else {
+    /// Returns whether the content of the file `prefix` is a prefix of the file `name`.
+    pub(super) fn begins_with(&self, name: &str, prefix: &str) -> Result<bool, ConnectorError> {
+        let Some(prefix) = CandidateFile::from_path(self.path(prefix))? else {
             return Ok(false);
         };
-        let length = part.identity.bytes;
-        let sum = part.with_file(None, |file| prefix_checksum(file, length))?;
-        match CandidateFile::at(self.path(name))? {
-            Some(whole) if sum.is_some() && is_verifiable(length) => {
-                Ok(whole.with_file(None, |file| prefix_checksum(file, length))? == sum)
+        let length = prefix.identity.bytes;
+        let checksum = prefix.with_file(None, |file| prefix_checksum(file, length))?;
+        match CandidateFile::from_path(self.path(name))? {
+            Some(candidate) if checksum.is_some() && is_verifiable(length) => {
+                Ok(candidate.with_file(None, |file| prefix_checksum(file, length))? == checksum)
             }
             _ => Ok(false),
         }
@@ -178,7 +178,7 @@ impl SourceDirectory {
         name: &str,
         max_bytes: u64,
     ) -> Result<Option<compressed::ContentChecksum>, ConnectorError> {
-        match CandidateFile::at(self.path(name))? {
+        match CandidateFile::from_path(self.path(name))? {
             Some(candidate) => {
                 candidate.with_file(None, |file| compressed::checksum(file, max_bytes))
             }
@@ -191,10 +191,10 @@ impl SourceDirectory {
         &self,
         checkpoint: &FileCheckpoint,
     ) -> Result<Option<(PathBuf, FileCheckpoint)>, ConnectorError> {
-        if checkpoint.at.offset == 0 {
+        if checkpoint.position.offset == 0 {
             return Ok(None);
         }
-        for candidate in self.compressed_candidates(&checkpoint.at.file)? {
+        for candidate in self.compressed_candidates(&checkpoint.position.file)? {
             if let Some(relocated) =
                 candidate.with_file(None, |file| compressed::locate_checkpoint(file, checkpoint))?
             {
@@ -213,7 +213,7 @@ impl SourceDirectory {
     ) -> Result<bool, ConnectorError> {
         let others = self.entries(|other| self.may_be_renamed_to(name, other))?;
         for path in std::iter::once(self.path(name)).chain(others) {
-            if identity_at(&path)?.is_some_and(|found| found.is_same_file(file)) {
+            if identity_at(&path)?.is_some_and(|identity| identity.is_same_file(file)) {
                 return Ok(true);
             }
         }
@@ -226,18 +226,20 @@ impl SourceDirectory {
         &self,
         checkpoint: &FileCheckpoint,
     ) -> Result<Option<PathBuf>, ConnectorError> {
-        let is_same_file = |path: &PathBuf| match CandidateFile::at(path.clone())? {
-            Some(found) if found.identity.matches_position(&checkpoint.at) => {
-                found.matches_checkpoint(checkpoint)
+        let is_same_file = |path: &PathBuf| match CandidateFile::from_path(path.clone())? {
+            Some(candidate) if candidate.identity.matches_position(&checkpoint.position) => {
+                candidate.matches_checkpoint(checkpoint)
             }
             _ => Ok(false),
         };
-        let original_path = self.path(&checkpoint.at.file);
+        let original_path = self.path(&checkpoint.position.file);
         // Fast path: avoid listing the directory.
         if is_same_file(&original_path)? {
             return Ok(Some(original_path));
         }
-        for path in self.entries(|other| self.may_be_renamed_to(&checkpoint.at.file, other))? {
+        for path in
+            self.entries(|other| self.may_be_renamed_to(&checkpoint.position.file, other))?
+        {
             if is_same_file(&path)? {
                 return Ok(Some(path));
             }
@@ -251,7 +253,7 @@ impl SourceDirectory {
         name: &str,
         checkpoint: &FileCheckpoint,
     ) -> Result<bool, ConnectorError> {
-        match CandidateFile::at(self.path(name))? {
+        match CandidateFile::from_path(self.path(name))? {
             Some(candidate) => candidate.matches_checkpoint(checkpoint),
             None => Ok(false),
         }
@@ -263,14 +265,14 @@ impl SourceDirectory {
         name: &str,
         checkpoint: &FileCheckpoint,
     ) -> Result<bool, ConnectorError> {
-        let compared = checkpoint.at.offset.min(HEAD_BYTES);
-        let Some(candidate) = CandidateFile::at(self.path(name))? else {
+        let head_len = checkpoint.position.offset.min(HEAD_BYTES);
+        let Some(candidate) = CandidateFile::from_path(self.path(name))? else {
             return Ok(false);
         };
-        let head = candidate.with_file(Vec::new(), |file| bytes_at(file, 0, compared))?;
-        let is_all = head.len() as u64 == compared;
-        Ok(candidate.identity.bytes < checkpoint.at.offset
-            && (!is_all || crc32fast::hash(&head) == checkpoint.at.head))
+        let head = candidate.with_file(Vec::new(), |file| bytes_at(file, 0, head_len))?;
+        let has_full_head = head.len() as u64 == head_len;
+        Ok(candidate.identity.bytes < checkpoint.position.offset
+            && (!has_full_head || crc32fast::hash(&head) == checkpoint.position.head))
     }
 
     /// Returns a copy of a checkpoint's file that was made before the file was truncated.
@@ -278,14 +280,14 @@ impl SourceDirectory {
         &self,
         checkpoint: &FileCheckpoint,
     ) -> Result<Option<PathBuf>, ConnectorError> {
-        if checkpoint.at.offset == 0 {
+        if checkpoint.position.offset == 0 {
             return Ok(None);
         }
-        let mut copies = self.rotated_candidates(&checkpoint.at.file)?;
+        let mut copies = self.rotated_candidates(&checkpoint.position.file)?;
         sort_oldest_first(&mut copies);
         for candidate in copies {
-            if !candidate.identity.matches_position(&checkpoint.at)
-                && !checkpoint.at.past.contains(&candidate.series()?)
+            if !candidate.identity.matches_position(&checkpoint.position)
+                && !checkpoint.position.past.contains(&candidate.series()?)
                 && candidate.matches_checkpoint(checkpoint)?
             {
                 return Ok(Some(candidate.path));
@@ -294,24 +296,24 @@ impl SourceDirectory {
         Ok(None)
     }
 
-    /// Returns the oldest rotated file of `name` that was created after the file `before`. Files
+    /// Returns the oldest rotated file of `name` that was created after the file `previous`. Files
     /// that match the pattern are excluded, because they are read under their own name.
     pub(super) fn rotated_after(
         &self,
         name: &str,
-        before: &SourceFileIdentity,
+        previous: &SourceFileIdentity,
         past: &[u64],
     ) -> Result<Option<PathBuf>, ConnectorError> {
         let mut later = self.rotated_candidates(name)?;
         later.retain(|candidate| {
-            let (found, before) = (candidate.identity, *before);
+            let (identity, previous) = (candidate.identity, *previous);
             // Creation times are coarse, so two files may share one. A copy of older content is
             // newer too, but has not been written to since.
-            let not_older = found.created_ns >= before.created_ns || found.created_ns == 0;
-            let not_older = not_older && found.modified_ns >= before.modified_ns;
+            let not_older = identity.created_ns >= previous.created_ns || identity.created_ns == 0;
+            let not_older = not_older && identity.modified_ns >= previous.modified_ns;
             let is_matched =
                 file_name(&candidate.path).is_some_and(|name| self.matches_pattern(&name));
-            not_older && !found.is_same_file(&before) && !is_matched
+            not_older && !identity.is_same_file(&previous) && !is_matched
         });
         sort_oldest_first(&mut later);
         for candidate in later {
@@ -327,7 +329,7 @@ impl SourceDirectory {
     pub(super) fn rotated_after_compressed(
         &self,
         name: &str,
-        before: &SourceFileIdentity,
+        previous: &SourceFileIdentity,
         past: &[u64],
         include_compressed: bool,
     ) -> Result<Option<PathBuf>, ConnectorError> {
@@ -338,7 +340,7 @@ impl SourceDirectory {
         later.retain(|candidate| {
             let is_matched =
                 file_name(&candidate.path).is_some_and(|name| self.matches_pattern(&name));
-            candidate.identity.modified_ns > before.modified_ns && !is_matched
+            candidate.identity.modified_ns > previous.modified_ns && !is_matched
         });
         later.sort_by_key(|candidate| candidate.identity.modified_ns);
         for candidate in later {
@@ -363,7 +365,7 @@ impl SourceDirectory {
     fn rotated_candidates(&self, name: &str) -> Result<Vec<CandidateFile>, ConnectorError> {
         let mut siblings = Vec::new();
         for path in self.entries(|other| is_rotated(name, other))? {
-            siblings.extend(CandidateFile::at(path)?);
+            siblings.extend(CandidateFile::from_path(path)?);
         }
         Ok(siblings)
     }
@@ -372,11 +374,12 @@ impl SourceDirectory {
     fn compressed_candidates(&self, name: &str) -> Result<Vec<CandidateFile>, ConnectorError> {
         let mut siblings = Vec::new();
         let is_compressed_sibling = |other: &str| {
-            let plain = compressed::plain_name(other);
-            plain.is_some_and(|plain| plain == name || is_rotated(name, plain))
+            let uncompressed = compressed::uncompressed_name(other);
+            uncompressed
+                .is_some_and(|uncompressed| uncompressed == name || is_rotated(name, uncompressed))
         };
         for path in self.entries(is_compressed_sibling)? {
-            siblings.extend(CandidateFile::at(path)?);
+            siblings.extend(CandidateFile::from_path(path)?);
         }
         siblings.sort_by_key(|candidate| Reverse(candidate.identity.modified_ns));
         Ok(siblings)
@@ -388,21 +391,21 @@ impl SourceDirectory {
 
     /// Returns whether a name matches the pattern. Always false for a single file.
     fn matches_pattern(&self, name: &str) -> bool {
-        match &self.names {
-            FileSelector::One(_) => false,
+        match &self.selector {
+            FileSelector::Single(_) => false,
             FileSelector::Pattern { pattern, .. } => pattern.matches(name),
         }
     }
 
     fn entries(&self, predicate: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, ConnectorError> {
-        let failed = |source| disk::error("list", &self.directory, source);
+        let list_error = |source| disk::error("list", &self.directory, source);
         let mut paths = Vec::new();
         let entries = match fs::read_dir(&self.directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(paths),
-            entries => entries.map_err(failed)?,
+            entries => entries.map_err(list_error)?,
         };
         for entry in entries {
-            let entry = entry.map_err(failed)?;
+            let entry = entry.map_err(list_error)?;
             let name = entry.file_name();
             match name.to_str() {
                 Some(name) if predicate(name) => paths.push(entry.path()),
@@ -421,7 +424,7 @@ fn warn_of_invalid_name(path: &Path) {
     let mut warned = WARNED
         .lock()
         .unwrap_or_else(std::sync::PoisonError::into_inner);
-    if warned.len() < REMEMBERED_MAX && !warned.iter().any(|known| known == path) {
+    if warned.len() < REMEMBERED_MAX && !warned.iter().any(|warned_path| warned_path == path) {
         warned.push(path.to_owned());
         let file = hermod_connectors_kit::unreadable::escaped(path.as_os_str().as_encoded_bytes());
         tracing::warn!(
@@ -432,7 +435,7 @@ fn warn_of_invalid_name(path: &Path) {
 }
 
 impl CandidateFile {
-    fn at(path: PathBuf) -> Result<Option<Self>, ConnectorError> {
+    fn from_path(path: PathBuf) -> Result<Option<Self>, ConnectorError> {
         Ok(identity_at(&path)?.map(|identity| Self { path, identity }))
     }
 
@@ -444,30 +447,30 @@ impl CandidateFile {
         self.with_file(0, |file| initial_series(file, &self.identity))
     }
 
-    /// Opens the file and inspects it. Returns `gone` if the file no longer exists.
+    /// Opens the file and inspects it. Returns `default` if the file no longer exists.
     fn with_file<T>(
         &self,
-        gone: T,
+        default: T,
         inspect: impl FnOnce(&File) -> io::Result<T>,
     ) -> Result<T, ConnectorError> {
         match File::open(&self.path).and_then(|file| inspect(&file)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(gone),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(default),
             result => result.map_err(|source| disk::error("read", &self.path, source)),
         }
     }
 }
 
 /// Returns the sort key of a file: its name, with its age as a tiebreaker.
-pub(super) fn read_order_key(name: &Text, found: &SourceFileIdentity) -> impl Ord + use<> {
-    (natural::sort_key(name), found.age(), name.clone())
+pub(super) fn read_order_key(name: &Text, identity: &SourceFileIdentity) -> impl Ord + use<> {
+    (natural::sort_key(name), identity.age(), name.clone())
 }
 
 fn sort_oldest_first(candidates: &mut [CandidateFile]) {
     // Of two files created in the same clock tick, the older one has the higher rotation number.
-    let moved =
+    let name_key =
         |candidate: &CandidateFile| file_name(&candidate.path).map(|name| natural::sort_key(&name));
     candidates
-        .sort_by_cached_key(|candidate| (candidate.identity.age(), Reverse(moved(candidate))));
+        .sort_by_cached_key(|candidate| (candidate.identity.age(), Reverse(name_key(candidate))));
 }
 
 fn identity_at(path: &Path) -> Result<Option<SourceFileIdentity>, ConnectorError> {
@@ -476,9 +479,9 @@ fn identity_at(path: &Path) -> Result<Option<SourceFileIdentity>, ConnectorError
 
 /// Returns the series of a file that has not been read before.
 pub(super) fn initial_series(file: &File, identity: &SourceFileIdentity) -> io::Result<u64> {
-    let first = bytes_at(file, 0, FIRST_LINE_BYTES as u64)?;
-    let length = line_end(&first, b'\n').unwrap_or(first.len());
-    Ok(identity.series(&first[..length]))
+    let head = bytes_at(file, 0, FIRST_LINE_BYTES as u64)?;
+    let length = line_end(&head, b'\n').unwrap_or(head.len());
+    Ok(identity.series(&head[..length]))
 }
 
 fn file_name(path: &Path) -> Option<String> {
@@ -510,11 +513,11 @@ fn is_rotated(name: &str, other: &str) -> bool {
 /// Returns the names that `name` could be a rotation of.
 pub(super) fn origins(name: &str) -> impl Iterator<Item = String> {
     let extension = name.rsplit_once('.');
-    let separators = name.match_indices(['.', '-', '_']).map(|(at, _)| at);
-    let separators = separators.filter(|&at| at > 0);
-    let candidates = separators.flat_map(move |at| {
-        let prefix = &name[..at];
-        let extension = extension.filter(|(stem, _)| stem.len() > at);
+    let separators = name.match_indices(['.', '-', '_']).map(|(index, _)| index);
+    let separators = separators.filter(|&index| index > 0);
+    let candidates = separators.flat_map(move |index| {
+        let prefix = &name[..index];
+        let extension = extension.filter(|(stem, _)| stem.len() > index);
         let with_extension = extension.map(|(_, extension)| format!("{prefix}.{extension}"));
         [Some(prefix.to_owned()), with_extension]
     });

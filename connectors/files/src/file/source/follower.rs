@@ -94,12 +94,12 @@ impl FileFollower {
 
     /// Creates a follower that resumes from a checkpoint.
     pub(super) fn from_checkpoint(checkpoint: FileCheckpoint) -> Self {
-        let past = checkpoint.at.past.clone();
+        let past = checkpoint.position.past.clone();
         let stamp = checkpoint.stamp;
         Self {
             past,
             ..Self::with_progress(
-                checkpoint.at.file.clone(),
+                checkpoint.position.file.clone(),
                 SavedProgress::Checkpoint(checkpoint),
                 stamp,
             )
@@ -132,7 +132,7 @@ impl FileFollower {
         match (&self.current, &self.saved) {
             (Some(current), _) => Some(current.identity.unique_key()),
             (None, SavedProgress::Checkpoint(checkpoint)) => {
-                Some(position_file_key(&checkpoint.at))
+                Some(position_file_key(&checkpoint.position))
             }
             (None, _) => None,
         }
@@ -162,7 +162,7 @@ impl FileFollower {
     pub(super) fn offset(&self) -> u64 {
         match (&self.current, &self.saved) {
             (Some(current), _) => current.offset(),
-            (None, SavedProgress::Checkpoint(checkpoint)) => checkpoint.at.offset,
+            (None, SavedProgress::Checkpoint(checkpoint)) => checkpoint.position.offset,
             (None, SavedProgress::Extent(extent)) => extent.bytes,
             (None, SavedProgress::Unread) => 0,
         }
@@ -190,7 +190,7 @@ impl FileFollower {
         // The rest of a partly read file keeps the name under which reading started.
         if self.caught_up_stamp != 0 {
             if let SavedProgress::Checkpoint(checkpoint) = &mut self.saved {
-                checkpoint.at.file = name.clone();
+                checkpoint.position.file = name.clone();
             }
             if let Some(current) = &mut self.current {
                 current.name = name.clone();
@@ -224,10 +224,10 @@ impl FileFollower {
         }
         let checkpoint = self.checkpoint()?;
         Ok(checkpoint.map(|checkpoint| ReadExtent {
-            bytes: checkpoint.at.offset,
-            sum: checkpoint.sum,
+            bytes: checkpoint.position.offset,
+            checksum: checkpoint.checksum,
             stamp: checkpoint.stamp,
-            manner: Some(checkpoint.manner),
+            format: Some(checkpoint.format),
         }))
     }
 
@@ -235,7 +235,7 @@ impl FileFollower {
     pub(super) fn close(&mut self) -> Result<(), ConnectorError> {
         if let Some(mut checkpoint) = self.checkpoint()? {
             if self.caught_up_stamp != 0 {
-                checkpoint.at.file = self.name.clone();
+                checkpoint.position.file = self.name.clone();
             }
             self.saved = SavedProgress::Checkpoint(checkpoint);
         }
@@ -268,7 +268,7 @@ impl FileFollower {
             };
             match current.fill()? {
                 FillOutcome::More => {
-                    current.complete = false;
+                    current.is_complete = false;
                     self.idle_since = None;
                     self.caught_up_stamp = 0;
                 }
@@ -337,10 +337,10 @@ impl FileFollower {
             return Ok(false);
         }
         let bytes = current.offset().saturating_sub(VERIFY_DELAY_FREE_BYTES);
-        let pause = VERIFY_DELAY_PER_BYTE.saturating_mul(u32::try_from(bytes).unwrap_or(u32::MAX));
+        let delay = VERIFY_DELAY_PER_BYTE.saturating_mul(u32::try_from(bytes).unwrap_or(u32::MAX));
         if self
             .verified_at
-            .is_some_and(|verified_at| verified_at.elapsed() < pause)
+            .is_some_and(|verified_at| verified_at.elapsed() < delay)
         {
             return Ok(false);
         }
@@ -379,12 +379,12 @@ impl FileFollower {
             self.resume(context, &path, &relocated)?;
             return Ok(true);
         }
-        if current.has_partial_record() && !current.complete && current.is_uncompressed() {
+        if current.has_partial_record() && !current.is_complete && current.is_uncompressed() {
             // Deliver a partial line whose end is lost instead of dropping it.
-            current.complete = true;
+            current.is_complete = true;
             return Ok(true);
         }
-        let offset = checkpoint.at.offset;
+        let offset = checkpoint.position.offset;
         let was_fully_read =
             self.caught_up_stamp != 0 && current.refresh_identity()?.bytes >= offset;
         let file = current.path.display();
@@ -394,7 +394,7 @@ impl FileFollower {
             log_truncated(&current.path, offset);
         }
         let path = context.directory.path(&self.name);
-        self.past = append_series(&self.past, [checkpoint.at.series]);
+        self.past = append_series(&self.past, [checkpoint.position.series]);
         self.saved = SavedProgress::Checkpoint(checkpoint);
         self.current = None;
         self.caught_up_stamp = 0;
@@ -417,20 +417,20 @@ impl FileFollower {
             self.resume(context, path, &checkpoint)?;
             return Ok(None);
         }
-        let once = context.config.mode == ReadMode::Once;
-        if !once && !self.is_complete {
+        let is_once = context.config.mode == ReadMode::Once;
+        if !is_once && !self.is_complete {
             if matches!(successor, FileSuccessor::SameFile) {
                 self.idle_since = None;
                 self.caught_up_stamp = self.verified_stamp;
                 return Ok(Some(FileReadOutcome::Idle));
             }
-            let since = *self.idle_since.get_or_insert_with(Instant::now);
-            if since.elapsed() < Duration::from_millis(context.config.rotate_wait_ms) {
+            let idle_since = *self.idle_since.get_or_insert_with(Instant::now);
+            if idle_since.elapsed() < Duration::from_millis(context.config.rotate_wait_ms) {
                 return Ok(Some(FileReadOutcome::Idle));
             }
         }
-        if current.has_partial_record() && !current.complete {
-            current.complete = true;
+        if current.has_partial_record() && !current.is_complete {
+            current.is_complete = true;
             return Ok(None);
         }
         self.is_complete = false;
@@ -463,26 +463,26 @@ impl FileFollower {
 
     /// Determines what to read after the current file.
     fn successor(&mut self, context: &FileReadContext) -> Result<FileSuccessor, ConnectorError> {
-        let found = self.file_under_name(context)?;
+        let under_name = self.file_under_name(context)?;
         let Some(current) = &mut self.current else {
             return Ok(FileSuccessor::SameFile);
         };
-        if found.is_some_and(|found| found.is_same_file(&current.identity)) {
+        if under_name.is_some_and(|under_name| under_name.is_same_file(&current.identity)) {
             return Ok(FileSuccessor::SameFile);
         }
-        let mut seen = vec![current.initial_series()?];
+        let mut current_series = vec![current.initial_series()?];
         if current.offset() > 0 {
-            seen.push(current.series()?);
+            current_series.push(current.series()?);
         }
-        let past = append_series(&self.past, seen);
-        let before = SourceFileIdentity {
+        let past = append_series(&self.past, current_series);
+        let previous = SourceFileIdentity {
             modified_ns: earliest_rotation_ns(current.identity.modified_ns, &context.config),
             ..current.identity
         };
         let is_copy =
             !current.is_uncompressed() && current.path != context.directory.path(&self.name);
         let rotated = if is_copy {
-            let (compressed, decompresses) = (&current.identity, !context.config.as_told);
+            let (compressed, decompresses) = (&current.identity, !context.config.skips_detection);
             context.directory.rotated_after_compressed(
                 &self.name,
                 compressed,
@@ -492,12 +492,12 @@ impl FileFollower {
         } else {
             context
                 .directory
-                .rotated_after(&self.name, &before, &past)?
+                .rotated_after(&self.name, &previous, &past)?
         };
         if let Some(path) = rotated {
             return Ok(FileSuccessor::Other(path));
         }
-        if found.is_some() {
+        if under_name.is_some() {
             let (checkpoint, identity) = (current.checkpoint()?, current.identity);
             if let Some(path) = self.restored_path(context, &checkpoint)? {
                 return Ok(FileSuccessor::Restored(path));
@@ -521,12 +521,12 @@ impl FileFollower {
         let Some(mut current) = self.current.take() else {
             return Ok(());
         };
-        let plain = current.initial_series()?;
+        let initial = current.initial_series()?;
         let series = current.series()?;
-        self.past = append_series(&self.past, [plain, series]);
+        self.past = append_series(&self.past, [initial, series]);
         // This checkpoint is the resume point until the next file is open.
         let mut checkpoint = current.checkpoint()?;
-        checkpoint.at.past = self.past.clone();
+        checkpoint.position.past = self.past.clone();
         self.saved = SavedProgress::Checkpoint(checkpoint);
         self.caught_up_stamp = 0;
         Ok(())
@@ -536,16 +536,16 @@ impl FileFollower {
 fn log_restored(path: &Path, checkpoint: &FileCheckpoint) {
     tracing::info!(
         file = %path.display(),
-        offset = checkpoint.at.offset,
+        offset = checkpoint.position.offset,
         "file was replaced by one that contains the data already read; resuming at the same offset"
     );
 }
 
 fn log_reading_copy(path: &Path, checkpoint: &FileCheckpoint) {
     tracing::info!(
-        file = &*checkpoint.at.file,
+        file = &*checkpoint.position.file,
         copy = %path.display(),
-        offset = checkpoint.at.offset,
+        offset = checkpoint.position.offset,
         "file was truncated or removed; reading the remainder from a copy"
     );
 }
@@ -571,13 +571,13 @@ fn changed_just_now(identity: &SourceFileIdentity) -> bool {
 }
 
 /// Appends series to `past` without duplicates, dropping the oldest beyond the limit.
-fn append_series(past: &Arc<[u64]>, more: impl IntoIterator<Item = u64>) -> Arc<[u64]> {
-    let mut all: Vec<u64> = past.to_vec();
-    for series in more {
-        all.retain(|&existing| existing != series);
-        all.push(series);
+fn append_series(past: &Arc<[u64]>, added: impl IntoIterator<Item = u64>) -> Arc<[u64]> {
+    let mut merged: Vec<u64> = past.to_vec();
+    for series in added {
+        merged.retain(|&existing| existing != series);
+        merged.push(series);
     }
-    let excess = all.len().saturating_sub(PAST_MAX);
-    all.drain(..excess);
-    all.into()
+    let excess = merged.len().saturating_sub(PAST_MAX);
+    merged.drain(..excess);
+    merged.into()
 }

@@ -54,11 +54,11 @@ impl SourceFileIdentity {
 
     fn from_metadata(metadata: &std::fs::Metadata) -> Self {
         let created = metadata.created().ok();
-        let since = created.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+        let since_epoch = created.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
         Self {
             device: metadata.dev(),
             inode: metadata.ino(),
-            created_ns: since.map_or(0, |since| since.as_nanos() as u64),
+            created_ns: since_epoch.map_or(0, |since_epoch| since_epoch.as_nanos() as u64),
             modified_ns: nanoseconds(metadata.mtime(), metadata.mtime_nsec()),
             ctime_ns: nanoseconds(metadata.ctime(), metadata.ctime_nsec()),
             bytes: metadata.len(),
@@ -76,9 +76,9 @@ impl SourceFileIdentity {
         self.matches(position.device, position.inode, position.born_ns)
     }
 
-    fn matches(&self, device: u64, inode: u64, born_ns: u64) -> bool {
+    fn matches(&self, device: u64, inode: u64, created_ns: u64) -> bool {
         self.inode == inode
-            && self.created_ns == born_ns
+            && self.created_ns == created_ns
             && (self.created_ns != 0 || self.device == device)
     }
 
@@ -115,8 +115,8 @@ impl SourceFileIdentity {
 
 /// Returns the current Unix time in nanoseconds.
 pub(super) fn now_ns() -> i128 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_nanos() as i128)
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
+    since_epoch.map_or(0, |since_epoch| since_epoch.as_nanos() as i128)
 }
 
 fn nanoseconds(seconds: i64, nanos: i64) -> i128 {
@@ -128,8 +128,8 @@ pub(super) fn position_file_key(position: &FilePosition) -> (u64, u64) {
     file_key(position.device, position.inode, position.born_ns)
 }
 
-fn file_key(device: u64, inode: u64, born_ns: u64) -> (u64, u64) {
-    (inode, if born_ns == 0 { device } else { born_ns })
+fn file_key(device: u64, inode: u64, created_ns: u64) -> (u64, u64) {
+    (inode, if created_ns == 0 { device } else { created_ns })
 }
 
 /// Derives a new series for a file whose series collides with one that was already read.
@@ -163,12 +163,12 @@ pub(super) fn matches_fingerprint(file: &File, position: &FilePosition) -> io::R
 /// Returns whether the bytes before a checkpoint are unchanged, verifying the full checksum where
 /// the size allows.
 pub(super) fn verify_checkpoint(file: &File, checkpoint: &FileCheckpoint) -> io::Result<bool> {
-    if !matches_fingerprint(file, &checkpoint.at)? {
+    if !matches_fingerprint(file, &checkpoint.position)? {
         return Ok(false);
     }
-    match checkpoint.sum {
-        Some(checksum) if is_verifiable(checkpoint.at.offset) => {
-            Ok(prefix_checksum(file, checkpoint.at.offset)? == Some(checksum))
+    match checkpoint.checksum {
+        Some(checksum) if is_verifiable(checkpoint.position.offset) => {
+            Ok(prefix_checksum(file, checkpoint.position.offset)? == Some(checksum))
         }
         _ => Ok(true),
     }

@@ -139,14 +139,14 @@ pub struct LocalFilesConfig {
     pub rotate_wait_ms: u64,
     /// Disables format detection, so that files are read exactly as configured.
     #[serde(skip)]
-    pub(super) as_told: bool,
+    pub(super) skips_detection: bool,
 }
 
 impl LocalFilesConfig {
     /// Creates a configuration for `local_path` with default values for all other options.
     pub fn new(local_path: impl Into<String>) -> Self {
         Self {
-            as_told: false,
+            skips_detection: false,
             delimiter: None,
             ..FileSourceConfig::new(local_path).into()
         }
@@ -167,7 +167,7 @@ impl LocalFilesConfig {
             json_layout: self.json_layout,
             encoding: self.encoding.as_deref().and_then(told::encoding),
             line_end: self.line_end,
-            is_all: self.as_told,
+            is_all: self.skips_detection,
             names: FormatNames {
                 json: "ndjson",
                 raw: "raw",
@@ -219,7 +219,7 @@ impl From<FileSourceConfig> for LocalFilesConfig {
             oversized: config.oversized,
             poll_interval_ms: config.poll_interval_ms,
             rotate_wait_ms: config.rotate_wait_ms,
-            as_told: true,
+            skips_detection: true,
         }
     }
 }
@@ -282,11 +282,11 @@ impl Source for LocalFilesSource {
     /// If the future is dropped during a poll of the files, the next call resumes that poll.
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         loop {
-            let each = self.position_per_message;
-            let step = self
+            let position_per_message = self.position_per_message;
+            let poll = self
                 .reader
-                .resume_or(move |reader| reader.next(limit, each));
-            match step.await?? {
+                .resume_or(move |reader| reader.poll(limit, position_per_message));
+            match poll.await?? {
                 PollOutcome::Batch(batch) => {
                     self.wait = POLL_INTERVAL_MIN.min(self.wait_max);
                     return Ok(ReadOutcome::Batch(batch));
@@ -300,8 +300,8 @@ impl Source for LocalFilesSource {
         }
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.position_per_message = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.position_per_message = enabled;
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -332,9 +332,9 @@ impl SourceConnector for LocalFilesSource {
 
     fn lookup(
         config: &Self::Config,
-        question: &LookupQuery,
+        query: &LookupQuery,
     ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
-        Ok(Arc::new(FileLookup::new(config, question)?))
+        Ok(Arc::new(FileLookup::new(config, query)?))
     }
 
     async fn open(
@@ -373,9 +373,9 @@ const INSPECTED_FILES_MAX: usize = 10;
 fn findings(config: &LocalFilesConfig) -> Result<Vec<String>, ConnectorError> {
     let paths = SourceDirectory::new(config).paths()?;
     let inspected = paths.iter().take(INSPECTED_FILES_MAX);
-    let finding = |path: &PathBuf| {
+    let describe = |path: &PathBuf| {
         let description = detect::findings(path, config)?.join(", ");
         Ok(format!("`{}`: {description}", path.display()))
     };
-    inspected.map(finding).collect()
+    inspected.map(describe).collect()
 }

@@ -41,7 +41,7 @@ const READ_LIMIT: ReadLimit = ReadLimit {
 /// Looks up records in a file.
 pub(super) struct FileLookup {
     config: LocalFilesConfig,
-    by: Vec<String>,
+    key_fields: Vec<String>,
     index: Mutex<Option<RecordIndex>>,
 }
 
@@ -95,7 +95,7 @@ impl FileLookup {
         config.mode = ReadMode::Once;
         Ok(Self {
             config,
-            by: request.by.clone(),
+            key_fields: request.by.clone(),
             index: Mutex::default(),
         })
     }
@@ -109,7 +109,7 @@ impl FileLookup {
         let age = metadata
             .modified()
             .ok()
-            .and_then(|at| SystemTime::now().duration_since(at).ok());
+            .and_then(|modified| SystemTime::now().duration_since(modified).ok());
         let version = FileVersion {
             file: (metadata.dev(), metadata.ino()),
             bytes: metadata.size(),
@@ -119,7 +119,7 @@ impl FileLookup {
     }
 
     /// Reads the file, retrying if it changes during the read.
-    async fn read(&self) -> Result<RecordIndex, ConnectorError> {
+    async fn build_index(&self) -> Result<RecordIndex, ConnectorError> {
         for _ in 0..READ_ATTEMPTS_MAX {
             let (before, is_settled) = self.file_version().await?;
             let records = self.records().await;
@@ -147,16 +147,16 @@ impl FileLookup {
             source: "lookup".into(),
             generation: 0,
         };
-        let mut files = LocalFilesSource::open(self.config.clone(), None, cx).await?;
+        let mut source = LocalFilesSource::open(self.config.clone(), None, cx).await?;
         let (mut records, mut bytes) = (HashMap::new(), 0);
         let (mut has_fields, mut is_empty) = (false, true);
-        while let ReadOutcome::Batch(batch) = files.read(READ_LIMIT).await? {
+        while let ReadOutcome::Batch(batch) = source.read(READ_LIMIT).await? {
             for message in batch.messages {
                 let mut payload: Payload = message.payload;
                 let Ok(record) = payload.value() else {
                     continue;
                 };
-                let mut fields = self.by.iter().map(|name| get_path(record, name));
+                let mut fields = self.key_fields.iter().map(|name| get_path(record, name));
                 is_empty = false;
                 has_fields |= fields.clone().all(|field| field.is_some());
                 let key = fields.try_fold(String::new(), |key, field| {
@@ -181,7 +181,7 @@ impl FileLookup {
             let message = format!(
                 "no record in `{}` has the fields `{}`",
                 self.config.local_path,
-                self.by.join("`, `")
+                self.key_fields.join("`, `")
             );
             return Err(ConnectorError::new(ErrorKind::Auth, message)
                 .with_remedy("correct `by` in the `lookup` step, or add the fields to the file"));
@@ -220,7 +220,7 @@ impl Lookup for FileLookup {
             .filter(|index| index.version == Some(current));
         let records = match cached {
             Some(_) => index.as_ref(),
-            None => Some(&*index.insert(self.read().await?)),
+            None => Some(&*index.insert(self.build_index().await?)),
         };
         let find = |key: &Vec<Value>| {
             let key: Option<String> = key.iter().map(key_component).collect();

@@ -5,7 +5,7 @@
 pub(super) enum SortKeyPart {
     /// A number without leading zeros. Its length comes first, so longer numbers are greater.
     Number(usize, String),
-    Letter(char),
+    Char(char),
 }
 
 /// Returns the case-insensitive sort key for a name: `orders-10` sorts after `orders-9`, and
@@ -22,7 +22,7 @@ pub(super) fn sort_key(name: &str) -> Vec<SortKeyPart> {
             parts.push(number(&rest[..digits]));
             digits
         } else {
-            parts.extend(first.to_lowercase().map(SortKeyPart::Letter));
+            parts.extend(first.to_lowercase().map(SortKeyPart::Char));
             first.len_utf8()
         };
         rest = &rest[length..];

@@ -16,7 +16,7 @@ use hermod_formats::records::{
     reading::RecordParser,
     record::{HOLE_BYTES_MIN, QuoteLookahead, RecordSpan, UTF8_BOM, line_end},
 };
-use hermod_sdk::{ConnectorError, ErrorKind, Message, Payload, Text as Name};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, Payload, Text};
 
 use super::{
     LocalFilesConfig, OversizedRecordPolicy,
@@ -34,21 +34,21 @@ use super::{
 /// An open file, positioned at a record boundary.
 pub(super) struct OpenSourceFile {
     /// The name under which the file is tracked.
-    pub(super) name: Name,
+    pub(super) name: Text,
     /// The path at which the file was opened.
     pub(super) path: PathBuf,
     pub(super) identity: SourceFileIdentity,
     /// Whether the file will not grow, so that trailing bytes without a line break form a record.
-    pub(super) complete: bool,
+    pub(super) is_complete: bool,
     text: FileText,
     // `None` until the format has been detected from the start of the file.
     parser: Option<RecordParser>,
     line_counter: Option<LineCounter>,
     series: Option<u64>,
-    /// The series that were read before this file.
+    /// The series of the files that were read before this one.
     pub(super) past: Arc<[u64]>,
     // Start offset of an oversized record that is being skipped.
-    skipping: Option<u64>,
+    skipping_from: Option<u64>,
 }
 
 /// The next item in a file.
@@ -76,26 +76,26 @@ impl PeekedRecord {
 impl OpenSourceFile {
     /// Opens a file at its start.
     pub(super) fn open(
-        name: &Name,
+        name: &Text,
         path: PathBuf,
         past: Arc<[u64]>,
         config: &LocalFilesConfig,
     ) -> io::Result<Self> {
         let file = hermod_connectors_kit::disk::open(&path)?;
-        let default_dialect = DetectedFormat::default();
+        let default_format = DetectedFormat::default();
         Ok(Self {
             name: name.clone(),
             identity: SourceFileIdentity::from_file(&file)?,
             path,
-            complete: false,
-            text: FileText::open(file, &default_dialect, None)?,
+            is_complete: false,
+            text: FileText::open(file, &default_format, None)?,
             parser: config
-                .as_told
-                .then(|| RecordParser::begin(default_dialect, config.format_settings())),
+                .skips_detection
+                .then(|| RecordParser::begin(default_format, config.format_settings())),
             line_counter: None,
             series: None,
             past,
-            skipping: None,
+            skipping_from: None,
         })
     }
 
@@ -106,41 +106,41 @@ impl OpenSourceFile {
         config: &LocalFilesConfig,
     ) -> io::Result<Self> {
         let file = hermod_connectors_kit::disk::open(path)?;
-        let (position, dialect) = (&checkpoint.at, checkpoint.manner);
+        let (position, format) = (&checkpoint.position, checkpoint.format);
         if !matches_fingerprint(&file, position)? {
             // The file matched a moment ago, so another file has just taken its name.
             return Err(io::ErrorKind::NotFound.into());
         }
         let sheet = config.sheet.as_deref();
-        let mut parser = RecordParser::begin(dialect, config.format_settings());
-        if dialect.place(position.offset) > 0 {
+        let mut parser = RecordParser::begin(format, config.format_settings());
+        if format.place(position.offset) > 0 {
             let text = FileText::open(file.try_clone()?, &parser.manner, sheet)?;
             parser.skip_preamble(text, config.line_bytes_max)?;
         }
         let mut text = FileText::resume(file.try_clone()?, position.offset, &parser.manner, sheet)?;
-        if let Some(sum) = checkpoint.sum {
-            text.window.set_checksum(sum);
+        if let Some(checksum) = checkpoint.checksum {
+            text.window.set_checksum(checksum);
         }
         Ok(Self {
             name: position.file.clone(),
             identity: SourceFileIdentity::from_file(&file)?,
             path: path.to_path_buf(),
-            complete: false,
+            is_complete: false,
             text,
             parser: Some(parser),
             line_counter: None,
             series: Some(position.series),
             past: position.past.clone(),
-            skipping: None,
+            skipping_from: None,
         })
     }
 
     /// Returns the current checkpoint, from which [`OpenSourceFile::resume`] continues identically.
     pub(super) fn checkpoint(&mut self) -> Result<FileCheckpoint, ConnectorError> {
         let series = self.series()?;
-        let sum = self.text.window.checksum();
-        let sum = sum.map_err(|error| read_error(&self.path, error))?;
-        let dialect = self.parser.as_ref().map(|parser| parser.manner);
+        let checksum = self.text.window.checksum();
+        let checksum = checksum.map_err(|error| read_error(&self.path, error))?;
+        let format = self.parser.as_ref().map(|parser| parser.manner);
         let window = &self.text.window;
         let at = FilePosition {
             file: self.name.clone(),
@@ -154,9 +154,9 @@ impl OpenSourceFile {
             past: self.past.clone(),
         };
         Ok(FileCheckpoint {
-            at,
-            manner: dialect.unwrap_or_default().at(self.text.position()),
-            sum,
+            position: at,
+            format: format.unwrap_or_default().at(self.text.position()),
+            checksum,
             stamp: 0,
             changed_ns: i64::try_from(self.identity.modified_ns).unwrap_or_default(),
         })
@@ -164,8 +164,8 @@ impl OpenSourceFile {
 
     /// Refreshes and returns the file's metadata.
     pub(super) fn refresh_identity(&mut self) -> Result<SourceFileIdentity, ConnectorError> {
-        let now = SourceFileIdentity::from_file(&self.text.window.file);
-        self.identity = now.map_err(|error| read_error(&self.path, error))?;
+        let identity = SourceFileIdentity::from_file(&self.text.window.file);
+        self.identity = identity.map_err(|error| read_error(&self.path, error))?;
         Ok(self.identity)
     }
 
@@ -177,11 +177,11 @@ impl OpenSourceFile {
             return Ok(true);
         }
         let window = &mut self.text.window;
-        let sums = window
+        let checksums = window
             .checksum()
-            .and_then(|sum| Ok((sum, prefix_checksum(&window.file, offset)?)));
-        let (sum, found) = sums.map_err(|error| read_error(&self.path, error))?;
-        Ok(sum.is_none() || found == sum)
+            .and_then(|checksum| Ok((checksum, prefix_checksum(&window.file, offset)?)));
+        let (checksum, actual) = checksums.map_err(|error| read_error(&self.path, error))?;
+        Ok(checksum.is_none() || actual == checksum)
     }
 
     /// Returns whether the file is uncompressed.
@@ -198,8 +198,8 @@ impl OpenSourceFile {
         let mut series = self.initial_series()?;
         if self.past.contains(&series) {
             // The same file was read before and has been truncated since.
-            let before = self.past.last().copied().unwrap_or_default();
-            series = next_series(series, before);
+            let previous = self.past.last().copied().unwrap_or_default();
+            series = next_series(series, previous);
         }
         self.series = Some(series);
         Ok(series)
@@ -238,42 +238,42 @@ impl OpenSourceFile {
         &mut self,
         config: &LocalFilesConfig,
     ) -> Result<Option<PeekedRecord>, ConnectorError> {
-        if self.parser.is_none() && !self.detect_dialect(config)? {
+        if self.parser.is_none() && !self.detect_format(config)? {
             return Ok(None);
         }
-        if self.skipping.is_some() && !self.skip() {
+        if self.skipping_from.is_some() && !self.skip_oversized() {
             return Ok(None);
         }
         if !self.skip_bom() || !self.skip_hole(config) || !self.skip_preamble() {
             return Ok(None);
         }
-        let cut = match self.split_record(config)? {
-            Some(NextRecord::Record(cut)) => cut,
+        let span = match self.split_record(config)? {
+            Some(NextRecord::Record(span)) => span,
             Some(NextRecord::TooLong) => return Ok(Some(PeekedRecord::EMPTY)),
             None => return Ok(None),
         };
-        let length = cut.length;
-        let message = self.message(&cut, config)?;
+        let length = span.length;
+        let message = self.message(&span, config)?;
         Ok(Some(PeekedRecord { length, message }))
     }
 
     /// Advances past a record and returns its message.
-    pub(super) fn consume(&mut self, pending: PeekedRecord) -> Option<Message> {
-        self.advance(pending.length);
-        pending.message
+    pub(super) fn consume(&mut self, peeked: PeekedRecord) -> Option<Message> {
+        self.advance(peeked.length);
+        peeked.message
     }
 
     /// Detects the format from the start of the file. Returns `false` if there is not enough data
     /// yet.
-    fn detect_dialect(&mut self, config: &LocalFilesConfig) -> Result<bool, ConnectorError> {
+    fn detect_format(&mut self, config: &LocalFilesConfig) -> Result<bool, ConnectorError> {
         let file = &self.text.window.file;
-        let Some(dialect) = detect_file_format(&self.path, file, config, self.complete)? else {
+        let Some(format) = detect_file_format(&self.path, file, config, self.is_complete)? else {
             return Ok(false);
         };
-        let parser = RecordParser::begin(dialect, config.format_settings());
+        let parser = RecordParser::begin(format, config.format_settings());
         let text = file
             .try_clone()
-            .and_then(|file| FileText::open(file, &dialect, config.sheet.as_deref()));
+            .and_then(|file| FileText::open(file, &format, config.sheet.as_deref()));
         self.text = text.map_err(|error| read_error(&self.path, error))?;
         self.parser = Some(parser);
         Ok(true)
@@ -295,7 +295,7 @@ impl OpenSourceFile {
         }
         if unread.starts_with(UTF8_BOM) {
             self.advance(UTF8_BOM.len());
-        } else if UTF8_BOM.starts_with(unread) && !self.complete {
+        } else if UTF8_BOM.starts_with(unread) && !self.is_complete {
             return false;
         }
         true
@@ -313,7 +313,7 @@ impl OpenSourceFile {
                 self.advance(length);
                 true
             }
-            None if self.complete => {
+            None if self.is_complete => {
                 self.advance(unread.len());
                 true
             }
@@ -334,7 +334,7 @@ impl OpenSourceFile {
         {
             let unread = self.text.unread();
             let end = line_end(unread, parser.manner.line_end.byte());
-            if end.is_none() && !self.complete {
+            if end.is_none() && !self.is_complete {
                 return false;
             }
             parser.above -= 1;
@@ -354,10 +354,10 @@ impl OpenSourceFile {
         };
         let unread = self.text.unread();
         let width = parser.columns.as_ref().and_then(CsvColumns::width);
-        let is_long = unread.len() > config.line_bytes_max;
-        let mut cut = parser.splitter.next(unread, width);
-        if cut.is_none() {
-            let after = match (self.complete, is_long) {
+        let exceeds_limit = unread.len() > config.line_bytes_max;
+        let mut span = parser.splitter.next(unread, width);
+        if span.is_none() {
+            let lookahead = match (self.is_complete, exceeds_limit) {
                 (true, _) => Some(QuoteLookahead::All),
                 (_, true) => Some(QuoteLookahead::Some),
                 _ => self
@@ -366,18 +366,22 @@ impl OpenSourceFile {
                     .is_idle()
                     .then_some(QuoteLookahead::Growing),
             };
-            cut = after.and_then(|after| parser.splitter.row_with_open_quote(unread, width, after));
+            span = lookahead.and_then(|lookahead| {
+                parser
+                    .splitter
+                    .row_with_open_quote(unread, width, lookahead)
+            });
         }
-        let record = match &cut {
-            Some(cut) => cut.record.len(),
+        let record_len = match &span {
+            Some(span) => span.record.len(),
             None => csv::without_line_break(unread).len(),
         };
-        if record > config.line_bytes_max {
-            self.handle_oversized(cut.map(|cut| cut.length), config)?;
+        if record_len > config.line_bytes_max {
+            self.handle_oversized(span.map(|span| span.length), config)?;
             return Ok(Some(NextRecord::TooLong));
         }
-        if cut.is_some() || !self.complete {
-            return Ok(cut.map(NextRecord::Record));
+        if span.is_some() || !self.is_complete {
+            return Ok(span.map(NextRecord::Record));
         }
         self.final_record(config)
     }
@@ -395,37 +399,39 @@ impl OpenSourceFile {
         let Some(parser) = self.parser.as_mut().filter(|_| !unread.is_empty()) else {
             return Ok(None);
         };
-        let (cut, is_open) = parser.splitter.rest(unread);
-        if is_open {
-            let line = self.line_number(cut.record.start, config)?;
+        let (span, is_incomplete) = parser.splitter.rest(unread);
+        if is_incomplete {
+            let line = self.line_number(span.record.start, config)?;
             tracing::warn!(
                 file = %self.path.display(),
                 line,
                 "the file ends in the middle of the record that starts on this line"
             );
         }
-        Ok(Some(NextRecord::Record(cut)))
+        Ok(Some(NextRecord::Record(span)))
     }
 
     fn message(
         &mut self,
-        cut: &RecordSpan,
+        span: &RecordSpan,
         config: &LocalFilesConfig,
     ) -> Result<Option<Message>, ConnectorError> {
-        self.check_encoding(cut, config)?;
-        let open_line = match cut.open_quote {
-            Some(open) => Some(self.warn_unclosed_quote(cut.record.start + open, config)?),
+        self.check_encoding(span, config)?;
+        let open_quote_line = match span.open_quote {
+            Some(quote_offset) => {
+                Some(self.warn_unclosed_quote(span.record.start + quote_offset, config)?)
+            }
             None => None,
         };
         let Some(parser) = &mut self.parser else {
             return Ok(None);
         };
-        let record = &self.text.unread()[cut.record.clone()];
-        let Some(parsed) = parser.payload(record, cut.open_quote) else {
+        let record = &self.text.unread()[span.record.clone()];
+        let Some(parsed) = parser.payload(record, span.open_quote) else {
             return Ok(None);
         };
         let decimal_comma = parser.manner.decimal_comma;
-        let is_damaged =
+        let should_warn =
             parsed.is_damaged && !std::mem::replace(&mut parser.said, parsed.is_damaged);
         let checksum = crc32fast::hash(record);
         let series = self.series()?;
@@ -443,13 +449,13 @@ impl OpenSourceFile {
         if let Some(is_comma) = decimal_comma {
             message.metadata.set("decimal_comma", is_comma.to_string());
         }
-        if let Some(line) = open_line {
+        if let Some(line) = open_quote_line {
             message
                 .metadata
                 .set("csv_open_quote_line", line.to_string());
         }
-        if is_damaged {
-            let line = self.line_number(cut.record.start, config)?;
+        if should_warn {
+            let line = self.line_number(span.record.start, config)?;
             tracing::warn!(
                 file = %self.path.display(),
                 line,
@@ -479,13 +485,14 @@ impl OpenSourceFile {
     /// are not valid UTF-8.
     fn check_encoding(
         &mut self,
-        cut: &RecordSpan,
+        span: &RecordSpan,
         config: &LocalFilesConfig,
     ) -> Result<(), ConnectorError> {
         let unread = self.text.unread();
-        let record = &unread[cut.record.clone()];
-        let is_encoding_fixed =
-            config.as_told || config.encoding.is_some() || config.format == RecordFormat::Raw;
+        let record = &unread[span.record.clone()];
+        let is_encoding_fixed = config.skips_detection
+            || config.encoding.is_some()
+            || config.format == RecordFormat::Raw;
         let Some(parser) = &mut self.parser else {
             return Ok(());
         };
@@ -498,15 +505,15 @@ impl OpenSourceFile {
         }
         let sample = &unread[..unread.len().min(64 * 1024)];
         match encoding::detect(sample) {
-            EncodingVerdict::Is(found)
-                if found.is_single_byte() && str::from_utf8(record).is_err() =>
+            EncodingVerdict::Is(detected)
+                if detected.is_single_byte() && str::from_utf8(record).is_err() =>
             {
-                parser.manner.encoding = Some(found);
-                let line = self.line_number(cut.record.start, config)?;
+                parser.manner.encoding = Some(detected);
+                let line = self.line_number(span.record.start, config)?;
                 tracing::info!(
                     file = %self.path.display(),
                     line,
-                    encoding = found.name(),
+                    encoding = detected.name(),
                     "detected the file's encoding from non-ASCII characters on this line"
                 );
             }
@@ -534,7 +541,7 @@ impl OpenSourceFile {
             );
             return Err(ConnectorError::new(ErrorKind::Corrupt, message));
         }
-        self.skipping = Some(offset);
+        self.skipping_from = Some(offset);
         if let Some(length) = length {
             self.advance(length);
             self.finish_skip();
@@ -543,13 +550,13 @@ impl OpenSourceFile {
     }
 
     /// Skips the rest of an oversized record. Returns `false` if its end has not been written yet.
-    fn skip(&mut self) -> bool {
+    fn skip_oversized(&mut self) -> bool {
         let Some(parser) = &mut self.parser else {
             return true;
         };
         let (length, is_end) = parser.splitter.skip(self.text.unread());
         self.text.consume(length);
-        if !is_end && !self.complete {
+        if !is_end && !self.is_complete {
             return false;
         }
         parser.splitter.reset();
@@ -559,11 +566,11 @@ impl OpenSourceFile {
 
     /// I6: a record is never skipped silently.
     fn finish_skip(&mut self) {
-        if let Some(from) = self.skipping.take() {
+        if let Some(start) = self.skipping_from.take() {
             tracing::warn!(
                 file = %self.path.display(),
-                offset = from,
-                bytes = self.text.position() - from,
+                offset = start,
+                bytes = self.text.position() - start,
                 "skipped an oversized record"
             );
         }
@@ -575,31 +582,32 @@ impl OpenSourceFile {
         ahead: usize,
         config: &LocalFilesConfig,
     ) -> Result<u64, ConnectorError> {
-        let dialect = self.parser.as_ref().map(|parser| parser.manner);
-        let dialect = dialect.unwrap_or_default();
-        let (offset, end_byte) = (self.text.position(), dialect.line_end.byte());
-        let fresh = memchr::memchr_iter(end_byte, &self.text.unread()[..ahead]).count() as u64;
-        let lines = match self.line_counter.take() {
-            Some(lines) => Ok(lines),
+        let format = self.parser.as_ref().map(|parser| parser.manner);
+        let format = format.unwrap_or_default();
+        let (offset, end_byte) = (self.text.position(), format.line_end.byte());
+        let buffered_lines =
+            memchr::memchr_iter(end_byte, &self.text.unread()[..ahead]).count() as u64;
+        let counter = match self.line_counter.take() {
+            Some(counter) => Ok(counter),
             None => self
                 .text
                 .window
                 .file
                 .try_clone()
-                .and_then(|file| FileText::open(file, &dialect, config.sheet.as_deref()))
+                .and_then(|file| FileText::open(file, &format, config.sheet.as_deref()))
                 .map(|text| LineCounter { text, count: 0 }),
         };
-        let counted = lines.and_then(|mut lines| {
-            let mut passed = 0;
-            lines.text.advance(offset, |text| {
-                passed += memchr::memchr_iter(end_byte, text).count() as u64;
+        let counted = counter.and_then(|mut counter| {
+            let mut newlines = 0;
+            counter.text.advance(offset, |text| {
+                newlines += memchr::memchr_iter(end_byte, text).count() as u64;
             })?;
-            lines.count += passed;
-            Ok(lines)
+            counter.count += newlines;
+            Ok(counter)
         });
-        let lines = counted.map_err(|error| read_error(&self.path, error))?;
-        let line = lines.count + fresh + 1;
-        self.line_counter = Some(lines);
+        let counter = counted.map_err(|error| read_error(&self.path, error))?;
+        let line = counter.count + buffered_lines + 1;
+        self.line_counter = Some(counter);
         Ok(line)
     }
 }

@@ -81,21 +81,21 @@ impl FileNamePattern {
                     star = Some((p, n));
                     p += 1;
                 }
-                Some(&letter) if letter == '?' || letter == name[n] => {
+                Some(&c) if c == '?' || c == name[n] => {
                     p += 1;
                     n += 1;
                 }
                 _ => {
-                    let Some((at, from)) = star else {
+                    let Some((star_index, name_index)) = star else {
                         return false;
                     };
-                    star = Some((at, from + 1));
-                    p = at + 1;
-                    n = from + 1;
+                    star = Some((star_index, name_index + 1));
+                    p = star_index + 1;
+                    n = name_index + 1;
                 }
             }
         }
-        self.0[p..].iter().all(|&letter| letter == '*')
+        self.0[p..].iter().all(|&c| c == '*')
     }
 }
 

@@ -58,7 +58,7 @@ impl TypedPosition for FilePosition {
 mod tests {
     use super::*;
 
-    fn at(series: u64, offset: u64, past: &[u64]) -> FilePosition {
+    fn position(series: u64, offset: u64, past: &[u64]) -> FilePosition {
         FilePosition {
             file: "f".into(),
             device: 1,
@@ -74,11 +74,11 @@ mod tests {
 
     #[test]
     fn covers_earlier_offsets_and_finished_series_only() {
-        let here = at(3, 100, &[1, 2]);
-        assert!(here.covers(&at(3, 100, &[])));
-        assert!(here.covers(&at(2, 9999, &[1])));
-        assert!(!here.covers(&at(3, 101, &[])));
-        assert!(!here.covers(&at(4, 0, &[3])));
-        assert!(!at(4, 50, &[]).covers(&at(3, 1, &[])));
+        let current = position(3, 100, &[1, 2]);
+        assert!(current.covers(&position(3, 100, &[])));
+        assert!(current.covers(&position(2, 9999, &[1])));
+        assert!(!current.covers(&position(3, 101, &[])));
+        assert!(!current.covers(&position(4, 0, &[3])));
+        assert!(!position(4, 50, &[]).covers(&position(3, 1, &[])));
     }
 }

@@ -23,9 +23,9 @@ pub(super) enum PollOutcome {
 
 /// Reads files; those discovered in the same scan are read in name order. All methods block.
 pub(super) struct BlockingFileReader {
-    scope: FileReadContext,
+    context: FileReadContext,
     generation: u64,
-    lineages: FileScheduler,
+    scheduler: FileScheduler,
     // Whether anything was read before the source was opened, and since.
     read_before_open: bool,
     read_since_open: bool,
@@ -40,27 +40,27 @@ impl BlockingFileReader {
         generation: u64,
     ) -> Self {
         Self {
-            scope: FileReadContext {
+            context: FileReadContext {
                 directory: SourceDirectory::new(&config),
                 config,
             },
             generation,
             read_before_open: start.is_some(),
             read_since_open: false,
-            lineages: FileScheduler::new(start),
+            scheduler: FileScheduler::new(start),
             logged_missing: false,
         }
     }
 
-    /// Returns the next available messages. If `each` is set, every message gets a position;
-    /// otherwise only the last one does.
-    pub(super) fn next(
+    /// Returns the next available messages. Every message gets a position if `position_per_message`
+    /// is set; otherwise only the last one does.
+    pub(super) fn poll(
         &mut self,
         limit: ReadLimit,
-        each: bool,
+        position_per_message: bool,
     ) -> Result<PollOutcome, ConnectorError> {
         let mut batch = FileReadBatch::new(limit);
-        if each && self.lineages.len() <= PER_MESSAGE_POSITION_FILES_MAX {
+        if position_per_message && self.scheduler.len() <= PER_MESSAGE_POSITION_FILES_MAX {
             loop {
                 let before = batch.messages.len();
                 batch.stop_after(before + 1);
@@ -95,17 +95,17 @@ impl BlockingFileReader {
         let mut failure = None;
         while !batch.is_full() {
             let before = batch.messages.len();
-            self.lineages.scan(&self.scope)?;
-            if self.lineages.is_idle() {
+            self.scheduler.scan(&self.context)?;
+            if self.scheduler.is_idle() {
                 break;
             }
-            while !batch.is_full() && !self.lineages.is_idle() {
-                match self.lineages.read(&self.scope, batch) {
+            while !batch.is_full() && !self.scheduler.is_idle() {
+                match self.scheduler.read(&self.context, batch) {
                     Ok(()) => {}
                     // A file that is currently unreadable must not block the others.
                     Err(error) if error.kind().policy() == ErrorPolicy::Pause => {
-                        if self.scope.config.mode == ReadMode::Follow
-                            && self.lineages.has_healthy_file()
+                        if self.context.config.mode == ReadMode::Follow
+                            && self.scheduler.has_healthy_file()
                         {
                             tracing::warn!(
                                 error = %error.report(),
@@ -120,7 +120,7 @@ impl BlockingFileReader {
                     Err(_) => batch.close(),
                 }
             }
-            let is_waiting = self.scope.config.mode == ReadMode::Follow || failure.is_some();
+            let is_waiting = self.context.config.mode == ReadMode::Follow || failure.is_some();
             if batch.messages.len() == before && is_waiting {
                 break;
             }
@@ -132,15 +132,15 @@ impl BlockingFileReader {
     }
 
     fn position(&mut self) -> Result<Position, ConnectorError> {
-        let places = self.lineages.checkpoints()?;
-        Ok(Position::encode(self.generation, &places))
+        let checkpoints = self.scheduler.checkpoints()?;
+        Ok(Position::encode(self.generation, &checkpoints))
     }
 
     /// Handles a poll that produced no messages.
     fn on_empty_poll(&mut self) -> Result<PollOutcome, ConnectorError> {
-        let display_path = self.scope.directory.display_path();
-        let is_missing = self.lineages.is_missing();
-        if self.scope.config.mode == ReadMode::Follow {
+        let display_path = self.context.directory.display_path();
+        let is_missing = self.scheduler.is_missing();
+        if self.context.config.mode == ReadMode::Follow {
             if is_missing && !self.logged_missing {
                 self.logged_missing = true;
                 if self.read_before_open || self.read_since_open {
@@ -158,8 +158,8 @@ impl BlockingFileReader {
             return Ok(PollOutcome::Wait);
         }
         if is_missing && !self.read_before_open && !self.read_since_open {
-            let message = match self.scope.directory.single_name() {
-                Some(name) if self.scope.directory.path(name).is_dir() => {
+            let message = match self.context.directory.single_name() {
+                Some(name) if self.context.directory.path(name).is_dir() => {
                     format!(
                         "`{display_path}` is a directory; set `pattern` to select the files to read"
                     )

@@ -40,7 +40,7 @@ const CHECKPOINTS_MAX: usize = 32;
 const CHECKPOINT_BYTES: usize = 400;
 const SERIES_BYTES: usize = 21;
 const EXTENT_BYTES: usize = 48;
-const DIALECT_BYTES: usize = 120;
+const FORMAT_BYTES: usize = 120;
 
 /// The followers of all files, and their read schedule.
 pub(super) struct FileScheduler {
@@ -55,11 +55,11 @@ pub(super) struct FileScheduler {
     turns: u64,
     scanned_at: Option<Instant>,
     watermarks: FileWatermarks,
-    // Files of the current round that were unread at scan time, each with the name that precedes
-    // its own.
+    // Files of the current round (see [`FileWatermarks`]) that were unread at scan time, each with
+    // the name that precedes its own.
     round: VecDeque<(Option<Text>, Option<usize>)>,
     // The last name in that round.
-    last: Option<Text>,
+    round_last_name: Option<Text>,
     // Files whose names sort before this one count as read when first discovered.
     sorted_before: Option<Text>,
 }
@@ -71,7 +71,7 @@ struct TrackedFile {
     // The file's size at discovery.
     backlog_end: u64,
     // Whether it has been read up to that size.
-    is_followed: bool,
+    is_tailing: bool,
     // Its size at the last scan, and whether that has changed since discovery.
     bytes: u64,
     has_grown: bool,
@@ -110,7 +110,7 @@ impl TrackedFile {
             follower,
             turn: 0,
             backlog_end: 0,
-            is_followed: false,
+            is_tailing: false,
             bytes: 0,
             has_grown: false,
             gone_since: None,
@@ -123,21 +123,22 @@ impl TrackedFile {
     /// Returns whether the file recently failed to read and is unchanged since.
     fn is_backing_off(&mut self, identity: &SourceFileIdentity) -> bool {
         self.stamp = identity.stamp();
-        self.failed
-            .is_some_and(|(stamp, since)| stamp == self.stamp && since.elapsed() < FAILURE_BACKOFF)
+        self.failed.is_some_and(|(stamp, failed_at)| {
+            stamp == self.stamp && failed_at.elapsed() < FAILURE_BACKOFF
+        })
     }
 
     /// Returns the file's activity. `is_final` means that a file which has not grown since
     /// discovery is assumed to be complete.
     fn activity(&mut self, identity: &SourceFileIdentity, is_final: bool) -> FileActivity {
-        let before = std::mem::replace(&mut self.bytes, identity.bytes);
-        let is_same = before == identity.bytes;
-        self.has_grown |= self.is_followed && !is_same && before != 0;
+        let previous_bytes = std::mem::replace(&mut self.bytes, identity.bytes);
+        let is_same_size = previous_bytes == identity.bytes;
+        self.has_grown |= self.is_tailing && !is_same_size && previous_bytes != 0;
         let is_caught_up = self.follower.is_caught_up(identity);
         if self.follower.offset() >= identity.bytes {
             return FileActivity::new(is_caught_up, FileActivity::Idle);
         }
-        if self.is_followed && is_same && is_final && !self.has_grown {
+        if self.is_tailing && is_same_size && is_final && !self.has_grown {
             self.follower.mark_complete();
             return FileActivity::NewData;
         }
@@ -153,7 +154,7 @@ impl TrackedFile {
 impl FileScheduler {
     pub(super) fn new(start: Option<FileCheckpoints>) -> Self {
         let start = start.unwrap_or_default();
-        let extents = start.read.into_iter();
+        let extents = start.extents.into_iter();
         let extents = extents.map(|(name, extent)| FileFollower::from_extent(name, extent));
         // The most recently read files are stored first.
         let checkpoints = start
@@ -161,21 +162,22 @@ impl FileScheduler {
             .into_iter()
             .rev()
             .map(FileFollower::from_checkpoint);
-        let mut all: Vec<TrackedFile> = extents.chain(checkpoints).map(TrackedFile::new).collect();
-        let turns = all.len() as u64;
-        for (entry, turn) in all.iter_mut().zip(1..) {
+        let mut files: Vec<TrackedFile> =
+            extents.chain(checkpoints).map(TrackedFile::new).collect();
+        let turns = files.len() as u64;
+        for (entry, turn) in files.iter_mut().zip(1..) {
             entry.turn = turn;
         }
         Self {
-            files: all,
+            files,
             live: VecDeque::new(),
             backlog: VecDeque::new(),
             was_live: false,
             turns,
             scanned_at: None,
-            watermarks: FileWatermarks::new(start.behind),
+            watermarks: FileWatermarks::new(start.watermarks),
             round: VecDeque::new(),
-            last: None,
+            round_last_name: None,
             sorted_before: start.sorted_before,
         }
     }
@@ -204,7 +206,7 @@ impl FileScheduler {
     /// Scans for new files and new data, unless the last scan was too recent.
     pub(super) fn scan(&mut self, context: &FileReadContext) -> Result<(), ConnectorError> {
         let excess_files = self.files.len().saturating_sub(SCAN_DELAY_FREE_FILES) as u32;
-        let pause = match context.config.mode {
+        let delay = match context.config.mode {
             _ if !self.is_idle() => {
                 SCAN_DELAY_PER_FILE * excess_files
                     + Duration::from_millis(context.config.poll_interval_ms)
@@ -214,7 +216,7 @@ impl FileScheduler {
         };
         if self
             .scanned_at
-            .is_some_and(|scanned_at| scanned_at.elapsed() < pause)
+            .is_some_and(|scanned_at| scanned_at.elapsed() < delay)
         {
             return Ok(());
         }
@@ -234,25 +236,25 @@ impl FileScheduler {
             self.files
                 .push(TrackedFile::new(FileFollower::new(name.clone())));
         }
-        let is_done = mode == ReadMode::Once && self.files[0].is_followed;
+        let is_done = mode == ReadMode::Once && self.files[0].is_tailing;
         if self.is_idle() && !is_done {
             self.backlog.push_back(0);
         }
     }
 
     fn scan_directory(&mut self, context: &FileReadContext) -> Result<(), ConnectorError> {
-        let (mut started_ns, mut found) = (now_ns(), context.directory.files()?);
+        let (mut started_ns, mut scanned) = (now_ns(), context.directory.files()?);
         let is_fresh = |file: &SourceFileIdentity| {
             file.ctime_ns > started_ns - TIMESTAMP_GRANULARITY.as_nanos() as i128
         };
-        if found.len() > SCAN_DELAY_FREE_FILES && found.iter().any(|(_, file)| is_fresh(file)) {
+        if scanned.len() > SCAN_DELAY_FREE_FILES && scanned.iter().any(|(_, file)| is_fresh(file)) {
             // A position cannot list this many files, so wait one clock tick to ensure that
             // timestamps separate the unlisted ones from later files.
             std::thread::sleep(TIMESTAMP_GRANULARITY);
-            (started_ns, found) = (now_ns(), context.directory.files()?);
+            (started_ns, scanned) = (now_ns(), context.directory.files()?);
         }
-        if found.len() > FILES_MAX {
-            let (count, pattern) = (found.len(), context.directory.display_path());
+        if scanned.len() > FILES_MAX {
+            let (count, pattern) = (scanned.len(), context.directory.display_path());
             let message = format!(
                 "{count} files match `{pattern}`, but a source can read at most {FILES_MAX}; \
                  move files that are no longer needed, or split them across several sources with \
@@ -260,29 +262,29 @@ impl FileScheduler {
             );
             return Err(ConnectorError::new(ErrorKind::Corrupt, message));
         }
-        let order = self.reconcile(context, &mut found)?;
-        self.queue(context, &found, &order, started_ns);
+        let order = self.reconcile(context, &mut scanned)?;
+        self.enqueue(context, &scanned, &order, started_ns);
         Ok(())
     }
 
     /// Queues the files that have new data. `order` maps each discovered file to its follower.
-    fn queue(
+    fn enqueue(
         &mut self,
         context: &FileReadContext,
-        found: &[(Text, SourceFileIdentity)],
+        scanned: &[(Text, SourceFileIdentity)],
         order: &[Option<usize>],
         started_ns: i128,
     ) {
-        let once = context.config.mode == ReadMode::Once;
-        let last = self.files.len().saturating_sub(1);
+        let is_once = context.config.mode == ReadMode::Once;
+        let last_index = self.files.len().saturating_sub(1);
         let wait_ns =
             i128::from(PARTIAL_LINE_WAIT_FACTOR * context.config.rotate_wait_ms) * 1_000_000;
         // The remainder of a file that has lost its name is read before the file that replaced it.
-        let all = self.files.iter().enumerate();
-        let unlinked = all.filter(|(_, entry)| entry.gone_since.is_some() && !entry.is_missing);
+        let entries = self.files.iter().enumerate();
+        let unlinked = entries.filter(|(_, entry)| entry.gone_since.is_some() && !entry.is_missing);
         let mut live: Vec<usize> = unlinked.map(|(index, _)| index).collect();
         let (mut backlog, mut grown, mut unread) = (Vec::new(), Vec::new(), Vec::new());
-        for (rank, (&index, (_, file))) in order.iter().zip(found).enumerate() {
+        for (rank, (&index, (_, file))) in order.iter().zip(scanned).enumerate() {
             let Some(index) = index else {
                 unread.push((rank, *file));
                 continue;
@@ -290,40 +292,41 @@ impl FileScheduler {
             let entry = &mut self.files[index];
             // A file that has not grown since discovery and is followed by newer files is assumed
             // to be complete.
-            let is_final = index < last && started_ns - file.modified_ns >= wait_ns;
-            entry.is_followed |= !once && entry.follower.is_caught_up(file);
-            if entry.is_backing_off(file) && !once {
+            let is_final = index < last_index && started_ns - file.modified_ns >= wait_ns;
+            entry.is_tailing |= !is_once && entry.follower.is_caught_up(file);
+            if entry.is_backing_off(file) && !is_once {
                 unread.push((rank, *file));
                 continue;
             }
             let activity = match entry.activity(file, is_final) {
-                FileActivity::PartialLine if once => FileActivity::NewData,
+                FileActivity::PartialLine if is_once => FileActivity::NewData,
                 activity => activity,
             };
             if activity == FileActivity::Idle {
                 continue;
             }
-            if entry.is_followed || activity == FileActivity::PartialLine {
+            if entry.is_tailing || activity == FileActivity::PartialLine {
                 grown.push(*file);
             } else {
                 unread.push((rank, *file));
             }
-            if activity == FileActivity::NewData && !entry.is_followed {
+            if activity == FileActivity::NewData && !entry.is_tailing {
                 entry.backlog_end = entry.backlog_end.max(file.bytes);
                 backlog.push(index);
-            } else if activity == FileActivity::NewData && !once {
+            } else if activity == FileActivity::NewData && !is_once {
                 live.push(index);
             }
         }
         let until_ns = self.watermarks.advance(started_ns, &grown, &unread);
-        let name = |rank: usize| found.get(rank).map(|(name, _)| name.clone());
+        let name_at = |rank: usize| scanned.get(rank).map(|(name_at, _)| name_at.clone());
         let in_round = unread.iter().filter(|(_, file)| file.ctime_ns <= until_ns);
-        let in_round = in_round.map(|&(rank, _)| (rank.checked_sub(1).and_then(name), order[rank]));
+        let in_round =
+            in_round.map(|&(rank, _)| (rank.checked_sub(1).and_then(name_at), order[rank]));
         self.round = in_round.collect();
-        self.last = found
+        self.round_last_name = scanned
             .last()
             .filter(|_| !unread.is_empty())
-            .map(|(name, _)| name.clone());
+            .map(|(name_at, _)| name_at.clone());
         live.sort_by_key(|&index| self.files[index].turn);
         // Finish a partly read file before starting the next.
         backlog.sort_by_key(|&index| self.files[index].follower.offset() == 0);
@@ -352,7 +355,7 @@ impl FileScheduler {
         entry.failed = outcome.is_err().then(|| (entry.stamp, Instant::now()));
         let outcome = outcome?;
         if outcome != FileReadOutcome::Messages {
-            entry.is_followed = true;
+            entry.is_tailing = true;
             entry.is_missing = outcome == FileReadOutcome::Missing;
             if is_one_of_many && !entry.follower.is_rotating() {
                 entry.follower.close()?;
@@ -373,7 +376,7 @@ impl FileScheduler {
         } else if is_backlog {
             queue.push_front(index);
         } else {
-            entry.is_followed = true;
+            entry.is_tailing = true;
             self.live.push_back(index);
         }
         Ok(())
@@ -391,21 +394,21 @@ impl FileScheduler {
             if checkpoints.files.len() < CHECKPOINTS_MAX
                 && let Some(checkpoint) = follower.checkpoint()?
             {
-                let past = checkpoint.at.past.len() * SERIES_BYTES;
+                let past_bytes = checkpoint.position.past.len() * SERIES_BYTES;
                 remaining_bytes =
-                    remaining_bytes.saturating_sub(CHECKPOINT_BYTES + name_bytes + past);
+                    remaining_bytes.saturating_sub(CHECKPOINT_BYTES + name_bytes + past_bytes);
                 checkpoints.files.push(checkpoint);
             } else if let Some(extent) = follower.extent()? {
-                // Uncompressed files share one dialect entry, but each compressed file needs its
+                // Uncompressed files share one format entry, but each compressed file needs its
                 // own.
-                let dialect = extent.manner.filter(|dialect| dialect.unpacked > 0);
-                let bytes = EXTENT_BYTES + name_bytes + dialect.map_or(0, |_| DIALECT_BYTES);
+                let format = extent.format.filter(|format| format.unpacked > 0);
+                let bytes = EXTENT_BYTES + name_bytes + format.map_or(0, |_| FORMAT_BYTES);
                 if remaining_bytes < bytes {
-                    checkpoints.behind = self.current_watermarks();
+                    checkpoints.watermarks = self.current_watermarks();
                     break;
                 }
                 remaining_bytes -= bytes;
-                checkpoints.read.insert(follower.name.clone(), extent);
+                checkpoints.extents.insert(follower.name.clone(), extent);
             }
         }
         Ok(checkpoints)
@@ -417,14 +420,14 @@ impl FileScheduler {
         let is_fully_read = |entry: &TrackedFile| entry.follower.offset() >= entry.bytes;
         let is_read = |index: Option<usize>| {
             let entry = index.and_then(|index| self.files.get(index));
-            entry.is_some_and(|entry| entry.is_followed && is_fully_read(entry))
+            entry.is_some_and(|entry| entry.is_tailing && is_fully_read(entry))
         };
         while self.round.front().is_some_and(|(_, index)| is_read(*index)) {
             self.round.pop_front();
         }
         let read_through = match self.round.front() {
-            Some((before, _)) => before.clone(),
-            None => self.last.clone(),
+            Some((previous_name, _)) => previous_name.clone(),
+            None => self.round_last_name.clone(),
         };
         self.watermarks.set_read_through(read_through);
         self.watermarks.stored()

@@ -84,7 +84,7 @@ impl FileReaderFixture {
 
     /// Enables format detection, as workflows do.
     fn with_detection(mut self) -> Self {
-        (self.config.as_told, self.config.delimiter) = (false, None);
+        (self.config.skips_detection, self.config.delimiter) = (false, None);
         self.restart();
         self
     }
@@ -94,8 +94,12 @@ impl FileReaderFixture {
     }
 
     /// Reads one batch, with a position on every message or only on the last one.
-    fn step_with_positions(&mut self, limit: ReadLimit, each: bool) -> Vec<Message> {
-        match self.reader.next(limit, each).unwrap() {
+    fn step_with_positions(
+        &mut self,
+        limit: ReadLimit,
+        position_per_message: bool,
+    ) -> Vec<Message> {
+        match self.reader.poll(limit, position_per_message).unwrap() {
             PollOutcome::Batch(batch) => {
                 let last = batch.messages.last().unwrap();
                 assert_eq!(last.position.as_ref(), Some(&batch.position));
@@ -108,13 +112,13 @@ impl FileReaderFixture {
 
     /// Reads all available messages.
     fn messages(&mut self) -> Vec<Message> {
-        let mut all = Vec::new();
+        let mut messages = Vec::new();
         loop {
             let batch = self.step(LIMIT);
             if batch.is_empty() {
-                return all;
+                return messages;
             }
-            all.extend(batch);
+            messages.extend(batch);
         }
     }
 
@@ -253,27 +257,32 @@ fn ids_are_stable_across_reads_and_unique_per_record() {
         fixture
             .messages()
             .iter()
-            .map(|m| m.id.to_string())
+            .map(|message| message.id.to_string())
             .collect()
     };
-    let first = ids(&mut fixture);
-    assert_ne!(first[0], first[1]);
+    let initial_ids = ids(&mut fixture);
+    assert_ne!(initial_ids[0], initial_ids[1]);
     fixture.append("app.log", "more\n");
-    let more = ids(&mut fixture);
+    let appended_ids = ids(&mut fixture);
     fixture.position = None;
     fixture.restart();
-    assert_eq!(ids(&mut fixture), [first.clone(), more].concat());
+    assert_eq!(
+        ids(&mut fixture),
+        [initial_ids.clone(), appended_ids].concat()
+    );
     fixture.config.local_path = fixture.path("other.log").to_str().unwrap().to_owned();
     fixture.position = None;
     fixture.restart();
-    let other = ids(&mut fixture);
-    assert!(other.iter().all(|id| !first.contains(id)));
+    let other_file_ids = ids(&mut fixture);
+    assert!(other_file_ids.iter().all(|id| !initial_ids.contains(id)));
     // After truncation, the same text counts as new records.
     fixture.rewrite("other.log", "");
     assert!(ids(&mut fixture).is_empty());
     fixture.rewrite("other.log", "same\nsame\n");
-    let again = ids(&mut fixture);
-    assert!(again.len() == 2 && again.iter().all(|id| !other.contains(id)));
+    let rewritten_ids = ids(&mut fixture);
+    assert!(
+        rewritten_ids.len() == 2 && rewritten_ids.iter().all(|id| !other_file_ids.contains(id))
+    );
 }
 
 #[test]
@@ -322,7 +331,7 @@ fn missing_file_is_awaited_in_follow_mode_and_fails_in_once_mode() {
     fixture.position = None;
     fs::remove_file(fixture.path("app.log")).unwrap();
     fixture.restart();
-    let error = fixture.reader.next(LIMIT, true).err().unwrap();
+    let error = fixture.reader.poll(LIMIT, true).err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Corrupt);
     assert!(error.to_string().contains("app.log"), "{error}");
 }
@@ -344,8 +353,12 @@ fn position_covers_positions_of_earlier_files() {
         }
     }
     for (index, position) in positions.iter().enumerate() {
-        for (other, earlier) in positions.iter().enumerate() {
-            assert_eq!(position.covers(earlier), index >= other, "{index} {other}");
+        for (other_index, other_position) in positions.iter().enumerate() {
+            assert_eq!(
+                position.covers(other_position),
+                index >= other_index,
+                "{index} {other_index}"
+            );
         }
     }
 }
@@ -361,11 +374,11 @@ async fn probe_and_open_report_errors() {
     FileSource::probe(&config).await.unwrap();
     let no_file = FileSourceConfig::new(directory.path().to_str().unwrap());
     assert!(FileSource::probe(&no_file).await.is_err());
-    let several = FileSourceConfig {
+    let with_pattern = FileSourceConfig {
         pattern: Some("*".to_owned()),
         ..no_file
     };
-    FileSource::probe(&several).await.unwrap();
+    FileSource::probe(&with_pattern).await.unwrap();
     let bytes = [&1_u64.to_le_bytes()[..], b"{\"v\":1,\"at\":{\"offset\":3}}"].concat();
     let position = Position::from_bytes(&bytes.into()).unwrap();
     let opened = FileSource::open(config, Some(position), context()).await;

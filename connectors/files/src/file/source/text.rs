@@ -28,7 +28,7 @@ struct TranscodedText {
     // Set for UTF-16.
     decoder: Option<Decoder>,
     buffer: Vec<u8>,
-    at: usize,
+    read_offset: usize,
     // Number of decompressed bytes consumed so far.
     consumed: u64,
 }
@@ -47,14 +47,14 @@ impl FileText {
     /// Opens the text at the start of the file.
     pub(super) fn open(
         file: File,
-        dialect: &DetectedFormat,
+        format: &DetectedFormat,
         sheet: Option<&str>,
     ) -> io::Result<Self> {
         let length = file.metadata()?.len();
         let mut buffer = Vec::new();
-        let (decompression, offset) = match StreamDecompressor::new(dialect.compression)? {
+        let (decompression, offset) = match StreamDecompressor::new(format.compression)? {
             Some(decompressor) => (DecompressionState::Streaming(decompressor), 0),
-            None if dialect.compression == Compression::Workbook => {
+            None if format.compression == Compression::Workbook => {
                 buffer = workbook::read(&file, sheet)?.text;
                 (DecompressionState::Buffered, length)
             }
@@ -64,7 +64,7 @@ impl FileText {
             FileWindow::new(file, offset)?,
             decompression,
             buffer,
-            dialect,
+            format,
         ))
     }
 
@@ -72,16 +72,16 @@ impl FileText {
     pub(super) fn resume(
         file: File,
         offset: u64,
-        dialect: &DetectedFormat,
+        format: &DetectedFormat,
         sheet: Option<&str>,
     ) -> io::Result<Self> {
-        if dialect.compression == Compression::None {
+        if format.compression == Compression::None {
             let window = FileWindow::new(file, offset)?;
             let decompression = DecompressionState::Uncompressed { ahead: 0 };
-            return Ok(Self::from_parts(window, decompression, Vec::new(), dialect));
+            return Ok(Self::from_parts(window, decompression, Vec::new(), format));
         }
-        let mut text = Self::open(file, dialect, sheet)?;
-        text.advance(dialect.unpacked, |_| {})?;
+        let mut text = Self::open(file, format, sheet)?;
+        text.advance(format.unpacked, |_| {})?;
         Ok(text)
     }
 
@@ -89,17 +89,17 @@ impl FileText {
         window: FileWindow,
         decompression: DecompressionState,
         buffer: Vec<u8>,
-        dialect: &DetectedFormat,
+        format: &DetectedFormat,
     ) -> Self {
-        let wide = [UTF_16LE, UTF_16BE];
-        let encoding = dialect.encoding.filter(|encoding| wide.contains(encoding));
+        let utf16 = [UTF_16LE, UTF_16BE];
+        let encoding = format.encoding.filter(|encoding| utf16.contains(encoding));
         let is_plain =
             encoding.is_none() && matches!(decompression, DecompressionState::Uncompressed { .. });
         let transcoded = TranscodedText {
             decompression,
             decoder: encoding.map(Encoding::new_decoder_without_bom_handling),
             buffer,
-            at: 0,
+            read_offset: 0,
             consumed: 0,
         };
         Self {
@@ -119,14 +119,14 @@ impl FileText {
     /// Returns the text that is buffered but not yet consumed.
     pub(super) fn unread(&self) -> &[u8] {
         match self.transcoded.as_deref() {
-            Some(transcoded) => &transcoded.buffer[transcoded.at..],
+            Some(transcoded) => &transcoded.buffer[transcoded.read_offset..],
             None => self.window.unread(),
         }
     }
 
     /// Returns whether any unconsumed text remains or may remain.
     pub(super) fn has_remaining(&self) -> bool {
-        let is_open = match self
+        let is_mid_stream = match self
             .transcoded
             .as_deref()
             .map(|transcoded| &transcoded.decompression)
@@ -134,7 +134,7 @@ impl FileText {
             Some(DecompressionState::Streaming(decompressor)) => decompressor.is_open(),
             _ => false,
         };
-        is_open || !self.unread().is_empty()
+        is_mid_stream || !self.unread().is_empty()
     }
 
     /// Advances the read position by `count` bytes of text.
@@ -142,9 +142,9 @@ impl FileText {
         let Some(transcoded) = self.transcoded.as_deref_mut() else {
             return self.window.consume(count);
         };
-        let end = (transcoded.at + count).min(transcoded.buffer.len());
-        let length = transcoded.length_in_file(&transcoded.buffer[transcoded.at..end]);
-        transcoded.at = end;
+        let end = (transcoded.read_offset + count).min(transcoded.buffer.len());
+        let length = transcoded.length_in_file(&transcoded.buffer[transcoded.read_offset..end]);
+        transcoded.read_offset = end;
         transcoded.consumed += length as u64;
         if let DecompressionState::Uncompressed { ahead } = &mut transcoded.decompression {
             *ahead = ahead.saturating_sub(length);
@@ -157,8 +157,8 @@ impl FileText {
         let Some(transcoded) = self.transcoded.as_deref_mut() else {
             return self.window.fill();
         };
-        transcoded.buffer.drain(..transcoded.at);
-        transcoded.at = 0;
+        transcoded.buffer.drain(..transcoded.read_offset);
+        transcoded.read_offset = 0;
         if transcoded.fill_from(&mut self.window)? {
             return Ok(FillOutcome::More);
         }
@@ -211,19 +211,19 @@ impl FileText {
     fn length_of(&self, bytes: u64) -> usize {
         let unread = self.unread();
         let max_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
-        let is_wide = self
+        let is_utf16 = self
             .transcoded
             .as_ref()
             .is_some_and(|transcoded| transcoded.decoder.is_some());
-        if !is_wide {
+        if !is_utf16 {
             return max_bytes.min(unread.len());
         }
-        let (mut length, mut passed) = (0, 0);
+        let (mut length, mut source_bytes) = (0, 0);
         for character in str::from_utf8(unread).unwrap_or_default().chars() {
-            if passed >= max_bytes {
+            if source_bytes >= max_bytes {
                 break;
             }
-            passed += 2 * character.len_utf16();
+            source_bytes += 2 * character.len_utf16();
             length += character.len_utf8();
         }
         length
@@ -261,11 +261,11 @@ impl TranscodedText {
         match &mut self.decompression {
             DecompressionState::Buffered => Ok(false),
             DecompressionState::Uncompressed { ahead } => {
-                let fresh = &window.unread()[*ahead..];
-                *ahead += fresh.len();
-                let is_more = !fresh.is_empty();
-                self.decode(fresh);
-                Ok(is_more)
+                let pending = &window.unread()[*ahead..];
+                *ahead += pending.len();
+                let has_more = !pending.is_empty();
+                self.decode(pending);
+                Ok(has_more)
             }
             DecompressionState::Streaming(decompressor) => {
                 let mut text = Vec::with_capacity(TEXT_BYTES);
@@ -289,12 +289,12 @@ impl TranscodedText {
             self.buffer.extend_from_slice(bytes);
             return;
         };
-        let begin = self.buffer.len();
+        let start = self.buffer.len();
         let max_bytes = decoder
             .max_utf8_buffer_length(bytes.len())
             .unwrap_or_default();
-        self.buffer.resize(begin + max_bytes, 0);
-        let (_, _, written, _) = decoder.decode_to_utf8(bytes, &mut self.buffer[begin..], false);
-        self.buffer.truncate(begin + written);
+        self.buffer.resize(start + max_bytes, 0);
+        let (_, _, written, _) = decoder.decode_to_utf8(bytes, &mut self.buffer[start..], false);
+        self.buffer.truncate(start + written);
     }
 }

@@ -21,17 +21,18 @@ pub(super) struct FileWatermark {
 
 impl FileWatermark {
     pub(super) fn covers(&self, name: &Text, identity: &SourceFileIdentity) -> bool {
-        let is_passed =
+        let is_at_or_before =
             |last: &Text| name == last || natural::sort_key(name) < natural::sort_key(last);
-        identity.ctime_ns <= i128::from(self.changed_ns) && self.name.as_ref().is_none_or(is_passed)
+        identity.ctime_ns <= i128::from(self.changed_ns)
+            && self.name.as_ref().is_none_or(is_at_or_before)
     }
 }
 
 /// Tracks read progress over all files by their last change time.
 ///
 /// Two watermarks suffice for any number of files. All files unchanged since the first are read. Of
-/// those unchanged since the second, all up to a given name are read. This works because files
-/// discovered in the same scan are read in name order.
+/// those unchanged since the second, which form the current *round*, all up to a given name are
+/// read. This works because files discovered in the same scan are read in name order.
 #[derive(Debug, Default)]
 pub(super) struct FileWatermarks {
     settled_ns: Option<i64>,
@@ -53,25 +54,31 @@ impl FileWatermarks {
     }
 
     /// Returns whether a file that is not otherwise tracked counts as read.
-    pub(super) fn cover(&self, name: &Text, identity: &SourceFileIdentity) -> bool {
+    pub(super) fn covers(&self, name: &Text, identity: &SourceFileIdentity) -> bool {
         self.stored()
             .iter()
             .any(|watermark| watermark.covers(name, identity))
     }
 
-    /// Advances the watermarks after a scan that started at `at_ns`, given the files that grew and
-    /// those not read yet. Returns the ctime up to which unread files belong to the current round.
+    /// Advances the watermarks after a scan that started at `scan_ns`, given the files that grew
+    /// and those not read yet. Returns the ctime up to which unread files belong to the current
+    /// round.
     pub(super) fn advance(
         &mut self,
-        at_ns: i128,
+        scan_ns: i128,
         grown: &[SourceFileIdentity],
         unread: &[(usize, SourceFileIdentity)],
     ) -> i128 {
         let grown = grown.iter().map(|identity| identity.ctime_ns - 1);
         // Later changes have later timestamps, except within one clock tick.
-        let until = grown.fold(at_ns - TIMESTAMP_GRANULARITY.as_nanos() as i128, i128::min);
+        let until = grown.fold(
+            scan_ns - TIMESTAMP_GRANULARITY.as_nanos() as i128,
+            i128::min,
+        );
         let times = unread.iter().map(|(_, identity)| identity.ctime_ns);
-        let settled = times.clone().fold(until, |first, time| first.min(time - 1));
+        let settled = times
+            .clone()
+            .fold(until, |earliest, time| earliest.min(time - 1));
         self.settled_ns = self.settled_ns.max(i64::try_from(settled).ok());
         let in_round =
             |round: &FileWatermark| times.clone().any(|time| time <= round.changed_ns.into());

@@ -14,15 +14,15 @@ pub(super) struct FileWindow {
     pub(super) file: File,
     buffer: Vec<u8>,
     // The file offset of the buffer, and the read position within the buffer.
-    begin: u64,
-    at: usize,
+    buffer_start: u64,
+    read_index: usize,
     // The first consumed bytes of the file.
     head: Vec<u8>,
     // The last poll found no new data, so the file may have been rewritten since.
     idle: bool,
     // CRC-32 of the file up to `summed` in the buffer, if known.
-    sum: Option<Hasher>,
-    summed: usize,
+    hasher: Option<Hasher>,
+    hashed_len: usize,
 }
 
 /// The result of trying to read more bytes.
@@ -39,46 +39,46 @@ pub(super) enum FillOutcome {
 impl FileWindow {
     /// Opens a window at an offset.
     pub(super) fn new(file: File, offset: u64) -> io::Result<Self> {
-        let context = offset.min(TAIL_BYTES);
-        let buffer = bytes_at(&file, offset - context, context)?;
+        let tail_len = offset.min(TAIL_BYTES);
+        let buffer = bytes_at(&file, offset - tail_len, tail_len)?;
         let head = bytes_at(&file, 0, offset.min(HEAD_BYTES))?;
         Ok(Self {
-            at: buffer.len(),
-            begin: offset - context,
+            read_index: buffer.len(),
+            buffer_start: offset - tail_len,
             file,
             head,
             idle: false,
-            sum: (offset == 0).then(Hasher::new),
-            summed: buffer.len(),
+            hasher: (offset == 0).then(Hasher::new),
+            hashed_len: buffer.len(),
             buffer,
         })
     }
 
     /// Returns the file offset of the read position.
     pub(super) fn offset(&self) -> u64 {
-        self.begin + self.at as u64
+        self.buffer_start + self.read_index as u64
     }
 
     /// Returns the offset after the last byte that was read.
     pub(super) fn end(&self) -> u64 {
-        self.begin + self.buffer.len() as u64
+        self.buffer_start + self.buffer.len() as u64
     }
 
     /// Returns the bytes that are buffered but not yet consumed.
     pub(super) fn unread(&self) -> &[u8] {
-        &self.buffer[self.at..]
+        &self.buffer[self.read_index..]
     }
 
     /// Advances the read position by `count` bytes.
     pub(super) fn consume(&mut self, count: usize) {
-        let to = (self.at + count).min(self.buffer.len());
+        let end = (self.read_index + count).min(self.buffer.len());
         let missing = HEAD_BYTES as usize - self.head.len();
         if missing > 0 {
-            let fresh = &self.buffer[self.at..to];
+            let consumed = &self.buffer[self.read_index..end];
             self.head
-                .extend_from_slice(&fresh[..fresh.len().min(missing)]);
+                .extend_from_slice(&consumed[..consumed.len().min(missing)]);
         }
-        self.at = to;
+        self.read_index = end;
     }
 
     /// Returns the first consumed bytes of the file, up to the length used for fingerprinting.
@@ -93,30 +93,30 @@ impl FileWindow {
 
     /// Returns the last bytes before the read position.
     pub(super) fn tail(&self) -> &[u8] {
-        &self.buffer[self.at.saturating_sub(TAIL_BYTES as usize)..self.at]
+        &self.buffer[self.read_index.saturating_sub(TAIL_BYTES as usize)..self.read_index]
     }
 
     /// Sets the CRC-32 of the file up to the read position.
-    pub(super) fn set_checksum(&mut self, sum: u32) {
-        self.sum = Some(Hasher::new_with_initial(sum));
-        self.summed = self.at;
+    pub(super) fn set_checksum(&mut self, checksum: u32) {
+        self.hasher = Some(Hasher::new_with_initial(checksum));
+        self.hashed_len = self.read_index;
     }
 
     /// Returns the CRC-32 of the file up to the read position, or `None` if computing it would
     /// require rereading too much.
     pub(super) fn checksum(&mut self) -> io::Result<Option<u32>> {
-        if self.sum.is_none() && is_verifiable(self.offset()) {
-            let sum = prefix_checksum(&self.file, self.offset())?;
-            self.set_checksum(sum.unwrap_or_default());
+        if self.hasher.is_none() && is_verifiable(self.offset()) {
+            let checksum = prefix_checksum(&self.file, self.offset())?;
+            self.set_checksum(checksum.unwrap_or_default());
         }
         Ok(self.update_checksum())
     }
 
     fn update_checksum(&mut self) -> Option<u32> {
-        let sum = self.sum.as_mut()?;
-        sum.update(&self.buffer[self.summed..self.at]);
-        self.summed = self.at;
-        Some(sum.clone().finalize())
+        let hasher = self.hasher.as_mut()?;
+        hasher.update(&self.buffer[self.hashed_len..self.read_index]);
+        self.hashed_len = self.read_index;
+        Some(hasher.clone().finalize())
     }
 
     /// Reads more data into the buffer.
@@ -130,26 +130,26 @@ impl FileWindow {
             return Ok(FillOutcome::More);
         }
         self.update_checksum();
-        let keep = self.at.saturating_sub(TAIL_BYTES as usize);
-        self.buffer.drain(..keep);
-        self.begin += keep as u64;
-        self.at -= keep;
-        self.summed = self.at;
+        let discarded = self.read_index.saturating_sub(TAIL_BYTES as usize);
+        self.buffer.drain(..discarded);
+        self.buffer_start += discarded as u64;
+        self.read_index -= discarded;
+        self.hashed_len = self.read_index;
         let overlap = self.buffer.len().min(TAIL_BYTES as usize);
-        let from = self.end() - overlap as u64;
-        let bytes = bytes_at(&self.file, from, overlap as u64 + CHUNK_BYTES)?;
+        let start = self.end() - overlap as u64;
+        let bytes = bytes_at(&self.file, start, overlap as u64 + CHUNK_BYTES)?;
         let expected = &self.buffer[self.buffer.len() - overlap..];
         // `get` returns `None` if the file has shrunk below the buffered range.
         if bytes.get(..overlap) != Some(expected) {
             return Ok(FillOutcome::Rewritten);
         }
-        let is_more = bytes.len() > overlap;
-        if is_more && self.idle && bytes_at(&self.file, 0, self.head.len() as u64)? != self.head {
+        let has_more = bytes.len() > overlap;
+        if has_more && self.idle && bytes_at(&self.file, 0, self.head.len() as u64)? != self.head {
             return Ok(FillOutcome::Rewritten);
         }
-        self.idle = !is_more;
+        self.idle = !has_more;
         self.buffer.extend_from_slice(&bytes[overlap..]);
-        Ok(if is_more {
+        Ok(if has_more {
             FillOutcome::More
         } else {
             FillOutcome::End
@@ -167,12 +167,12 @@ impl FileWindow {
             .iter()
             .rposition(|&byte| byte != 0)
             .map_or(0, |last| last + 1);
-        let from = self.offset() + written as u64;
-        let fresh = bytes_at(&self.file, from, (unread.len() - written) as u64)?;
-        let is_written = fresh.iter().any(|&byte| byte != 0);
+        let start = self.offset() + written as u64;
+        let new_bytes = bytes_at(&self.file, start, (unread.len() - written) as u64)?;
+        let is_written = new_bytes.iter().any(|&byte| byte != 0);
         if is_written {
-            self.buffer.truncate(self.at + written);
-            self.buffer.extend_from_slice(&fresh);
+            self.buffer.truncate(self.read_index + written);
+            self.buffer.extend_from_slice(&new_bytes);
         }
         Ok(is_written)
     }

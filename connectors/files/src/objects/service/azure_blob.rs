@@ -95,14 +95,14 @@ impl ObjectService for AzureBlob {
         } else {
             builder = builder.with_skip_signature(true);
         }
-        let open = |connector| {
+        let build_store = |connector| {
             let store = builder.with_http_connector(connector).build()?;
             Ok(Arc::new(store) as Arc<dyn ObjectStore>)
         };
         transport.open_bucket(
             &format!("container `{}`", self.container),
             &address,
-            Box::new(open),
+            Box::new(build_store),
         )
     }
 

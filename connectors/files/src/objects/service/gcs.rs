@@ -83,14 +83,14 @@ impl ObjectService for Gcs {
                 .with_credentials(Arc::new(anonymous))
                 .with_skip_signature(true);
         }
-        let open = |connector| {
+        let build_store = |connector| {
             let store = builder.with_http_connector(connector).build()?;
             Ok(Arc::new(store) as Arc<dyn ObjectStore>)
         };
         transport.open_bucket(
             &format!("bucket `{}`", self.bucket),
             address,
-            Box::new(open),
+            Box::new(build_store),
         )
     }
 

@@ -130,8 +130,8 @@ impl ObjectService for S3 {
             ("session_token", self.session_token.is_some()),
         ];
         check_keys(self.instance_credentials, &keys, problems);
-        for ((name, is_given), (other, has_other)) in [(keys[0], keys[1]), (keys[1], keys[0])] {
-            if !is_given && has_other {
+        for ((name, is_set), (other, has_other)) in [(keys[0], keys[1]), (keys[1], keys[0])] {
+            if !is_set && has_other {
                 let message = format!("is required when `{other}` is set");
                 problems.add(format!("/{name}"), message);
             }
@@ -163,14 +163,14 @@ impl ObjectService for S3 {
         } else {
             builder = builder.with_skip_signature(true);
         }
-        let open = |connector| {
+        let build_store = |connector| {
             let store = builder.with_http_connector(connector).build()?;
             Ok(Arc::new(store) as Arc<dyn ObjectStore>)
         };
         transport.open_bucket(
             &format!("bucket `{}`", self.bucket),
             &address,
-            Box::new(open),
+            Box::new(build_store),
         )
     }
 

@@ -9,19 +9,22 @@ use crate::objects::client::{
 };
 
 /// Returns the key of the test object.
-pub(crate) fn test_object_key(rules: &ObjectSinkSettings) -> String {
-    format!("{}hermod-test", rules.prefix.with_placeholders_as("test"))
+pub(crate) fn test_object_key(settings: &ObjectSinkSettings) -> String {
+    format!(
+        "{}hermod-test",
+        settings.prefix.with_placeholders_as("test")
+    )
 }
 
 /// Tries the operations that the sink performs.
 pub(crate) async fn check_bucket(
     bucket: &ObjectBucket,
-    rules: &ObjectSinkSettings,
+    settings: &ObjectSinkSettings,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let name = test_object_key(rules);
+    let name = test_object_key(settings);
     let content = ObjectBody::Memory("written by a test of the connection\n".into());
     let marker = ObjectContentMarker {
-        last: 0,
+        last_seq: 0,
         digest: "test".to_owned(),
     };
     let object = ObjectUpload {
@@ -34,7 +37,7 @@ pub(crate) async fn check_bucket(
     // An earlier test may have left the object behind.
     bucket.store.delete(&path).await.ok();
     let mut findings = Vec::new();
-    if let Err(error) = bucket.create(&object, rules.conditional).await {
+    if let Err(error) = bucket.create(&object, settings.conditional_writes).await {
         findings.push(PreflightFinding::new(
             FindingSeverity::Fault,
             error.report(),

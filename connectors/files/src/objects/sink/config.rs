@@ -54,14 +54,14 @@ pub(crate) struct ObjectSinkSettings {
     pub(crate) content_type: String,
     pub(crate) format: ObjectFormat,
     pub(crate) compression: ObjectCompression,
-    pub(crate) table: CsvEncoderSettings,
+    pub(crate) csv: CsvEncoderSettings,
     /// Payload field that holds the message's time.
-    pub(crate) time: Option<String>,
+    pub(crate) time_field: Option<String>,
     /// Maximum number of message bytes buffered.
     pub(crate) max_bytes: usize,
     /// Directory for objects that are too large to buffer in memory.
     pub(crate) spool_dir: Option<PathBuf>,
-    pub(crate) conditional: bool,
+    pub(crate) conditional_writes: bool,
 }
 
 impl ObjectSinkSettings {

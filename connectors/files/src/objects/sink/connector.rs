@@ -104,7 +104,7 @@ pub struct ObjectSinkConfig<S> {
     #[serde(default = "default_true")]
     #[schemars(extend("x-advanced" = true))]
     pub conditional_writes: bool,
-    /// Network settings.
+    /// Network settings: timeouts, TLS and proxy.
     #[serde(flatten)]
     pub road: ObjectTransportConfig,
 }
@@ -165,16 +165,16 @@ impl<S: ObjectService> ObjectSinkConfig<S> {
                 .unwrap_or_else(|| content_type.to_owned()),
             format: self.format,
             compression: self.compression,
-            table: CsvEncoderSettings {
+            csv: CsvEncoderSettings {
                 columns: self.columns.clone(),
                 header: self.header,
                 delimiter: self.delimiter.bytes().next().unwrap_or(b','),
                 guard_formulas: self.guard_formulas,
             },
-            time: self.time.clone(),
+            time_field: self.time.clone(),
             max_bytes: self.object_bytes,
             spool_dir: self.spool_dir.clone(),
-            conditional: self.conditional_writes,
+            conditional_writes: self.conditional_writes,
         })
     }
 }
@@ -267,10 +267,10 @@ impl<S: ObjectService> SinkConnector for ObjectSink<S> {
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let rules = config.settings()?;
+        let settings = config.settings()?;
         config
             .bucket()?
-            .check_access(&check::test_object_key(&rules))
+            .check_access(&check::test_object_key(&settings))
             .await
     }
 

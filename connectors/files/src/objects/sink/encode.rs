@@ -21,14 +21,14 @@ const MEMORY_BYTES: usize = 32 << 20;
 /// Encodes and compresses an object. This function blocks.
 pub(super) fn encode_object(
     object: FinishedObject,
-    rules: &ObjectSinkSettings,
+    settings: &ObjectSinkSettings,
 ) -> Result<ObjectBody, ConnectorError> {
     let FinishedObject { name, text, .. } = object;
-    let encoded = match (rules.format, rules.compression) {
+    let encoded = match (settings.format, settings.compression) {
         #[cfg(feature = "parquet")]
         (ObjectFormat::Parquet, _) => {
-            let output = spool(MEMORY_BYTES, rules.spool_dir.as_deref());
-            let written = super::parquet::write(text, object.shape.as_deref(), output);
+            let output = spool(MEMORY_BYTES, settings.spool_dir.as_deref());
+            let written = super::parquet::write(text, object.row_schema.as_deref(), output);
             // Nothing has been uploaded yet, so no partial object can exist.
             written.map_err(|error| {
                 let message = format!("cannot encode `{name}` as Parquet");
@@ -41,7 +41,7 @@ pub(super) fn encode_object(
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         }
         (_, ObjectCompression::None) => text,
-        (_, compression) => compress(text, compression, rules).map_err(|error| {
+        (_, compression) => compress(text, compression, settings).map_err(|error| {
             let message = format!("cannot compress `{name}`");
             ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
         })?,
@@ -55,9 +55,9 @@ pub(super) fn encode_object(
 fn compress(
     mut text: SpooledTempFile,
     compression: ObjectCompression,
-    rules: &ObjectSinkSettings,
+    settings: &ObjectSinkSettings,
 ) -> io::Result<SpooledTempFile> {
-    let output = spool(MEMORY_BYTES, rules.spool_dir.as_deref());
+    let output = spool(MEMORY_BYTES, settings.spool_dir.as_deref());
     if compression == ObjectCompression::Zstd {
         let mut encoder = zstd::Encoder::new(output, zstd::DEFAULT_COMPRESSION_LEVEL)?;
         io::copy(&mut text, &mut encoder)?;

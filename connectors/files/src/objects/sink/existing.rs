@@ -17,20 +17,20 @@ use crate::objects::client::{ObjectBucket, is_forbidden};
 /// necessary.
 pub(super) async fn starts_with(
     bucket: &ObjectBucket,
-    rules: &ObjectSinkSettings,
+    settings: &ObjectSinkSettings,
     partial: &PartialObjectContent,
 ) -> Result<bool, ConnectorError> {
-    let compression = match rules.compression {
+    let compression = match settings.compression {
         // Parquet does not store rows sequentially.
-        _ if rules.format == ObjectFormat::Parquet => return Ok(false),
+        _ if settings.format == ObjectFormat::Parquet => return Ok(false),
         ObjectCompression::None => Compression::None,
         ObjectCompression::Gzip => Compression::Gzip,
         ObjectCompression::Zstd => Compression::Zstd,
     };
-    let name = format!("{}{}", partial.name, rules.suffix);
+    let name = format!("{}{}", partial.name, settings.suffix);
     let to_error = |error: &Error| bucket.error(&format!("reading `{name}`"), error);
     let mut chunks = match bucket.store.get(&ObjectBucket::path(&name)?).await {
-        Ok(found) => found.into_stream(),
+        Ok(result) => result.into_stream(),
         // The object was deleted, or the credentials permit only reading its metadata.
         Err(Error::NotFound { .. }) => return Ok(false),
         Err(error) if is_forbidden(&error) => return Ok(false),

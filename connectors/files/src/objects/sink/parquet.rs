@@ -226,11 +226,11 @@ impl InferredParquetField {
 /// Writes all lines as a Parquet file and returns it.
 pub(super) fn write(
     text: SpooledTempFile,
-    shape: Option<&RowSchema>,
+    row_schema: Option<&RowSchema>,
     output: SpooledTempFile,
 ) -> Result<SpooledTempFile> {
     let mut text = BufReader::new(text);
-    let columns = infer_columns(&mut text, shape)?;
+    let columns = infer_columns(&mut text, row_schema)?;
     text.rewind()?;
     let fields = columns.iter().map(|column| {
         let kind = column.kind.unwrap_or(ParquetValueKind::Text);
@@ -274,18 +274,21 @@ fn read_row(text: &mut BufReader<SpooledTempFile>) -> Result<Option<Map<String, 
 /// Infers the columns from all rows, in order of first appearance.
 fn infer_columns(
     text: &mut BufReader<SpooledTempFile>,
-    shape: Option<&RowSchema>,
+    row_schema: Option<&RowSchema>,
 ) -> Result<Vec<InferredParquetField>> {
     let mut columns: Vec<InferredParquetField> = Vec::new();
     let mut indexes: HashMap<String, usize> = HashMap::new();
-    let new = |name: &str, kind| InferredParquetField {
+    let new_field = |name: &str, kind| InferredParquetField {
         name: name.to_owned(),
         kind,
         fits_double: true,
     };
-    for column in shape.map_or(&[][..], RowSchema::columns) {
+    for column in row_schema.map_or(&[][..], RowSchema::columns) {
         indexes.insert(column.name.to_string(), columns.len());
-        columns.push(new(&column.name, ParquetValueKind::from_column(column)));
+        columns.push(new_field(
+            &column.name,
+            ParquetValueKind::from_column(column),
+        ));
     }
     while let Some(row) = read_row(text)? {
         for (name, value) in &row {
@@ -293,7 +296,7 @@ fn infer_columns(
                 *index
             } else {
                 indexes.insert(name.clone(), columns.len());
-                columns.push(new(name, None));
+                columns.push(new_field(name, None));
                 columns.len() - 1
             };
             columns[index].widen(value);

@@ -32,8 +32,8 @@ pub(super) enum ObjectEntry {
 
 impl ObjectEntry {
     /// Encodes a message in the configured format, or returns the reason it cannot be.
-    pub(super) fn encode(message: &Message, rules: &ObjectSinkSettings) -> Result<Self, String> {
-        let format = rules.format;
+    pub(super) fn encode(message: &Message, settings: &ObjectSinkSettings) -> Result<Self, String> {
+        let format = settings.format;
         let is_delete = message.operation == Operation::Delete && message.payload.is_empty();
         if format != ObjectFormat::Json && (is_delete || message.payload.is_absent()) {
             return Err(
@@ -48,7 +48,7 @@ impl ObjectEntry {
             ObjectFormat::Csv => {
                 let mut payload = message.payload.clone();
                 let object = row(&mut payload)?.as_object();
-                if rules.table.columns.is_empty() && object.is_none_or(Map::is_empty) {
+                if settings.csv.columns.is_empty() && object.is_none_or(Map::is_empty) {
                     return Err("payload has no fields to use as CSV columns".to_owned());
                 }
                 Self::Row(payload)
@@ -60,8 +60,8 @@ impl ObjectEntry {
                     let reason = "payload is not a JSON object with fields, so it has no columns";
                     return Err(reason.to_owned());
                 }
-                let shape = message.row().map(|row| row.shape().clone());
-                Self::Fields(line(OutputFormat::Payload)?, shape)
+                let row_schema = message.row().map(|row| row.shape().clone());
+                Self::Fields(line(OutputFormat::Payload)?, row_schema)
             }
         })
     }
@@ -80,8 +80,8 @@ pub(super) struct PendingObject {
     pub(super) name: String,
     /// The rendered key prefix.
     pub(super) prefix: Text,
-    pub(super) first: u64,
-    last: u64,
+    pub(super) first_seq: u64,
+    last_seq: u64,
     /// Marker of the object that an earlier run wrote under this key.
     existing: Option<ObjectContentMarker>,
     layout: ObjectLayout,
@@ -118,7 +118,7 @@ pub(super) struct FinishedObject {
         not(feature = "parquet"),
         expect(dead_code, reason = "only Parquet has columns")
     )]
-    pub(super) shape: Option<Arc<RowSchema>>,
+    pub(super) row_schema: Option<Arc<RowSchema>>,
 }
 
 /// Creates a spool that stays in memory up to a limit, then spills to an anonymous temporary file.
@@ -133,24 +133,24 @@ impl PendingObject {
     /// Starts an object whose layout is determined by its first message.
     pub(super) fn new(
         (prefix, name): (Text, String),
-        first: u64,
-        (line, rules): (&ObjectEntry, &ObjectSinkSettings),
+        first_seq: u64,
+        (entry, settings): (&ObjectEntry, &ObjectSinkSettings),
         existing: Option<ObjectContentMarker>,
         memory_limit: usize,
     ) -> Self {
         Self {
             name,
             prefix,
-            first,
-            last: first,
+            first_seq,
+            last_seq: first_seq,
             // An object that ends before this one starts cannot be from this sink.
-            existing: existing.filter(|marker| marker.last >= first),
-            layout: match line {
+            existing: existing.filter(|marker| marker.last_seq >= first_seq),
+            layout: match entry {
                 ObjectEntry::Text(_) => ObjectLayout::Lines,
                 ObjectEntry::Row(_) => {
-                    ObjectLayout::Table(CsvRecordEncoder::new(rules.table.clone(), None))
+                    ObjectLayout::Table(CsvRecordEncoder::new(settings.csv.clone(), None))
                 }
-                ObjectEntry::Fields(_, shape) => ObjectLayout::Columns(shape.clone()),
+                ObjectEntry::Fields(_, row_schema) => ObjectLayout::Columns(row_schema.clone()),
             },
             is_empty: true,
             digest: Sha256::new(),
@@ -158,7 +158,7 @@ impl PendingObject {
             stored_up_to: None,
             text: BufWriter::with_capacity(
                 WRITE_BUFFER_BYTES,
-                spool(memory_limit, rules.spool_dir.as_deref()),
+                spool(memory_limit, settings.spool_dir.as_deref()),
             ),
         }
     }
@@ -167,19 +167,20 @@ impl PendingObject {
     pub(super) fn ends_before(&self, sequence: u64) -> bool {
         self.existing
             .as_ref()
-            .is_some_and(|marker| marker.last < sequence)
+            .is_some_and(|marker| marker.last_seq < sequence)
     }
 
     /// Returns whether a message is compatible with the object's layout.
-    pub(super) fn accepts(&self, line: &ObjectEntry) -> bool {
-        match (&self.layout, line) {
-            (ObjectLayout::Table(table), ObjectEntry::Row(payload)) => {
+    pub(super) fn accepts(&self, entry: &ObjectEntry) -> bool {
+        match (&self.layout, entry) {
+            (ObjectLayout::Table(encoder), ObjectEntry::Row(payload)) => {
                 let mut payload = payload.clone();
                 let object = payload.value().ok().and_then(Value::as_object);
-                object.is_some_and(|object| table.accepts(object))
+                object.is_some_and(|object| encoder.accepts(object))
             }
-            (ObjectLayout::Columns(existing), ObjectEntry::Fields(_, shape)) => {
-                existing.as_ref().map(|shape| shape.id()) == shape.as_ref().map(|shape| shape.id())
+            (ObjectLayout::Columns(existing), ObjectEntry::Fields(_, row_schema)) => {
+                existing.as_ref().map(|row_schema| row_schema.id())
+                    == row_schema.as_ref().map(|row_schema| row_schema.id())
             }
             _ => true,
         }
@@ -193,13 +194,13 @@ impl PendingObject {
     ) -> io::Result<Result<(), String>> {
         let mut text = Vec::new();
         match (&mut self.layout, line) {
-            (ObjectLayout::Table(table), ObjectEntry::Row(mut payload)) => {
-                let pushed = row(&mut payload).and_then(|row| table.push(&mut text, row));
+            (ObjectLayout::Table(encoder), ObjectEntry::Row(mut payload)) => {
+                let pushed = row(&mut payload).and_then(|row| encoder.push(&mut text, row));
                 if let Err(reason) = pushed {
                     return Ok(Err(reason));
                 }
                 if self.is_empty {
-                    text = [table.header_line(), text].concat();
+                    text = [encoder.header_line(), text].concat();
                 }
             }
             (_, ObjectEntry::Text(line) | ObjectEntry::Fields(line, _)) => {
@@ -217,14 +218,14 @@ impl PendingObject {
         self.length += text.len() as u64;
         self.text.write_all(&text)?;
         self.is_empty = false;
-        self.last = self.last.max(sequence);
+        self.last_seq = self.last_seq.max(sequence);
         Ok(Ok(()))
     }
 
     /// Returns whether the existing object has more messages than have been redelivered so far.
     fn is_shorter_than_existing(&self) -> bool {
         let existing = self.existing.as_ref();
-        !self.is_empty && existing.is_some_and(|marker| marker.last > self.last)
+        !self.is_empty && existing.is_some_and(|marker| marker.last_seq > self.last_seq)
     }
 
     /// Returns the contents to compare against a longer existing object, if there is one.
@@ -238,18 +239,18 @@ impl PendingObject {
 
     /// Returns whether all buffered messages are known to be stored already.
     pub(super) fn is_stored(&self) -> bool {
-        self.is_shorter_than_existing() && self.stored_up_to == Some(self.last)
+        self.is_shorter_than_existing() && self.stored_up_to == Some(self.last_seq)
     }
 
     /// Records that all buffered messages are already stored.
     pub(super) fn mark_stored(&mut self) {
-        self.stored_up_to = Some(self.last);
+        self.stored_up_to = Some(self.last_seq);
     }
 
     /// Finishes the object.
     pub(super) fn finish(self) -> io::Result<FinishedObject> {
         let marker = ObjectContentMarker {
-            last: self.last,
+            last_seq: self.last_seq,
             digest: BASE64_STANDARD.encode(self.digest.finalize()),
         };
         let mut text = self
@@ -262,8 +263,8 @@ impl PendingObject {
             is_stored: self.existing.as_ref() == Some(&marker),
             marker,
             text,
-            shape: match self.layout {
-                ObjectLayout::Columns(shape) => shape,
+            row_schema: match self.layout {
+                ObjectLayout::Columns(row_schema) => row_schema,
                 _ => None,
             },
         })

@@ -15,22 +15,22 @@ use super::{
 use crate::objects::client::ObjectContentMarker;
 
 fn window() -> ObjectFlushWindow {
-    let rules = ObjectSinkSettings {
+    let settings = ObjectSinkSettings {
         prefix: MessageTextTemplate::parse("{table}/").unwrap(),
         suffix: ".x".to_owned(),
         content_type: String::new(),
         format: ObjectFormat::Payload,
         compression: ObjectCompression::None,
-        table: CsvEncoderSettings {
+        csv: CsvEncoderSettings {
             columns: Vec::new(),
             header: true,
             delimiter: b',',
             guard_formulas: true,
         },
-        time: None,
+        time_field: None,
         max_bytes: 1000,
         spool_dir: None,
-        conditional: true,
+        conditional_writes: true,
     };
     let context = SinkContext {
         workflow: "w".into(),
@@ -39,7 +39,7 @@ fn window() -> ObjectFlushWindow {
         epoch: 1,
         tenure: SinkOwnership::Owner,
     };
-    ObjectFlushWindow::new(Arc::new(rules), &context)
+    ObjectFlushWindow::new(Arc::new(settings), &context)
 }
 
 /// Builds a batch with one message per entry of `tables`, numbered from `first`.
@@ -77,8 +77,8 @@ fn add_batch(
     looked_up
 }
 
-/// Closes the window and returns each object's number, seal, whether it already exists, and
-/// content.
+/// Closes the window and returns each object's number, content marker, whether it already exists,
+/// and content.
 fn close_window(
     window: &mut ObjectFlushWindow,
 ) -> Vec<(String, ObjectContentMarker, bool, String)> {
@@ -111,26 +111,26 @@ fn replay_reproduces_previous_object_boundaries() {
         looked_up[0].starts_with("a/w-") && looked_up[0].ends_with("-00000000000000000001.x"),
         "{looked_up:?}"
     );
-    let before = close_window(&mut window);
-    let texts: Vec<_> = before.iter().map(|(_, _, _, text)| &**text).collect();
+    let original = close_window(&mut window);
+    let texts: Vec<_> = original.iter().map(|(_, _, _, text)| &**text).collect();
     assert_eq!(texts, ["a1\na3\na4\n", "b2\n"]);
 
     window.reset();
     let existing = |name: &str| {
-        let found = before
+        let found = original
             .iter()
             .find(|(number, ..)| name.trim_end_matches(".x").ends_with(&format!("0{number}")));
-        found.map(|(_, seal, ..)| seal.clone())
+        found.map(|(_, marker, ..)| marker.clone())
     };
     add_batch(
         &mut window,
         batch(1, &["a", "b", "a", "a", "a", "b"]),
         existing,
     );
-    let after = close_window(&mut window);
-    let summary: Vec<_> = after
+    let replayed = close_window(&mut window);
+    let summary: Vec<_> = replayed
         .iter()
-        .map(|(number, _, is_known, text)| (&**number, *is_known, &**text))
+        .map(|(number, _, is_stored, text)| (&**number, *is_stored, &**text))
         .collect();
     assert_eq!(
         summary,
@@ -147,26 +147,26 @@ fn replay_reproduces_previous_object_boundaries() {
 fn partial_replay_of_existing_object_continues_to_its_end() {
     let mut window = window();
     add_batch(&mut window, batch(1, &["a"; 4]), |_| None);
-    let seal = close_window(&mut window).remove(0).1;
+    let marker = close_window(&mut window).remove(0).1;
     window.reset();
-    add_batch(&mut window, batch(1, &["a"; 2]), |_| Some(seal.clone()));
-    let FlushWindowStep::Partial(short) = window.partial_objects() else {
+    add_batch(&mut window, batch(1, &["a"; 2]), |_| Some(marker.clone()));
+    let FlushWindowStep::Partial(partial) = window.partial_objects() else {
         panic!("expected Partial");
     };
-    assert_eq!(short[0].length, 6);
-    let existing = [short[0].name.clone()];
+    assert_eq!(partial[0].length, 6);
+    let existing = [partial[0].name.clone()];
     assert!(
         matches!(window.finish(&existing).unwrap(), FlushWindowStep::Finished(objects) if objects.is_empty())
     );
     // No new messages have arrived.
     assert!(
-        matches!(window.partial_objects(), FlushWindowStep::Partial(short) if short.is_empty())
+        matches!(window.partial_objects(), FlushWindowStep::Partial(partial) if partial.is_empty())
     );
     let looked_up = add_batch(&mut window, batch(3, &["a"; 3]), |_| None);
     assert_eq!(looked_up.len(), 1, "only entries after it are new");
     let summary: Vec<_> = close_window(&mut window)
         .into_iter()
-        .map(|(number, _, is_known, _)| (number, is_known))
+        .map(|(number, _, is_stored, _)| (number, is_stored))
         .collect();
     assert_eq!(summary, [("1".to_owned(), true), ("5".to_owned(), false)]);
 }

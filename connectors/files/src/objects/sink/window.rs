@@ -20,7 +20,7 @@ const MEMORY_BYTES: usize = 64 << 20;
 
 /// The objects that messages were added to since the last flush.
 pub(super) struct ObjectFlushWindow {
-    rules: Arc<ObjectSinkSettings>,
+    settings: Arc<ObjectSinkSettings>,
     /// Part of every key, so that different sinks and buffers never share a key.
     stem: String,
     objects: Vec<PendingObject>,
@@ -32,7 +32,7 @@ pub(super) struct ObjectFlushWindow {
     lookup: KeyLookupState,
     progress: Option<ObjectBatchProgress>,
     /// Sequence number of the latest message.
-    latest: u64,
+    latest_seq: u64,
 }
 
 /// The state of a key lookup.
@@ -76,17 +76,17 @@ enum ObjectPlacement {
 }
 
 impl ObjectFlushWindow {
-    pub(super) fn new(rules: Arc<ObjectSinkSettings>, cx: &SinkContext) -> Self {
+    pub(super) fn new(settings: Arc<ObjectSinkSettings>, cx: &SinkContext) -> Self {
         let hash = fingerprint(format!("{}\n{}", cx.stream, cx.sink).as_bytes());
         Self {
-            rules,
+            settings,
             stem: format!("{}-{hash:016x}-", cx.workflow),
             objects: Vec::new(),
             open: HashMap::new(),
             expects_redelivery: true,
             lookup: KeyLookupState::None,
             progress: None,
-            latest: 0,
+            latest_seq: 0,
         }
     }
 
@@ -123,7 +123,7 @@ impl ObjectFlushWindow {
             {
                 ObjectPlacement::Added => progress.outcomes.written(),
                 ObjectPlacement::Rejected(reason) => progress.outcomes.rejected(reason),
-                ObjectPlacement::NeedsObject(prefix, line) => {
+                ObjectPlacement::NeedsObject(prefix, entry) => {
                     if self.objects.len() >= MAX_PENDING_OBJECTS {
                         self.progress = Some(progress);
                         return Ok(FlushWindowStep::Full);
@@ -132,12 +132,12 @@ impl ObjectFlushWindow {
                     let existing = match std::mem::take(&mut self.lookup) {
                         KeyLookupState::None if self.expects_redelivery => {
                             self.progress = Some(progress);
-                            return Ok(FlushWindowStep::NeedsLookup(name + &self.rules.suffix));
+                            return Ok(FlushWindowStep::NeedsLookup(name + &self.settings.suffix));
                         }
                         KeyLookupState::None => None,
                         KeyLookupState::Completed(marker) => marker,
                     };
-                    self.start_object((prefix, name), record.seq, &line, existing);
+                    self.start_object((prefix, name), record.seq, &entry, existing);
                     // Retry the message now that its object exists.
                     continue;
                 }
@@ -148,64 +148,71 @@ impl ObjectFlushWindow {
     }
 
     fn route_record(&mut self, record: &SinkRecord) -> io::Result<ObjectPlacement> {
-        self.latest = self.latest.max(record.seq);
+        self.latest_seq = self.latest_seq.max(record.seq);
         let message = &record.message;
-        let look = TemplateMessageContext::new(message, self.rules.time.as_deref());
-        let placed = self.rules.prefix.render(&look).and_then(|prefix| {
-            if self.rules.prefix.fixed().is_none() {
+        let context = TemplateMessageContext::new(message, self.settings.time_field.as_deref());
+        let encoded = self.settings.prefix.render(&context).and_then(|prefix| {
+            if self.settings.prefix.fixed().is_none() {
                 check_name(&self.object_name(&prefix, record.seq))?;
             }
-            Ok((prefix, ObjectEntry::encode(message, &self.rules)?))
+            Ok((prefix, ObjectEntry::encode(message, &self.settings)?))
         });
-        let (prefix, line) = match placed {
-            Ok(placed) => placed,
+        let (prefix, entry) = match encoded {
+            Ok(encoded) => encoded,
             Err(reason) => return Ok(ObjectPlacement::Rejected(reason)),
         };
         let objects = &mut self.objects;
-        let found = self.open.get_mut(&prefix).and_then(|open| {
+        let matching = self.open.get_mut(&prefix).and_then(|open| {
             // End an object at the same boundary as its earlier version, so that the two are
             // identical.
             open.retain(|&index| !objects[index].ends_before(record.seq));
             let mut open = open.iter().copied();
-            open.find(|&index| objects[index].accepts(&line))
+            open.find(|&index| objects[index].accepts(&entry))
         });
-        let Some(index) = found else {
-            return Ok(ObjectPlacement::NeedsObject(prefix, line));
+        let Some(index) = matching else {
+            return Ok(ObjectPlacement::NeedsObject(prefix, entry));
         };
-        Ok(match objects[index].push(record.seq, line)? {
+        Ok(match objects[index].push(record.seq, entry)? {
             Ok(()) => ObjectPlacement::Added,
             Err(reason) => ObjectPlacement::Rejected(reason),
         })
     }
 
     /// Returns the key for a new object that starts with the given message.
-    fn object_name(&self, prefix: &Text, first: u64) -> String {
+    fn object_name(&self, prefix: &Text, first_seq: u64) -> String {
         let stem = &self.stem;
         // A graph can split one message into several with the same sequence number, which may go to
         // objects with different columns.
         let others = self.objects.iter().rev();
-        let others = others.take_while(|object| object.first == first);
+        let others = others.take_while(|object| object.first_seq == first_seq);
         match others.filter(|object| object.prefix == *prefix).count() {
-            0 => format!("{prefix}{stem}{first:020}"),
-            count => format!("{prefix}{stem}{first:020}.{}", count + 1),
+            0 => format!("{prefix}{stem}{first_seq:020}"),
+            count => format!("{prefix}{stem}{first_seq:020}.{}", count + 1),
         }
     }
 
     fn start_object(
         &mut self,
         name: (Text, String),
-        first: u64,
-        line: &ObjectEntry,
+        first_seq: u64,
+        entry: &ObjectEntry,
         existing: Option<ObjectContentMarker>,
     ) {
         let prefix = name.0.clone();
-        let memory = if self.rules.max_bytes <= MEMORY_BYTES {
-            // The objects together barely exceed the memory limit.
+        let memory_limit = if self.settings.max_bytes <= MEMORY_BYTES {
+            // A flush comes at about `max_bytes`, so the objects together stay close to the memory
+            // limit and never need to spill.
             isize::MAX as usize
         } else {
             MEMORY_BYTES / MAX_PENDING_OBJECTS
         };
-        let object = PendingObject::new(name, first, (line, &self.rules), existing, memory);
+        let object = PendingObject::new(
+            name,
+            first_seq,
+            (entry, &self.settings),
+            existing,
+            memory_limit,
+        );
         self.open
             .entry(prefix)
             .or_default()
@@ -216,33 +223,33 @@ impl ObjectFlushWindow {
     /// Returns the objects that are still shorter than their existing versions. Redelivered batches
     /// can be split differently, so a flush may come earlier than it did originally.
     pub(super) fn partial_objects(&mut self) -> FlushWindowStep {
-        let short = self
+        let partial = self
             .objects
             .iter()
             .filter_map(PendingObject::unverified_content);
-        FlushWindowStep::Partial(short.collect())
+        FlushWindowStep::Partial(partial.collect())
     }
 
     /// Finishes all objects except those that are a prefix of an existing one. Those stay open
     /// until they reach their original end.
     pub(super) fn finish(&mut self, stored: &[String]) -> Result<FlushWindowStep, ConnectorError> {
         self.open.clear();
-        let (mut kept, mut finished) = (Vec::new(), Vec::new());
+        let (mut still_open, mut finished) = (Vec::new(), Vec::new());
         for mut object in std::mem::take(&mut self.objects) {
             if object.is_stored() || stored.contains(&object.name) {
-                if object.ends_before(self.latest) {
+                if object.ends_before(self.latest_seq) {
                     // Everything this object will ever contain is already stored.
                     continue;
                 }
                 object.mark_stored();
                 let open = self.open.entry(object.prefix.clone()).or_default();
-                open.push(kept.len());
-                kept.push(object);
+                open.push(still_open.len());
+                still_open.push(object);
             } else if !object.is_empty {
                 finished.push(object.finish().map_err(|error| spool_error(&error))?);
             }
         }
-        self.objects = kept;
+        self.objects = still_open;
         Ok(FlushWindowStep::Finished(finished))
     }
 

@@ -22,7 +22,7 @@ const MAX_CONCURRENT_UPLOADS: usize = 4;
 /// Buffers messages and writes them as objects on the next flush.
 pub(crate) struct BufferedObjectWriter {
     bucket: ObjectBucket,
-    rules: Arc<ObjectSinkSettings>,
+    settings: Arc<ObjectSinkSettings>,
     epoch: u64,
     window: BlockingState<ObjectFlushWindow, Result<FlushWindowStep, ConnectorError>>,
     /// Whether any data was found to be stored already since the last flush.
@@ -30,13 +30,17 @@ pub(crate) struct BufferedObjectWriter {
 }
 
 impl BufferedObjectWriter {
-    pub(crate) fn new(bucket: ObjectBucket, rules: ObjectSinkSettings, cx: &SinkContext) -> Self {
-        let rules = Arc::new(rules);
+    pub(crate) fn new(
+        bucket: ObjectBucket,
+        settings: ObjectSinkSettings,
+        cx: &SinkContext,
+    ) -> Self {
+        let settings = Arc::new(settings);
         Self {
             bucket,
             epoch: cx.epoch,
-            window: BlockingState::new(ObjectFlushWindow::new(rules.clone(), cx)),
-            rules,
+            window: BlockingState::new(ObjectFlushWindow::new(settings.clone(), cx)),
+            settings,
             found_existing: false,
         }
     }
@@ -74,15 +78,15 @@ impl BufferedObjectWriter {
     async fn upload_all(&mut self, keep_partial: bool) -> Result<(), ConnectorError> {
         let mut stored = Vec::new();
         if keep_partial {
-            let short = self
+            let partial_objects = self
                 .window
                 .run(|window| Ok(window.partial_objects()))
                 .await??;
-            let FlushWindowStep::Partial(short) = short else {
+            let FlushWindowStep::Partial(partial_objects) = partial_objects else {
                 return Err(unexpected_step());
             };
-            for partial in short {
-                if existing::starts_with(&self.bucket, &self.rules, &partial).await? {
+            for partial in partial_objects {
+                if existing::starts_with(&self.bucket, &self.settings, &partial).await? {
                     stored.push(partial.name);
                 }
             }
@@ -95,9 +99,9 @@ impl BufferedObjectWriter {
         let FlushWindowStep::Finished(objects) = finished else {
             return Err(unexpected_step());
         };
-        let (bucket, rules, epoch) = (&self.bucket, &self.rules, self.epoch);
+        let (bucket, settings, epoch) = (&self.bucket, &self.settings, self.epoch);
         let found_existing = stream::iter(objects)
-            .map(|object| upload(bucket, rules, epoch, object))
+            .map(|object| upload(bucket, settings, epoch, object))
             .buffer_unordered(MAX_CONCURRENT_UPLOADS)
             .try_fold(false, |any, existed| async move { Ok(any | existed) })
             .await?;
@@ -118,7 +122,7 @@ impl BufferedObjectWriter {
 /// Uploads an object and returns whether it already existed.
 async fn upload(
     bucket: &ObjectBucket,
-    rules: &Arc<ObjectSinkSettings>,
+    shared_settings: &Arc<ObjectSinkSettings>,
     epoch: u64,
     finished: FinishedObject,
 ) -> Result<bool, ConnectorError> {
@@ -126,23 +130,26 @@ async fn upload(
         return Ok(true);
     }
     let (name, marker) = (finished.name.clone(), finished.marker.clone());
-    let settings = rules.clone();
+    let settings = shared_settings.clone();
     let content = blocking(move || encode_object(finished, &settings)).await??;
-    let full = format!("{name}{}", rules.suffix);
+    let key = format!("{name}{}", shared_settings.suffix);
     let object = ObjectUpload {
-        name: &full,
+        name: &key,
         content: &content,
         marker: &marker,
-        content_type: &rules.content_type,
+        content_type: &shared_settings.content_type,
     };
-    if bucket.create(&object, rules.conditional).await? {
+    if bucket
+        .create(&object, shared_settings.conditional_writes)
+        .await?
+    {
         return Ok(false);
     }
     // The existing object holds different messages, or might: a log restored to an earlier state
     // reuses sequence numbers. Leave it untouched.
-    let fallback_name = format!("{name}.{epoch:x}{}", rules.suffix);
+    let fallback_name = format!("{name}.{epoch:x}{}", shared_settings.suffix);
     tracing::info!(
-        object = full,
+        object = key,
         instead = fallback_name,
         "a different object already has this key; some messages may be duplicated"
     );

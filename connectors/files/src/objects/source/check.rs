@@ -21,9 +21,9 @@ const SAMPLE_BYTES: usize = 1 << 20;
 /// Checks that objects can be listed.
 pub(crate) async fn probe(
     bucket: &ObjectBucket,
-    rules: &ObjectSourceSettings,
+    settings: &ObjectSourceSettings,
 ) -> Result<(), ConnectorError> {
-    let first = bucket.list(&rules.prefix, None)?.try_next().await;
+    let first = bucket.list(&settings.prefix, None)?.try_next().await;
     let first = first.map_err(|error| bucket.error("listing objects", &error));
     first.map(drop)
 }
@@ -31,12 +31,12 @@ pub(crate) async fn probe(
 /// Reports which objects would be read.
 pub(crate) async fn check_bucket(
     bucket: &ObjectBucket,
-    rules: &ObjectSourceSettings,
+    settings: &ObjectSourceSettings,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let progress = Arc::new(ObjectProgressTracker::restore(None)?);
-    let listing = list(bucket.clone(), Arc::new(rules.clone()), progress).await?;
+    let listing = list(bucket.clone(), Arc::new(settings.clone()), progress).await?;
     let mut findings = Vec::new();
-    let found = match (&listing.entries[..], listing.count) {
+    let summary = match (&listing.entries[..], listing.count) {
         ([first, ..], _) => {
             let (count, more) = (
                 listing.entries.len(),
@@ -47,13 +47,13 @@ pub(crate) async fn check_bucket(
                 first.key
             )
         }
-        ([], 0) => format!("no objects found with prefix `{}`", rules.prefix),
+        ([], 0) => format!("no objects found with prefix `{}`", settings.prefix),
         ([], count) => format!(
             "found {count} objects, but none with suffix `{}`",
-            rules.suffix
+            settings.suffix
         ),
     };
-    findings.push(PreflightFinding::new(FindingSeverity::Note, found));
+    findings.push(PreflightFinding::new(FindingSeverity::Note, summary));
     if let Some(warning) = invalid_names_warning(&bucket.invalid_names.names()) {
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, warning)
@@ -66,19 +66,19 @@ pub(crate) async fn check_bucket(
 /// Reads a few messages from an object, or from the objects in a directory.
 pub(crate) async fn sample(
     bucket: ObjectBucket,
-    mut rules: ObjectSourceSettings,
+    mut settings: ObjectSourceSettings,
     dataset: &Dataset,
-    messages: usize,
+    count: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
-    rules.prefix = dataset.name.to_string();
-    rules.mode = ReadMode::Once;
+    settings.prefix = dataset.name.to_string();
+    settings.mode = ReadMode::Once;
     // A preview shows the error instead of a dead letter.
-    rules.on_trouble = super::config::ObjectErrorPolicy::Stop;
-    let mut reader = ObjectSourceReader::new(bucket, rules, None, 0)?;
+    settings.on_error = super::config::ObjectErrorPolicy::Stop;
+    let mut reader = ObjectSourceReader::new(bucket, settings, None, 0)?;
     let mut sample = Vec::new();
-    while sample.len() < messages {
+    while sample.len() < count {
         let limit = ReadLimit {
-            messages: messages - sample.len(),
+            messages: count - sample.len(),
             bytes: SAMPLE_BYTES,
         };
         match reader.read(limit).await? {

@@ -77,7 +77,7 @@ pub(crate) struct ObjectSourceSettings {
     pub(crate) order: ObjectOrder,
     pub(crate) mode: ReadMode,
     pub(crate) poll_interval_ms: u64,
-    pub(crate) on_trouble: ObjectErrorPolicy,
+    pub(crate) on_error: ObjectErrorPolicy,
     pub(crate) key_field: Option<String>,
     pub(crate) max_record_bytes: usize,
 }

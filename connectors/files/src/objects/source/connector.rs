@@ -131,7 +131,7 @@ pub struct ObjectSourceConfig<S> {
     #[serde(default = "default_record_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub record_bytes_max: usize,
-    /// Network settings.
+    /// Network settings: timeouts, TLS and proxy.
     #[serde(flatten)]
     pub road: ObjectTransportConfig,
 }
@@ -209,7 +209,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             order: self.order,
             mode: self.mode,
             poll_interval_ms: self.poll_interval_ms,
-            on_trouble: self.on_trouble,
+            on_error: self.on_trouble,
             key_field: self.key_field.clone(),
             max_record_bytes: self.record_bytes_max,
         }
@@ -248,8 +248,8 @@ impl<S: ObjectService> Source for ObjectSource<S> {
         self.0.read(limit).await
     }
 
-    fn mark_each(&mut self, each: bool) {
-        self.0.marks_each = each;
+    fn mark_each(&mut self, enabled: bool) {
+        self.0.position_every_message = enabled;
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -312,8 +312,8 @@ impl<S: ObjectService> SourceConnector for ObjectSource<S> {
     async fn sample(
         config: &Self::Config,
         dataset: &Dataset,
-        messages: usize,
+        count: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        check::sample(config.bucket()?, config.settings(), dataset, messages).await
+        check::sample(config.bucket()?, config.settings(), dataset, count).await
     }
 }

@@ -42,7 +42,7 @@ pub(super) struct CurrentObject {
     /// Whether the object has no more records.
     is_exhausted: bool,
     /// The error that prevents further reading.
-    failed: Option<ConnectorError>,
+    deferred_error: Option<ConnectorError>,
     /// Whether the warning about invalid UTF-8 was logged.
     has_warned: bool,
 }
@@ -59,22 +59,22 @@ pub(super) enum ObjectReadStep {
 
 impl CurrentObject {
     /// Starts reading an object, skipping the records that an earlier run emitted.
-    pub(super) fn new(entry: ListedObject, skip: u64, rules: &ObjectSourceSettings) -> Self {
-        let records = match rules.format {
+    pub(super) fn new(entry: ListedObject, skip: u64, settings: &ObjectSourceSettings) -> Self {
+        let parser = match settings.format {
             #[cfg(feature = "parquet")]
             ObjectInputFormat::Parquet => {
                 ObjectRecordParser::Parquet(super::parquet::ParquetRowReader::default())
             }
             _ => ObjectRecordParser::Text(Box::new(StreamingRecordReader::new(
-                rules.text_options.clone(),
-                rules.sheet.clone(),
+                settings.text_options.clone(),
+                settings.sheet.clone(),
             ))),
         };
         Self {
             is_exhausted: entry.bytes == 0,
-            failed: None,
+            deferred_error: None,
             entry,
-            parser: records,
+            parser,
             bytes_received: 0,
             records_emitted: skip,
             records_to_skip: skip,
@@ -110,11 +110,11 @@ impl CurrentObject {
     /// Returns a `Corrupt` error if the rest of the object cannot be read.
     pub(super) fn advance(
         &mut self,
-        rules: &ObjectSourceSettings,
+        settings: &ObjectSourceSettings,
     ) -> Result<ObjectReadStep, ConnectorError> {
         // Look one record ahead to know whether a record is the last.
-        while self.ready.len() < 2 && !self.is_exhausted && self.failed.is_none() {
-            match self.parse_next(rules) {
+        while self.ready.len() < 2 && !self.is_exhausted && self.deferred_error.is_none() {
+            match self.parse_next(settings) {
                 Ok(Some(message)) => self.ready.push_back(message),
                 Ok(None) if self.is_exhausted => {}
                 Ok(None) => {
@@ -122,7 +122,7 @@ impl CurrentObject {
                     return Ok(ObjectReadStep::NeedsBytes(self.bytes_received..end));
                 }
                 // Emit the records that precede the error first.
-                Err(error) => self.failed = Some(error),
+                Err(error) => self.deferred_error = Some(error),
             }
         }
         if let Some(message) = self.ready.pop_front() {
@@ -130,12 +130,14 @@ impl CurrentObject {
             let is_last = self.is_exhausted && self.ready.is_empty();
             return Ok(ObjectReadStep::Message(Box::new(message), is_last));
         }
-        self.failed.take().map_or(Ok(ObjectReadStep::End), Err)
+        self.deferred_error
+            .take()
+            .map_or(Ok(ObjectReadStep::End), Err)
     }
 
     /// Defers an error until the buffered records have been emitted.
     pub(super) fn defer_error(&mut self, error: ConnectorError) {
-        self.failed = Some(error);
+        self.deferred_error = Some(error);
     }
 
     /// Returns the size of the next buffered message, or 0 if there is none.
@@ -146,7 +148,7 @@ impl CurrentObject {
     /// Parses the next record if enough data is available, and detects the end of the object.
     fn parse_next(
         &mut self,
-        rules: &ObjectSourceSettings,
+        settings: &ObjectSourceSettings,
     ) -> Result<Option<Message>, ConnectorError> {
         loop {
             let is_complete = self.bytes_received >= self.entry.bytes;
@@ -155,10 +157,10 @@ impl CurrentObject {
                     if is_complete {
                         parser.end();
                     }
-                    let found = parser.next(rules.max_record_bytes);
-                    let found = found.map_err(|error| parse_error(&self.entry, &error))?;
+                    let record = parser.next(settings.max_record_bytes);
+                    let record = record.map_err(|error| parse_error(&self.entry, &error))?;
                     let decimal_comma = parser.decimal_comma();
-                    found.map(|found| self.build_message(found, decimal_comma))
+                    record.map(|record| self.build_message(record, decimal_comma))
                 }
                 #[cfg(feature = "parquet")]
                 ObjectRecordParser::Parquet(rows) => {
@@ -181,30 +183,34 @@ impl CurrentObject {
             message.id =
                 format!("{:016x}-{}", self.entry.fingerprint(), self.records_parsed).into();
             message.table = self.entry.key.clone();
-            if let Some(path) = &rules.key_field {
+            if let Some(path) = &settings.key_field {
                 message.key = ordering_key(&mut message.payload, path);
             }
             return Ok(Some(message));
         }
     }
 
-    fn build_message(&mut self, found: ParsedRecord, decimal_comma: Option<bool>) -> Message {
-        let mut message = Message::new("", Payload::from(found.made.payload));
+    fn build_message(&mut self, parsed: ParsedRecord, decimal_comma: Option<bool>) -> Message {
+        let mut message = Message::new("", Payload::from(parsed.made.payload));
         let metadata = &mut message.metadata;
-        if let Some(FieldCountMismatch { expected, found }) = found.made.mismatch {
+        if let Some(FieldCountMismatch {
+            expected,
+            found: parsed,
+        }) = parsed.made.mismatch
+        {
             metadata.set("csv_fields_expected", expected.to_string());
-            metadata.set("csv_fields_found", found.to_string());
+            metadata.set("csv_fields_found", parsed.to_string());
         }
         if let Some(is_comma) = decimal_comma {
             metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
         }
-        if found.is_open {
-            metadata.set("csv_open_quote_line", found.line.to_string());
+        if parsed.is_open {
+            metadata.set("csv_open_quote_line", parsed.line.to_string());
         }
-        if found.made.is_damaged && !std::mem::replace(&mut self.has_warned, true) {
+        if parsed.made.is_damaged && !std::mem::replace(&mut self.has_warned, true) {
             tracing::warn!(
                 object = %self.entry.key,
-                line = found.line,
+                line = parsed.line,
                 "a value is not valid UTF-8; such values are passed through unchanged, in CSV \
                  as `NAME_base64`; if the object uses another encoding, set `encoding`"
             );

@@ -26,7 +26,7 @@ pub(super) struct FetchRequest {
     pub(super) bucket: ObjectBucket,
     pub(super) entry: ListedObject,
     pub(super) range: Range<u64>,
-    pub(super) on_trouble: ObjectErrorPolicy,
+    pub(super) on_error: ObjectErrorPolicy,
     /// Other objects, used to test whether an error affects all of them.
     pub(super) neighbors: Vec<Text>,
 }
@@ -44,7 +44,7 @@ impl FetchRequest {
             Err(error) => error,
         };
         let reported = self.bucket.error(&format!("reading `{key}`"), &error);
-        if self.on_trouble == ObjectErrorPolicy::Stop {
+        if self.on_error == ObjectErrorPolicy::Stop {
             return Err(reported);
         }
         let message = if is_archived(&error) {
@@ -72,7 +72,7 @@ impl FetchRequest {
             .with_range(Some(self.range.clone()));
         let path = ObjectBucket::path(&self.entry.key)?;
         Ok(match self.bucket.store.get_opts(&path, options).await {
-            Ok(found) => found.bytes().await,
+            Ok(result) => result.bytes().await,
             Err(error) => Err(error),
         })
     }

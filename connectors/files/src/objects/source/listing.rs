@@ -27,12 +27,12 @@ pub(super) struct ListedObject {
 }
 
 impl ListedObject {
-    fn from_meta(found: ObjectMeta) -> Self {
+    fn from_meta(meta: ObjectMeta) -> Self {
         Self {
-            key: String::from(found.location).into(),
-            modified_ms: found.last_modified.timestamp_millis(),
-            etag: found.e_tag,
-            bytes: found.size,
+            key: String::from(meta.location).into(),
+            modified_ms: meta.last_modified.timestamp_millis(),
+            etag: meta.e_tag,
+            bytes: meta.size,
         }
     }
 
@@ -59,30 +59,30 @@ pub(super) struct ObjectListing {
 /// Lists the unread objects.
 pub(super) async fn list(
     bucket: ObjectBucket,
-    rules: Arc<ObjectSourceSettings>,
+    settings: Arc<ObjectSourceSettings>,
     progress: Arc<ObjectProgressTracker>,
 ) -> Result<ObjectListing, ConnectorError> {
-    let by_name = rules.order == ObjectOrder::Name;
-    let start_after = progress.position.behind.as_deref();
-    let mut found = bucket.list(&rules.prefix, start_after)?;
-    let (mut first, mut is_truncated, mut count) = (BinaryHeap::new(), false, 0);
+    let by_name = settings.order == ObjectOrder::Name;
+    let start_after = progress.position.read_through.as_deref();
+    let mut objects = bucket.list(&settings.prefix, start_after)?;
+    let (mut earliest, mut is_truncated, mut count) = (BinaryHeap::new(), false, 0);
     loop {
-        let next = found.try_next().await;
+        let next = objects.try_next().await;
         let next = next.map_err(|error| bucket.error("listing objects", &error))?;
         let Some(next) = next else { break };
         count += 1;
         let entry = ListedObject::from_meta(next);
-        if !entry.key.ends_with(&*rules.suffix) || progress.is_read(&entry) {
+        if !entry.key.ends_with(&*settings.suffix) || progress.is_read(&entry) {
             continue;
         }
         let time = if by_name { 0 } else { entry.modified_ms };
-        first.push(RankedObject(time, entry));
-        if first.len() > MAX_ENTRIES {
-            first.pop();
+        earliest.push(RankedObject(time, entry));
+        if earliest.len() > MAX_ENTRIES {
+            earliest.pop();
             is_truncated = true;
         }
     }
-    let entries = first.into_sorted_vec().into_iter();
+    let entries = earliest.into_sorted_vec().into_iter();
     Ok(ObjectListing {
         entries: entries.map(|RankedObject(_, entry)| entry).collect(),
         is_truncated,

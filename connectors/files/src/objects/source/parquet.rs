@@ -26,7 +26,7 @@ const MEMORY_BYTES: usize = 64 << 20;
 /// footer.
 pub(super) struct ParquetRowReader {
     spool: Option<SpooledTempFile>,
-    open: Option<OpenParquetFile>,
+    file: Option<OpenParquetFile>,
 }
 
 struct OpenParquetFile {
@@ -39,7 +39,7 @@ impl Default for ParquetRowReader {
     fn default() -> Self {
         Self {
             spool: Some(spooled_tempfile(MEMORY_BYTES)),
-            open: None,
+            file: None,
         }
     }
 }
@@ -70,23 +70,23 @@ impl ParquetRowReader {
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the file is corrupt, or uses an unsupported type or layout".to_owned(),
         };
-        self.open = None;
+        self.file = None;
         let message = format!("cannot read object `{name}` as Parquet: {cause}");
         Err(ConnectorError::new(ErrorKind::Corrupt, message))
     }
 
     fn read_row(&mut self) -> Result<Option<Payload>> {
         if let Some(spool) = self.spool.take() {
-            self.open = Some(OpenParquetFile::new(spool)?);
+            self.file = Some(OpenParquetFile::new(spool)?);
         }
-        let Some(open) = &mut self.open else {
+        let Some(file) = &mut self.file else {
             return Ok(None);
         };
-        let Some(row) = open.rows.next().transpose()? else {
+        let Some(row) = file.rows.next().transpose()? else {
             return Ok(None);
         };
         let mut object = json_object(row.into_columns());
-        for name in &open.json_columns {
+        for name in &file.json_columns {
             if let Some(value) = object.get_mut(name)
                 && let Some(parsed) = value
                     .as_str()
@@ -141,22 +141,22 @@ fn json_object(fields: Vec<(String, Field)>) -> Map<String, Value> {
 
 fn json_value(field: Field) -> Value {
     // Numbers that JSON cannot represent become strings.
-    let number = |text: String| parse_number(&text).map_or(Value::String(text), Value::Number);
+    let from_text = |text: String| parse_number(&text).map_or(Value::String(text), Value::Number);
     match field {
         Field::Null => Value::Null,
         Field::Bool(flag) => flag.into(),
-        Field::Byte(number) => number.into(),
-        Field::Short(number) => number.into(),
-        Field::Int(number) => number.into(),
-        Field::Long(number) => number.into(),
-        Field::UByte(number) => number.into(),
-        Field::UShort(number) => number.into(),
-        Field::UInt(number) => number.into(),
-        Field::ULong(number) => number.into(),
-        Field::Float16(value) => number(value.to_f32().to_string()),
-        Field::Float(value) => number(value.to_string()),
-        Field::Double(value) => number(value.to_string()),
-        Field::Decimal(_) => number(field.to_string()),
+        Field::Byte(from_text) => from_text.into(),
+        Field::Short(from_text) => from_text.into(),
+        Field::Int(from_text) => from_text.into(),
+        Field::Long(from_text) => from_text.into(),
+        Field::UByte(from_text) => from_text.into(),
+        Field::UShort(from_text) => from_text.into(),
+        Field::UInt(from_text) => from_text.into(),
+        Field::ULong(from_text) => from_text.into(),
+        Field::Float16(value) => from_text(value.to_f32().to_string()),
+        Field::Float(value) => from_text(value.to_string()),
+        Field::Double(value) => from_text(value.to_string()),
+        Field::Decimal(_) => from_text(field.to_string()),
         Field::Str(text) => text.into(),
         Field::Bytes(bytes) => BASE64_STANDARD.encode(bytes.data()).into(),
         Field::Date(days) => Span::new()
@@ -170,14 +170,14 @@ fn json_value(field: Field) -> Value {
         Field::ListInternal(list) => list.elements().iter().cloned().map(json_value).collect(),
         Field::MapInternal(map) => {
             let entries = map.entries().iter().cloned();
-            let entry = |(name, field)| {
+            let to_pair = |(name, field)| {
                 let name = match json_value(name) {
                     Value::String(name) => name,
                     name => name.to_string(),
                 };
                 (name, json_value(field))
             };
-            Value::Object(entries.map(entry).collect())
+            Value::Object(entries.map(to_pair).collect())
         }
     }
 }

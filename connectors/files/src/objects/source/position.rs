@@ -11,9 +11,9 @@ use super::listing::ListedObject;
 const PARTS: u64 = 64;
 /// Target number of objects recorded per part, at 12 bytes each. Objects modified in the same
 /// second can exceed it.
-const TARGET_MARKS: usize = 200;
+const TARGET_OBJECTS_PER_PART: usize = 200;
 /// Hard limit on objects per part, since the log allows 64 KiB for a part.
-const MAX_MARKS: usize = 4000;
+const MAX_OBJECTS_PER_PART: usize = 4000;
 /// Number of recently completed objects that a position lists in addition to the current one.
 const MAX_RECENT: usize = 16;
 /// Name of the part that records progress through the current object.
@@ -35,9 +35,11 @@ pub struct ObjectSourceProgress {
     pub(super) recent: Vec<u64>,
     /// With ordering by name, all keys up to and including this one have been read.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) behind: Option<Text>,
+    #[serde(rename = "behind")]
+    pub(super) read_through: Option<Text>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    read: Option<CompletedObjectShard>,
+    #[serde(rename = "read")]
+    completed: Option<CompletedObjectShard>,
 }
 
 /// Progress through one object.
@@ -46,7 +48,8 @@ pub struct ObjectSourceProgress {
 pub(super) struct ObjectReadProgress {
     pub(super) key: Text,
     /// Fingerprint of this version of the object.
-    pub(super) print: u64,
+    #[serde(rename = "print")]
+    pub(super) fingerprint: u64,
     /// Number of records emitted.
     pub(super) records: u64,
     /// Whether the object has been read completely.
@@ -59,31 +62,33 @@ impl TypedPosition for ObjectSourceProgress {
 
     /// Anything not known to be covered counts as unread, since reading it again is safe.
     fn covers(&self, other: &Self) -> bool {
-        if let Some(read) = &other.read {
-            return self.read.as_ref().is_some_and(|own| own.covers(read));
+        if let Some(completed) = &other.completed {
+            return self
+                .completed
+                .as_ref()
+                .is_some_and(|ours| ours.covers(completed));
         }
         let Some(current) = &other.object else {
             return true;
         };
         let is_covered = |name: &Text| str::cmp(name, &current.key).is_ge();
-        self.recent.contains(&current.print)
-            || self.behind.as_ref().is_some_and(is_covered)
-            || self
-                .object
-                .as_ref()
-                .is_some_and(|own| own.print == current.print && own.records >= current.records)
+        self.recent.contains(&current.fingerprint)
+            || self.read_through.as_ref().is_some_and(is_covered)
+            || self.object.as_ref().is_some_and(|ours| {
+                ours.fingerprint == current.fingerprint && ours.records >= current.records
+            })
     }
 
     /// Only the `at` part identifies the message. The other parts may include objects that were
     /// read later.
     fn holds(&self, other: &Self) -> bool {
-        other.read.is_some() || self.covers(other)
+        other.completed.is_some() || self.covers(other)
     }
 }
 
 /// Identifies a completed object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct CompletedObjectMark {
+struct CompletedObjectId {
     /// Last modification time, in seconds since the Unix epoch.
     modified_s: u32,
     fingerprint: u64,
@@ -95,29 +100,28 @@ struct CompletedObjectMark {
 struct CompletedObjectShard {
     /// Objects modified before this second count as read.
     before_s: u32,
-    marks: Vec<CompletedObjectMark>,
+    #[serde(rename = "marks")]
+    objects: Vec<CompletedObjectId>,
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct EncodedObjectShard {
     before_s: u32,
-    marks: String,
+    #[serde(rename = "marks")]
+    objects: String,
 }
 
 impl From<CompletedObjectShard> for EncodedObjectShard {
     fn from(part: CompletedObjectShard) -> Self {
-        let bytes = |mark: &CompletedObjectMark| {
-            let (time, version) = (
-                mark.modified_s.to_le_bytes(),
-                mark.fingerprint.to_le_bytes(),
-            );
+        let bytes = |id: &CompletedObjectId| {
+            let (time, version) = (id.modified_s.to_le_bytes(), id.fingerprint.to_le_bytes());
             time.into_iter().chain(version)
         };
-        let bytes: Vec<u8> = part.marks.iter().flat_map(bytes).collect();
+        let bytes: Vec<u8> = part.objects.iter().flat_map(bytes).collect();
         Self {
             before_s: part.before_s,
-            marks: BASE64_STANDARD.encode(bytes),
+            objects: BASE64_STANDARD.encode(bytes),
         }
     }
 }
@@ -127,46 +131,48 @@ impl TryFrom<EncodedObjectShard> for CompletedObjectShard {
 
     fn try_from(encoded: EncodedObjectShard) -> Result<Self, &'static str> {
         let corrupt = "the list of completed objects is corrupt";
-        let bytes = BASE64_STANDARD.decode(encoded.marks).map_err(|_| corrupt)?;
-        let (marks, rest) = bytes.as_chunks::<12>();
+        let bytes = BASE64_STANDARD
+            .decode(encoded.objects)
+            .map_err(|_| corrupt)?;
+        let (ids, rest) = bytes.as_chunks::<12>();
         if !rest.is_empty() {
             return Err(corrupt);
         }
-        let mark = |bytes: &[u8; 12]| {
+        let decode_id = |bytes: &[u8; 12]| {
             let (time, version) = bytes.split_first_chunk::<4>()?;
-            Some(CompletedObjectMark {
+            Some(CompletedObjectId {
                 modified_s: u32::from_le_bytes(*time),
                 fingerprint: u64::from_le_bytes(*version.first_chunk()?),
             })
         };
         Ok(Self {
             before_s: encoded.before_s,
-            marks: marks.iter().filter_map(mark).collect(),
+            objects: ids.iter().filter_map(decode_id).collect(),
         })
     }
 }
 
 impl CompletedObjectShard {
-    fn contains(&self, mark: CompletedObjectMark) -> bool {
-        mark.modified_s < self.before_s || self.marks.contains(&mark)
+    fn contains(&self, id: CompletedObjectId) -> bool {
+        id.modified_s < self.before_s || self.objects.contains(&id)
     }
 
     fn covers(&self, other: &Self) -> bool {
-        self.before_s >= other.before_s && other.marks.iter().all(|mark| self.contains(*mark))
+        self.before_s >= other.before_s && other.objects.iter().all(|id| self.contains(*id))
     }
 
     /// Records a completed object. Objects are read in time order, so all those modified earlier
     /// are complete.
-    fn add(&mut self, mark: CompletedObjectMark) -> Result<(), ConnectorError> {
-        self.marks.push(mark);
-        while self.marks.len() > TARGET_MARKS
-            && let Some(oldest) = self.marks.iter().map(|mark| mark.modified_s).min()
-            && oldest < mark.modified_s
+    fn add(&mut self, id: CompletedObjectId) -> Result<(), ConnectorError> {
+        self.objects.push(id);
+        while self.objects.len() > TARGET_OBJECTS_PER_PART
+            && let Some(oldest) = self.objects.iter().map(|id| id.modified_s).min()
+            && oldest < id.modified_s
         {
             self.before_s = oldest + 1;
-            self.marks.retain(|mark| mark.modified_s > oldest);
+            self.objects.retain(|id| id.modified_s > oldest);
         }
-        if self.marks.len() > MAX_MARKS {
+        if self.objects.len() > MAX_OBJECTS_PER_PART {
             let message = "too many objects were modified in the same second to track which ones have been read";
             return Err(ConnectorError::new(ErrorKind::Corrupt, message)
                 .with_remedy("if new keys always sort after existing ones, set `order: name`"));
@@ -195,8 +201,8 @@ impl ObjectProgressTracker {
         if !position.is_of_parts() {
             progress.position = position.decode()?;
         }
-        if let Some(at) = position.part(CURRENT_PART) {
-            progress.position = at.decode()?;
+        if let Some(current) = position.part(CURRENT_PART) {
+            progress.position = current.decode()?;
         }
         for name in position.parts() {
             let index = name.parse::<usize>().ok();
@@ -205,7 +211,7 @@ impl ObjectProgressTracker {
                 .part(name)
                 .map(|part| part.decode::<ObjectSourceProgress>());
             if let (Some(index), Some(part)) = (index, part.transpose()?) {
-                progress.parts[index] = part.read.unwrap_or_default();
+                progress.parts[index] = part.completed.unwrap_or_default();
             }
         }
         Ok(progress)
@@ -213,10 +219,10 @@ impl ObjectProgressTracker {
 
     /// Returns whether an object has been read.
     pub(super) fn is_read(&self, entry: &ListedObject) -> bool {
-        if let Some(after) = &self.position.behind {
+        if let Some(after) = &self.position.read_through {
             return str::cmp(&entry.key, after).is_le();
         }
-        self.parts[shard_index(entry)].contains(mark_for(entry))
+        self.parts[shard_index(entry)].contains(completed_id(entry))
     }
 
     /// Records progress through an object and returns the resulting position.
@@ -233,22 +239,22 @@ impl ObjectProgressTracker {
         let version = entry.fingerprint();
         self.position.object = Some(ObjectReadProgress {
             key: entry.key.clone(),
-            print: version,
+            fingerprint: version,
             records,
             is_read,
         });
         if is_read && by_name {
-            self.position.behind = Some(entry.key.clone());
+            self.position.read_through = Some(entry.key.clone());
         }
-        let at = Position::of_part(generation, CURRENT_PART, &self.position);
-        let mut position = at.map_err(encode_error)?;
+        let current = Position::of_part(generation, CURRENT_PART, &self.position);
+        let mut position = current.map_err(encode_error)?;
         if !is_read || by_name {
             return Ok(position);
         }
         let index = shard_index(entry);
-        self.parts[index].add(mark_for(entry))?;
+        self.parts[index].add(completed_id(entry))?;
         let part = ObjectSourceProgress {
-            read: Some(self.parts[index].clone()),
+            completed: Some(self.parts[index].clone()),
             ..ObjectSourceProgress::default()
         };
         let part = Position::of_part(generation, index.to_string(), &part).map_err(encode_error)?;
@@ -264,8 +270,8 @@ fn shard_index(entry: &ListedObject) -> usize {
     (fingerprint(entry.key.as_bytes()) % PARTS) as usize
 }
 
-fn mark_for(entry: &ListedObject) -> CompletedObjectMark {
-    CompletedObjectMark {
+fn completed_id(entry: &ListedObject) -> CompletedObjectId {
+    CompletedObjectId {
         modified_s: u32::try_from(entry.modified_ms.div_euclid(1000)).unwrap_or_default(),
         fingerprint: entry.fingerprint(),
     }
@@ -277,16 +283,16 @@ mod tests {
 
     use super::*;
 
-    fn entry(key: &str, changed_ms: i64) -> ListedObject {
+    fn entry(key: &str, modified_ms: i64) -> ListedObject {
         ListedObject {
             key: key.to_owned().into(),
-            modified_ms: changed_ms,
+            modified_ms,
             etag: Some(format!("\"{key}\"")),
             bytes: 1,
         }
     }
 
-    fn stored(position: &Position) -> Position {
+    fn round_trip(position: &Position) -> Position {
         Position::from_bytes(&Bytes::from(position.to_bytes())).unwrap()
     }
 
@@ -296,10 +302,10 @@ mod tests {
         const COUNT: i64 = 15_000;
         let mut progress = ObjectProgressTracker::restore(None).unwrap();
         let mut position: Option<Position> = None;
-        let all: Vec<ListedObject> = (0..COUNT)
+        let entries: Vec<ListedObject> = (0..COUNT)
             .map(|n| entry(&format!("a/{n}"), n * 300))
             .collect();
-        for entry in &all {
+        for entry in &entries {
             assert!(!progress.is_read(entry));
             let after = progress.advance(entry, (3, true), (1, false)).unwrap();
             match &mut position {
@@ -307,16 +313,16 @@ mod tests {
                 None => position = Some(after),
             }
         }
-        let position = stored(&position.unwrap());
+        let position = round_trip(&position.unwrap());
         for (_, row) in position.rows() {
             assert!(row.unwrap().to_bytes().len() < 8 << 10);
         }
         let progress = ObjectProgressTracker::restore(Some(&position)).unwrap();
-        assert!(all.iter().all(|entry| progress.is_read(entry)));
+        assert!(entries.iter().all(|entry| progress.is_read(entry)));
         // Modified in the same second as objects that have been read.
         assert!(!progress.is_read(&entry("b", (COUNT - 1) * 300)));
         // Overwritten with new content.
-        let mut rewritten = all[COUNT as usize - 1].clone();
+        let mut rewritten = entries[COUNT as usize - 1].clone();
         rewritten.etag = Some("\"2\"".to_owned());
         assert!(!progress.is_read(&rewritten));
         // Its upload started before some others were written and has only just finished.
@@ -326,11 +332,12 @@ mod tests {
     #[test]
     fn tracks_many_objects_modified_in_one_second() {
         let mut progress = ObjectProgressTracker::restore(None).unwrap();
-        let all: Vec<ListedObject> = (0..15_000).map(|n| entry(&format!("{n}"), 5000)).collect();
-        for entry in &all {
+        let entries: Vec<ListedObject> =
+            (0..15_000).map(|n| entry(&format!("{n}"), 5000)).collect();
+        for entry in &entries {
             progress.advance(entry, (1, true), (1, false)).unwrap();
         }
-        assert!(all.iter().all(|entry| progress.is_read(entry)));
+        assert!(entries.iter().all(|entry| progress.is_read(entry)));
         assert!(!progress.is_read(&entry("new", 5999)));
     }
 
@@ -338,30 +345,30 @@ mod tests {
     fn position_covers_earlier_positions() {
         let mut progress = ObjectProgressTracker::restore(None).unwrap();
         let (one, two) = (entry("1", 0), entry("2", 0));
-        let mut at = |entry, records, is_read| {
+        let mut advance = |entry, records, is_read| {
             progress
                 .advance(entry, (records, is_read), (1, false))
                 .unwrap()
         };
         let positions = [
-            at(&one, 1, false),
-            at(&one, 2, true),
-            at(&two, 1, false),
-            at(&two, 2, false),
+            advance(&one, 1, false),
+            advance(&one, 2, true),
+            advance(&two, 1, false),
+            advance(&two, 2, false),
         ];
-        let mut known = positions[0].clone();
+        let mut merged = positions[0].clone();
         for (index, position) in positions.iter().enumerate() {
             // As in the engine, each part keeps its latest position.
-            known.merge(position);
-            let known = stored(&known);
+            merged.merge(position);
+            let merged = round_trip(&merged);
             for (other, position) in positions.iter().enumerate() {
-                let covers = known.covers::<ObjectSourceProgress>(position).unwrap();
+                let covers = merged.covers::<ObjectSourceProgress>(position).unwrap();
                 assert_eq!(covers, index >= other, "{index} covers {other}");
-                let holds = known.holds::<ObjectSourceProgress>(position).unwrap();
+                let holds = merged.holds::<ObjectSourceProgress>(position).unwrap();
                 assert_eq!(holds, index >= other, "{index} holds {other}");
             }
         }
-        let progress = ObjectProgressTracker::restore(Some(&known)).unwrap();
+        let progress = ObjectProgressTracker::restore(Some(&merged)).unwrap();
         assert_eq!(progress.position.object.as_ref().unwrap().records, 2);
         assert!(progress.is_read(&one) && !progress.is_read(&two));
     }

@@ -29,7 +29,7 @@ const NEIGHBORS: usize = 4;
 /// Reads objects one at a time.
 pub(crate) struct ObjectSourceReader {
     bucket: ObjectBucket,
-    rules: Arc<ObjectSourceSettings>,
+    settings: Arc<ObjectSourceSettings>,
     generation: u64,
     progress: Arc<ObjectProgressTracker>,
     /// The object that was being read when the position was stored.
@@ -44,7 +44,7 @@ pub(crate) struct ObjectSourceReader {
     next_poll: Instant,
     /// Whether the last listing included all unread objects.
     is_listing_complete: bool,
-    pub(crate) marks_each: bool,
+    pub(crate) position_every_message: bool,
     warning: Option<String>,
 }
 
@@ -57,7 +57,7 @@ enum ObjectRequestResult {
 impl ObjectSourceReader {
     pub(crate) fn new(
         bucket: ObjectBucket,
-        rules: ObjectSourceSettings,
+        settings: ObjectSourceSettings,
         position: Option<&Position>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
@@ -65,7 +65,7 @@ impl ObjectSourceReader {
         let previous = progress.position.object.clone();
         Ok(Self {
             bucket,
-            rules: Arc::new(rules),
+            settings: Arc::new(settings),
             generation,
             last_readable: previous
                 .as_ref()
@@ -77,7 +77,7 @@ impl ObjectSourceReader {
             request: None,
             next_poll: Instant::now(),
             is_listing_complete: false,
-            marks_each: true,
+            position_every_message: true,
             warning: None,
         })
     }
@@ -134,7 +134,7 @@ impl ObjectSourceReader {
 
     /// Returns whether the source has ended.
     fn is_finished(&self) -> bool {
-        self.rules.mode == ReadMode::Once && self.is_listing_complete && self.queue.is_empty()
+        self.settings.mode == ReadMode::Once && self.is_listing_complete && self.queue.is_empty()
     }
 
     /// Returns the next available messages of the current object.
@@ -146,9 +146,9 @@ impl ObjectSourceReader {
             let version = entry.fingerprint();
             let resumed = self
                 .interrupted
-                .take_if(|previous| previous.print == version);
+                .take_if(|previous| previous.fingerprint == version);
             let skip = resumed.map_or(0, |previous| previous.records);
-            self.current = Some(CurrentObject::new(entry, skip, &self.rules));
+            self.current = Some(CurrentObject::new(entry, skip, &self.settings));
         }
         let (mut messages, mut bytes) = (Vec::new(), 0);
         loop {
@@ -158,32 +158,32 @@ impl ObjectSourceReader {
             let fits = messages.len() < limit.messages.max(1)
                 && (messages.is_empty() || bytes + current.next_size() <= limit.bytes);
             if !fits {
-                return self.batch(messages, false);
+                return self.finish_batch(messages, false);
             }
-            match current.advance(&self.rules) {
+            match current.advance(&self.settings) {
                 Ok(ObjectReadStep::Message(mut message, is_last)) => {
                     bytes += message.size();
-                    if self.marks_each && !is_last {
-                        message.position = Some(self.position(false)?);
+                    if self.position_every_message && !is_last {
+                        message.position = Some(self.advance_position(false)?);
                     }
                     messages.push(*message);
                     if is_last {
-                        return self.batch(messages, true);
+                        return self.finish_batch(messages, true);
                     }
                 }
                 Ok(ObjectReadStep::NeedsBytes(range)) if messages.is_empty() => {
                     return Ok(ObjectCollectResult::NeedsBytes(range));
                 }
-                Ok(ObjectReadStep::NeedsBytes(_)) => return self.batch(messages, false),
-                Ok(ObjectReadStep::End) => return self.batch(messages, true),
+                Ok(ObjectReadStep::NeedsBytes(_)) => return self.finish_batch(messages, false),
+                Ok(ObjectReadStep::End) => return self.finish_batch(messages, true),
                 Err(error) if !messages.is_empty() => {
                     // Emit the records that precede the error first.
                     current.defer_error(error);
-                    return self.batch(messages, false);
+                    return self.finish_batch(messages, false);
                 }
                 // Stopping would not bring a deleted object back.
                 Err(error)
-                    if self.rules.on_trouble == ObjectErrorPolicy::Skip || error.is_gap() =>
+                    if self.settings.on_error == ObjectErrorPolicy::Skip || error.is_gap() =>
                 {
                     // I6, I13: record the object in a dead letter and continue with the next one.
                     let (entry, records) = (&current.entry, current.records_emitted);
@@ -192,23 +192,23 @@ impl ObjectSourceReader {
                     self.warning = Some(reason.clone());
                     let id = format!("{:016x}-unreadable", entry.fingerprint());
                     messages.push(placeholder(id, entry.key.clone(), reason));
-                    return self.batch(messages, true);
+                    return self.finish_batch(messages, true);
                 }
                 Err(error) => {
-                    let fix = "fix or remove the object, or set `on_trouble: skip`";
-                    return Err(error.with_remedy(fix));
+                    let hint = "fix or remove the object, or set `on_trouble: skip`";
+                    return Err(error.with_remedy(hint));
                 }
             }
         }
     }
 
     /// Builds a batch, which may be the last one of the object.
-    fn batch(
+    fn finish_batch(
         &mut self,
         mut messages: Vec<Message>,
         is_end: bool,
     ) -> Result<ObjectCollectResult, ConnectorError> {
-        let position = self.position(is_end)?;
+        let position = self.advance_position(is_end)?;
         if let Some(last) = messages.last_mut() {
             last.position = Some(position.clone());
         }
@@ -221,12 +221,12 @@ impl ObjectSourceReader {
         }))
     }
 
-    fn position(&mut self, is_end: bool) -> Result<Position, ConnectorError> {
+    fn advance_position(&mut self, is_end: bool) -> Result<Position, ConnectorError> {
         let Some(current) = &self.current else {
             let message = "cannot create a position without a current object";
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         };
-        let by_name = self.rules.order == ObjectOrder::Name;
+        let by_name = self.settings.order == ObjectOrder::Name;
         Arc::make_mut(&mut self.progress).advance(
             &current.entry,
             (current.records_emitted, is_end),
@@ -237,17 +237,17 @@ impl ObjectSourceReader {
     /// Requests a byte range of the current object, provided that it has not been replaced.
     fn fetch(&mut self, range: Range<u64>) {
         let Some(current) = &self.current else { return };
-        let last = self.queue.iter().skip(NEIGHBORS).rev().take(NEIGHBORS);
-        let waiting = self.queue.iter().take(NEIGHBORS).chain(last);
+        let tail = self.queue.iter().skip(NEIGHBORS).rev().take(NEIGHBORS);
+        let queued = self.queue.iter().take(NEIGHBORS).chain(tail);
         let neighbors = self
             .last_readable
             .iter()
-            .chain(waiting.map(|entry| &entry.key));
+            .chain(queued.map(|entry| &entry.key));
         let request = FetchRequest {
             bucket: self.bucket.clone(),
             entry: current.entry.clone(),
             range,
-            on_trouble: self.rules.on_trouble,
+            on_error: self.settings.on_error,
             neighbors: neighbors
                 .filter(|key| **key != current.entry.key)
                 .cloned()
@@ -260,13 +260,13 @@ impl ObjectSourceReader {
 
     /// Schedules the next poll for new objects.
     fn schedule_poll(&mut self) {
-        let (bucket, rules) = (self.bucket.clone(), self.rules.clone());
-        let (progress, at) = (self.progress.clone(), self.next_poll);
+        let (bucket, settings) = (self.bucket.clone(), self.settings.clone());
+        let (progress, poll_at) = (self.progress.clone(), self.next_poll);
         self.next_poll =
-            at.max(Instant::now()) + Duration::from_millis(self.rules.poll_interval_ms);
+            poll_at.max(Instant::now()) + Duration::from_millis(self.settings.poll_interval_ms);
         self.request = Some(Box::pin(async move {
-            sleep_until(at).await;
-            list(bucket, rules, progress)
+            sleep_until(poll_at).await;
+            list(bucket, settings, progress)
                 .await
                 .map(ObjectRequestResult::Listing)
         }));
@@ -280,11 +280,11 @@ impl ObjectSourceReader {
         }
         self.queue = listing.entries.into();
         if let Some(previous) = &self.interrupted {
-            let found = self
+            let index = self
                 .queue
                 .iter()
-                .position(|entry| entry.fingerprint() == previous.print);
-            match found.and_then(|at| self.queue.remove(at)) {
+                .position(|entry| entry.fingerprint() == previous.fingerprint);
+            match index.and_then(|at| self.queue.remove(at)) {
                 // It was started before the others, so resume it first.
                 Some(entry) => self.queue.push_front(entry),
                 None if self.is_listing_complete => {

@@ -33,7 +33,7 @@ impl MysqlTableFilter {
         tables: &[String],
         database: Option<&str>,
     ) -> Result<Self, InvalidTablePattern> {
-        let read = |text: &String| {
+        let parse_pattern = |text: &String| {
             let invalid = || InvalidTablePattern(text.clone());
             let (first, second) = split_qualified_name(text).ok_or_else(invalid)?;
             let (database, table) = match (second, database) {
@@ -43,7 +43,10 @@ impl MysqlTableFilter {
             };
             Ok((database, (table != "*").then_some(table)))
         };
-        let mut names = tables.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+        let mut names = tables
+            .iter()
+            .map(parse_pattern)
+            .collect::<Result<Vec<_>, _>>()?;
         if names.is_empty() {
             names.extend(database.map(|database| (database.to_owned(), None)));
         }
@@ -63,10 +66,11 @@ impl MysqlTableFilter {
         if self.names.is_empty() {
             return !SYSTEM_DATABASES.contains(&&*database.to_ascii_lowercase());
         }
-        let same =
+        let names_equal =
             |a: &str, b: &str| a == b || self.ignore_case && a.to_lowercase() == b.to_lowercase();
-        self.names.iter().any(|(ours, name)| {
-            same(ours, database) && name.as_ref().is_none_or(|name| same(name, table))
+        self.names.iter().any(|(selected, name)| {
+            names_equal(selected, database)
+                && name.as_ref().is_none_or(|name| names_equal(name, table))
         })
     }
 
@@ -157,12 +161,13 @@ impl MysqlTableFilter {
 
     /// Returns whether the filter selects any table in a database.
     pub(crate) fn includes_database(&self, database: &str) -> bool {
-        let is_same = |ours: &str| {
-            ours == database || self.ignore_case && ours.to_lowercase() == database.to_lowercase()
+        let is_same = |selected: &str| {
+            selected == database
+                || self.ignore_case && selected.to_lowercase() == database.to_lowercase()
         };
         match &*self.names {
             [] => !SYSTEM_DATABASES.contains(&&*database.to_ascii_lowercase()),
-            names => names.iter().any(|(ours, _)| is_same(ours)),
+            names => names.iter().any(|(selected, _)| is_same(selected)),
         }
     }
 
@@ -187,17 +192,17 @@ impl MysqlTableFilter {
             names: vec![name.clone()],
             ignore_case: self.ignore_case,
         };
-        let mut parts: Vec<Self> = self.names.iter().map(single).collect();
-        if parts.is_empty() {
-            parts.push(self.clone());
+        let mut filters: Vec<Self> = self.names.iter().map(single).collect();
+        if filters.is_empty() {
+            filters.push(self.clone());
         }
-        let is_seen = |part: &Self| {
+        let has_match = |filter: &Self| {
             let mut tables = tables.iter();
-            tables.any(|table| part.contains(&table.database, &table.name))
+            tables.any(|table| filter.contains(&table.database, &table.name))
         };
-        let targets = parts
+        let targets = filters
             .iter()
-            .filter(|part| !is_seen(part))
+            .filter(|filter| !has_match(filter))
             .flat_map(Self::grant_targets);
         let text = |target: &String| {
             format!(
@@ -223,8 +228,8 @@ impl MysqlTableFilter {
         }
         let text = text.to_lowercase();
         let is_named = |name: &str| contains_identifier(&text, &name.to_lowercase());
-        self.names.iter().any(|(ours, table)| {
-            (ours.eq_ignore_ascii_case(database) || is_named(ours))
+        self.names.iter().any(|(selected, table)| {
+            (selected.eq_ignore_ascii_case(database) || is_named(selected))
                 && table.as_ref().is_none_or(|table| is_named(table))
         })
     }
@@ -233,8 +238,8 @@ impl MysqlTableFilter {
 /// Returns whether `text` contains `name` as a whole identifier.
 pub(crate) fn contains_identifier(text: &str, name: &str) -> bool {
     let is_identifier_char = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$');
-    text.match_indices(name).any(|(at, _)| {
-        let (before, after) = (&text[..at], &text[at + name.len()..]);
+    text.match_indices(name).any(|(index, _)| {
+        let (before, after) = (&text[..index], &text[index + name.len()..]);
         !before.ends_with(is_identifier_char) && !after.starts_with(is_identifier_char)
     })
 }
@@ -255,19 +260,19 @@ fn split_qualified_name(text: &str) -> Option<(String, Option<String>)> {
 /// remainder.
 pub(crate) fn parse_identifier(text: &str) -> Option<(String, &str)> {
     let Some(quoted) = text.strip_prefix('`') else {
-        let ends = |c: char| c.is_whitespace() || matches!(c, '.' | ';' | '`' | ',' | '(');
-        let end = text.find(ends).unwrap_or(text.len());
+        let is_terminator = |c: char| c.is_whitespace() || matches!(c, '.' | ';' | '`' | ',' | '(');
+        let end = text.find(is_terminator).unwrap_or(text.len());
         return (end > 0).then(|| (text[..end].to_owned(), &text[end..]));
     };
     let mut name = String::new();
     let mut chars = quoted.char_indices().peekable();
-    while let Some((at, ch)) = chars.next() {
+    while let Some((index, ch)) = chars.next() {
         if ch != '`' {
             name.push(ch);
         } else if chars.next_if(|(_, next)| *next == '`').is_some() {
             name.push('`');
         } else {
-            return (!name.is_empty()).then(|| (name, &quoted[at + 1..]));
+            return (!name.is_empty()).then(|| (name, &quoted[index + 1..]));
         }
     }
     None
@@ -287,7 +292,7 @@ mod tests {
 
     #[test]
     fn selects_tables_by_name_or_database() {
-        let some = scope(
+        let filter = scope(
             &["shop.orders", "crm.*", "`a.b`.`c``d`", "items"],
             Some("shop"),
         )
@@ -301,14 +306,14 @@ mod tests {
             ("mysql", "user", false),
         ] {
             assert_eq!(
-                some.contains(database, table),
+                filter.contains(database, table),
                 is_included,
                 "{database}.{table}"
             );
         }
-        assert!(some.with_ignore_case(true).contains("SHOP", "Orders"));
-        let all = scope(&[], None).unwrap();
-        assert!(all.contains("shop", "orders") && !all.contains("MySQL", "user"));
+        assert!(filter.with_ignore_case(true).contains("SHOP", "Orders"));
+        let unfiltered = scope(&[], None).unwrap();
+        assert!(unfiltered.contains("shop", "orders") && !unfiltered.contains("MySQL", "user"));
         assert!(!scope(&[], Some("shop")).unwrap().contains("crm", "any"));
     }
 
@@ -336,8 +341,8 @@ mod tests {
 
     #[test]
     fn statement_affects_tables_it_mentions() {
-        let some = scope(&["shop.t", "crm.*"], None).unwrap();
-        for (database, text, concerns) in [
+        let filter = scope(&["shop.t", "crm.*"], None).unwrap();
+        for (database, text, is_affected) in [
             ("shop", "INSERT INTO t VALUES (1)", true),
             ("shop", "INSERT INTO u VALUES (1)", false),
             ("other", "INSERT INTO t VALUES (1)", false),
@@ -346,8 +351,8 @@ mod tests {
             ("other", "INSERT INTO crm2.u VALUES (1)", false),
         ] {
             assert_eq!(
-                some.may_be_affected_by(database, text),
-                concerns,
+                filter.may_be_affected_by(database, text),
+                is_affected,
                 "{database} {text}"
             );
         }

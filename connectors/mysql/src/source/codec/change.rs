@@ -40,13 +40,14 @@ struct SerializedRowParts {
 }
 
 impl RowMessageBuilder {
-    /// Serializes the rows of an event. Each message ID is `name` followed by the message index.
+    /// Serializes the rows of an event. Each message ID is `id_prefix` followed by the message
+    /// index.
     pub(crate) fn push_event(
         &mut self,
         table: &MysqlCapturedTable,
         rows: &RowsEvent<'_>,
         images: &[u8],
-        (name, index): (&str, &mut u64),
+        (id_prefix, index): (&str, &mut u64),
     ) -> Result<(), BinlogParseError> {
         self.out
             .reserve(self.last_length.min(MAX_PREALLOCATED_BYTES));
@@ -56,22 +57,22 @@ impl RowMessageBuilder {
             match rows.change {
                 RowsEventKind::Write => {
                     table.write(out, after, (&mut reader, rows.present), None)?;
-                    self.add_pending(table, Operation::Create, (name, index));
+                    self.add_pending(table, Operation::Create, (id_prefix, index));
                 }
                 RowsEventKind::Delete => {
                     table.write(out, before, (&mut reader, rows.present), None)?;
-                    self.add_pending(table, Operation::Delete, (name, index));
+                    self.add_pending(table, Operation::Delete, (id_prefix, index));
                 }
                 RowsEventKind::Update => {
                     table.write(out, before, (&mut reader, rows.present), None)?;
-                    let fields = (&mut reader, rows.present_after);
-                    table.write(out, after, fields, Some(before))?;
+                    let after_image = (&mut reader, rows.present_after);
+                    table.write(out, after, after_image, Some(before))?;
                     if table.key_differs(out, before, after) {
                         // Consumers that store rows by key need a delete for the old key.
-                        self.add_pending(table, Operation::Delete, (name, index));
-                        self.add_pending(table, Operation::Create, (name, index));
+                        self.add_pending(table, Operation::Delete, (id_prefix, index));
+                        self.add_pending(table, Operation::Create, (id_prefix, index));
                     } else {
-                        self.add_pending(table, Operation::Update, (name, index));
+                        self.add_pending(table, Operation::Update, (id_prefix, index));
                     }
                 }
             }
@@ -84,10 +85,10 @@ impl RowMessageBuilder {
         &mut self,
         table: &MysqlCapturedTable,
         fields: impl Iterator<Item = Option<&'a [u8]>>,
-        (name, index): (&str, &mut u64),
+        (id_prefix, index): (&str, &mut u64),
     ) -> Result<(), BinlogParseError> {
         table.write_text(&mut self.out, &mut self.after, fields)?;
-        self.add_pending(table, Operation::Snapshot, (name, index));
+        self.add_pending(table, Operation::Snapshot, (id_prefix, index));
         Ok(())
     }
 
@@ -95,7 +96,7 @@ impl RowMessageBuilder {
         &mut self,
         table: &MysqlCapturedTable,
         operation: Operation,
-        (name, index): (&str, &mut u64),
+        (id_prefix, index): (&str, &mut u64),
     ) {
         let image = match operation {
             Operation::Delete => &self.before,
@@ -104,7 +105,7 @@ impl RowMessageBuilder {
         let key = table.write_key(&mut self.out, image);
         let start = self.out.len();
         // Writing to a `Vec` cannot fail.
-        write!(self.out, "{name}:{index}").ok();
+        write!(self.out, "{id_prefix}:{index}").ok();
         *index += 1;
         self.pending.push(SerializedRowParts {
             operation,
@@ -126,17 +127,17 @@ impl RowMessageBuilder {
         time_ms: Option<i64>,
     ) -> impl Iterator<Item = Message> {
         self.last_length = self.out.len();
-        let block = Bytes::from(std::mem::take(&mut self.out));
-        self.pending.drain(..).map(move |draft| {
+        let buffer = Bytes::from(std::mem::take(&mut self.out));
+        self.pending.drain(..).map(move |parts| {
             let mut message = table.template.clone();
-            message.id = Text::try_from(block.slice(draft.id)).unwrap_or_default();
-            message.operation = draft.operation;
-            message.key = draft.key.map(|key| block.slice(key));
-            message.payload = Payload::from(block.slice(draft.payload));
-            message.before = draft.before.map(|before| block.slice(before));
+            message.id = Text::try_from(buffer.slice(parts.id)).unwrap_or_default();
+            message.operation = parts.operation;
+            message.key = parts.key.map(|key| buffer.slice(key));
+            message.payload = Payload::from(buffer.slice(parts.payload));
+            message.before = parts.before.map(|before| buffer.slice(before));
             message.event_time_ms = time_ms;
-            if draft.row.is_some() {
-                message.set_row(draft.row);
+            if parts.row.is_some() {
+                message.set_row(parts.row);
             }
             message
         })

@@ -45,18 +45,18 @@ impl MysqlCdcType {
     /// Returns the server's name for the type, without attributes that do not affect values
     /// (display width, character set).
     fn native_name(&self) -> String {
-        let sized = |name: &str, size: &u8| match size {
+        let with_size = |name: &str, size: &u8| match size {
             0 => name.to_owned(),
             size => format!("{name}({size})"),
         };
-        let listed = |name: &str, labels: &[String]| {
+        let with_labels = |name: &str, labels: &[String]| {
             let labels = labels.iter().map(|label| label.replace('\'', "''"));
             let labels: Vec<_> = labels.map(|label| format!("'{label}'")).collect();
             format!("{name}({})", labels.join(","))
         };
-        let long = |width: &u8, what: &str| {
+        let lob_name = |width: &u8, base: &str| {
             let size = ["tiny", "", "medium", "long"];
-            format!("{}{what}", size[usize::from(*width).clamp(1, 4) - 1])
+            format!("{}{base}", size[usize::from(*width).clamp(1, 4) - 1])
         };
         match self {
             Self::Integer { width, is_unsigned } => {
@@ -77,18 +77,18 @@ impl MysqlCdcType {
             } => format!("decimal({digits},{places})"),
             Self::Year => "year".to_owned(),
             Self::Date => "date".to_owned(),
-            Self::Time(digits) => sized("time", digits),
-            Self::DateTime(digits) => sized("datetime", digits),
-            Self::Timestamp(digits) => sized("timestamp", digits),
+            Self::Time(digits) => with_size("time", digits),
+            Self::DateTime(digits) => with_size("datetime", digits),
+            Self::Timestamp(digits) => with_size("timestamp", digits),
             Self::Bit(bits) => format!("bit({bits})"),
-            Self::Enum(labels) => listed("enum", labels),
-            Self::Set(labels) => listed("set", labels),
+            Self::Enum(labels) => with_labels("enum", labels),
+            Self::Set(labels) => with_labels("set", labels),
             Self::Char(size) => format!("char({size})"),
             Self::Varchar(size) => format!("varchar({size})"),
-            Self::Text(width) => long(width, "text"),
+            Self::Text(width) => lob_name(width, "text"),
             Self::Binary(size) => format!("binary({size})"),
             Self::Varbinary(size) => format!("varbinary({size})"),
-            Self::Blob(width) => long(width, "blob"),
+            Self::Blob(width) => lob_name(width, "blob"),
             Self::Json => "json".to_owned(),
             Self::Geometry => "geometry".to_owned(),
             Self::Vector => "vector".to_owned(),

@@ -17,7 +17,7 @@ pub(crate) struct MysqlCapturedTable {
     pub(crate) columns: Vec<JsonColumnWriter>,
     /// Indexes of the key columns, in key order.
     pub(crate) key: Vec<usize>,
-    pub(crate) shape: Arc<RowSchema>,
+    pub(crate) row_schema: Arc<RowSchema>,
     /// Template for the table's messages.
     pub(crate) template: Message,
 }
@@ -45,7 +45,7 @@ pub(crate) struct JsonRowImage {
 
 impl MysqlCapturedTable {
     pub(crate) fn new(database: &str, name: &str, columns: Vec<MappedColumn>) -> Self {
-        let shape = RowSchema::new(
+        let row_schema = RowSchema::new(
             columns
                 .iter()
                 .map(|column| {
@@ -56,65 +56,64 @@ impl MysqlCapturedTable {
                 .collect(),
         );
         let key = (0..columns.len())
-            .filter(|at| columns[*at].is_key)
+            .filter(|index| columns[*index].is_key)
             .collect();
         let columns = columns.into_iter().map(|column| {
-            let mut label = vec![b','];
-            write_json_string(&mut label, column.name.as_bytes());
-            label.push(b':');
+            let mut prefix = vec![b','];
+            write_json_string(&mut prefix, column.name.as_bytes());
+            prefix.push(b':');
             JsonColumnWriter {
-                prefix: label.into(),
+                prefix: prefix.into(),
                 encoding: column.encoding,
             }
         });
         let (database, name) = (Text::from(database), Text::from(name));
         let mut message = Message::new(Text::new(), hermod_sdk::Payload::absent())
             .with_table(name.clone())
-            .with_row(RowMetadata::new(Arc::clone(&shape)));
+            .with_row(RowMetadata::new(Arc::clone(&row_schema)));
         message.database = database.clone();
         Self {
             columns: columns.collect(),
             key,
-            shape,
+            row_schema,
             template: message,
             database,
             name,
         }
     }
 
-    /// Serializes a binlog row image. Columns that it omits are copied from `earlier`, the before
-    /// image.
+    /// Serializes a binlog row image. Columns that it omits are copied from the `before` image.
     #[inline]
     pub(crate) fn write(
         &self,
         out: &mut Vec<u8>,
         image: &mut JsonRowImage,
         (reader, present): (&mut BinlogCursor<'_>, &[u8]),
-        earlier: Option<&JsonRowImage>,
+        before: Option<&JsonRowImage>,
     ) -> Result<(), BinlogParseError> {
         image.begin(out.len());
-        let count: u32 = present.iter().map(|byte| byte.count_ones()).sum();
-        let nulls = reader.take((count as usize).div_ceil(8))?;
-        image.is_complete = count as usize == self.columns.len();
-        let mut nth = 0;
-        for (at, column) in self.columns.iter().enumerate() {
-            let is_present = image.is_complete || present[at / 8] >> (at % 8) & 1 == 1;
+        let present_count: u32 = present.iter().map(|byte| byte.count_ones()).sum();
+        let nulls = reader.take((present_count as usize).div_ceil(8))?;
+        image.is_complete = present_count as usize == self.columns.len();
+        let mut present_index = 0;
+        for (index, column) in self.columns.iter().enumerate() {
+            let is_present = image.is_complete || present[index / 8] >> (index % 8) & 1 == 1;
             if !is_present {
                 image.copy(
                     out,
                     &column.prefix,
-                    earlier.and_then(|earlier| earlier.spans[at].clone()),
+                    before.and_then(|before| before.spans[index].clone()),
                 );
                 continue;
             }
-            let is_null = nulls[nth / 8] >> (nth % 8) & 1 == 1;
-            nth += 1;
+            let is_null = nulls[present_index / 8] >> (present_index % 8) & 1 == 1;
+            present_index += 1;
             out.extend_from_slice(&column.prefix);
             let start = out.len();
             if is_null {
                 out.extend_from_slice(b"null");
             } else if column.encoding.write_binlog_value(out, reader)? {
-                image.json_nulls.push(at as u16);
+                image.json_nulls.push(index as u16);
             }
             image.spans.push(Some(start..out.len()));
         }
@@ -130,13 +129,13 @@ impl MysqlCapturedTable {
         fields: impl Iterator<Item = Option<&'a [u8]>>,
     ) -> Result<(), BinlogParseError> {
         image.begin(out.len());
-        for (at, (column, field)) in self.columns.iter().zip(fields).enumerate() {
+        for (index, (column, field)) in self.columns.iter().zip(fields).enumerate() {
             out.extend_from_slice(&column.prefix);
             let start = out.len();
             match field {
                 None => out.extend_from_slice(b"null"),
                 Some(text) if column.encoding.write_text_value(out, text) => {
-                    image.json_nulls.push(at as u16);
+                    image.json_nulls.push(index as u16);
                 }
                 Some(_) => {}
             }
@@ -158,8 +157,8 @@ impl MysqlCapturedTable {
         }
         let absent = image.spans.iter().enumerate();
         let absent = absent.filter(|(_, span)| span.is_none());
-        let row = RowMetadata::new(Arc::clone(&self.shape))
-            .with_unchanged(absent.map(|(at, _)| at as u16))
+        let row = RowMetadata::new(Arc::clone(&self.row_schema))
+            .with_unchanged(absent.map(|(index, _)| index as u16))
             .with_json_nulls(image.json_nulls.iter().copied());
         Some(row)
     }
@@ -171,8 +170,8 @@ impl MysqlCapturedTable {
         before: &JsonRowImage,
         after: &JsonRowImage,
     ) -> bool {
-        self.key.iter().any(|at| {
-            let text = |image: &JsonRowImage| Some(&out[image.spans[*at].clone()?]);
+        self.key.iter().any(|index| {
+            let text = |image: &JsonRowImage| Some(&out[image.spans[*index].clone()?]);
             matches!((text(before), text(after)), (Some(a), Some(b)) if a != b)
         })
     }
@@ -195,17 +194,17 @@ impl MysqlCapturedTable {
             out.extend_from_slice(text.as_bytes());
             return Some(start..out.len());
         }
-        if self.key.is_empty() || self.key.iter().any(|at| image.spans[*at].is_none()) {
+        if self.key.is_empty() || self.key.iter().any(|index| image.spans[*index].is_none()) {
             return None;
         }
         let start = out.len();
-        for (nth, span) in self
+        for (ordinal, span) in self
             .key
             .iter()
-            .filter_map(|at| image.spans[*at].clone())
+            .filter_map(|index| image.spans[*index].clone())
             .enumerate()
         {
-            out.push(if nth == 0 { b'[' } else { b',' });
+            out.push(if ordinal == 0 { b'[' } else { b',' });
             out.extend_from_within(span);
         }
         out.push(b']');
@@ -215,17 +214,17 @@ impl MysqlCapturedTable {
 
 impl JsonRowImage {
     #[inline]
-    fn begin(&mut self, at: usize) {
-        self.range = at..at;
+    fn begin(&mut self, start: usize) {
+        self.range = start..start;
         self.spans.clear();
         self.json_nulls.clear();
     }
 
     /// Copies a value from another image.
     #[cold]
-    fn copy(&mut self, out: &mut Vec<u8>, label: &[u8], value: JsonValueSpan) {
+    fn copy(&mut self, out: &mut Vec<u8>, prefix: &[u8], value: JsonValueSpan) {
         self.spans.push(value.map(|value| {
-            out.extend_from_slice(label);
+            out.extend_from_slice(prefix);
             let start = out.len();
             out.extend_from_within(value);
             start..out.len()

@@ -51,8 +51,8 @@ impl RawColumnType {
     ///
     /// Source: MySQL, `Table_map_event`, "Table_map_event column types: numerical identifier and
     /// metadata".
-    fn read(number: u8, reader: &mut BinlogCursor<'_>) -> Result<Self, BinlogParseError> {
-        let width = match number {
+    fn read(code: u8, reader: &mut BinlogCursor<'_>) -> Result<Self, BinlogParseError> {
+        let width = match code {
             type_code::FLOAT
             | type_code::DOUBLE
             | 17..=19
@@ -71,10 +71,10 @@ impl RawColumnType {
         };
         let mut meta = [0; 2];
         meta[..width].copy_from_slice(reader.take(width)?);
-        let mut raw = Self { code: number, meta };
+        let mut raw = Self { code, meta };
         // ENUM and SET are logged as STRING with the real type in the metadata, which also holds
         // the two high bits of lengths above 255.
-        if number == type_code::STRING && matches!(meta[0], type_code::ENUM | type_code::SET) {
+        if code == type_code::STRING && matches!(meta[0], type_code::ENUM | type_code::SET) {
             raw.code = meta[0];
         }
         Ok(raw)
@@ -137,22 +137,22 @@ fn read_default_charsets(
     mut value: BinlogCursor<'_>,
     count: usize,
 ) -> Result<Vec<u64>, BinlogParseError> {
-    let mut all = vec![value.length()? as u64; count];
+    let mut collations = vec![value.length()? as u64; count];
     while !value.rest.is_empty() {
-        let (at, charset) = (value.length()?, value.length()? as u64);
-        if let Some(slot) = all.get_mut(at) {
+        let (index, charset) = (value.length()?, value.length()? as u64);
+        if let Some(slot) = collations.get_mut(index) {
             *slot = charset;
         }
     }
-    Ok(all)
+    Ok(collations)
 }
 
 fn read_packed_integers(mut value: BinlogCursor<'_>) -> Result<Vec<u64>, BinlogParseError> {
-    let mut all = Vec::new();
+    let mut values = Vec::new();
     while !value.rest.is_empty() {
-        all.push(value.length()? as u64);
+        values.push(value.length()? as u64);
     }
-    Ok(all)
+    Ok(values)
 }
 
 fn read_label_lists(mut value: BinlogCursor<'_>) -> Result<Vec<Vec<Vec<u8>>>, BinlogParseError> {
@@ -176,44 +176,48 @@ impl OptionalMetadata {
         types: &[RawColumnType],
         has_geometries: bool,
     ) -> Result<Self, BinlogParseError> {
-        let texts = types.iter().filter(|raw| raw.is_text(has_geometries));
-        let texts = texts.count();
-        let choices = types.iter().filter(|raw| raw.is_enum_or_set()).count();
-        let mut extra = Self::default();
+        let text_count = types.iter().filter(|raw| raw.is_text(has_geometries));
+        let text_count = text_count.count();
+        let enum_set_count = types.iter().filter(|raw| raw.is_enum_or_set()).count();
+        let mut metadata = Self::default();
         while !reader.rest.is_empty() {
             let field = reader.u8()?;
             let length = reader.length()?;
             let mut value = BinlogCursor::new(reader.take(length)?, reader.context);
             match field {
-                1 => extra.signedness = value.rest.to_vec(),
-                2 => extra.charsets = read_default_charsets(value, texts)?,
-                3 => extra.charsets = read_packed_integers(value)?,
+                1 => metadata.signedness = value.rest.to_vec(),
+                2 => metadata.charsets = read_default_charsets(value, text_count)?,
+                3 => metadata.charsets = read_packed_integers(value)?,
                 4 => {
                     while !value.rest.is_empty() {
                         let length = value.length()?;
                         let name = String::from_utf8_lossy(value.take(length)?);
-                        extra.names.push(name.into_owned());
+                        metadata.names.push(name.into_owned());
                     }
                 }
-                5 => extra.sets = read_label_lists(value)?,
-                6 => extra.enums = read_label_lists(value)?,
+                5 => metadata.sets = read_label_lists(value)?,
+                6 => metadata.enums = read_label_lists(value)?,
                 8 => {
-                    extra.key = read_packed_integers(value)?
+                    metadata.key = read_packed_integers(value)?
                         .iter()
-                        .map(|at| *at as usize)
+                        .map(|index| *index as usize)
                         .collect();
                 }
                 // Pairs of key column index and prefix length.
                 9 => {
                     let pairs = read_packed_integers(value)?;
-                    extra.key = pairs.iter().step_by(2).map(|at| *at as usize).collect();
+                    metadata.key = pairs
+                        .iter()
+                        .step_by(2)
+                        .map(|index| *index as usize)
+                        .collect();
                 }
-                10 => extra.enum_set_charsets = read_default_charsets(value, choices)?,
-                11 => extra.enum_set_charsets = read_packed_integers(value)?,
+                10 => metadata.enum_set_charsets = read_default_charsets(value, enum_set_count)?,
+                11 => metadata.enum_set_charsets = read_packed_integers(value)?,
                 _ => {}
             }
         }
-        Ok(extra)
+        Ok(metadata)
     }
 }
 
@@ -249,49 +253,49 @@ impl TableMap {
         let mut reader = BinlogCursor::new(body, "a table map event");
         let (_, database, name) = Self::read_header(&mut reader)?;
         let count = reader.length()?;
-        let numbers = reader.take(count)?;
+        let codes = reader.take(count)?;
         let length = reader.length()?;
-        let mut metas = BinlogCursor::new(reader.take(length)?, reader.context);
-        let types = numbers
+        let mut type_metadata = BinlogCursor::new(reader.take(length)?, reader.context);
+        let types = codes
             .iter()
-            .map(|number| RawColumnType::read(*number, &mut metas));
+            .map(|code| RawColumnType::read(*code, &mut type_metadata));
         let types = types.collect::<Result<Vec<_>, _>>()?;
         let nullable = reader.take(count.div_ceil(8))?;
-        let extra = OptionalMetadata::read(reader, &types, charsets.geometry_has_charset)?;
-        if extra.names.len() != count {
+        let metadata = OptionalMetadata::read(reader, &types, charsets.geometry_has_charset)?;
+        if metadata.names.len() != count {
             return Err(BinlogParseError::MissingColumnNames(format!(
                 "{database}.{name}"
             )));
         }
         let mut builder = BinlogColumnBuilder {
             charsets,
-            text_collations: extra.charsets.iter(),
-            enum_set_collations: extra.enum_set_charsets.iter(),
-            enums: extra.enums.iter(),
-            sets: extra.sets.iter(),
-            signedness: &extra.signedness,
+            text_collations: metadata.charsets.iter(),
+            enum_set_collations: metadata.enum_set_charsets.iter(),
+            enums: metadata.enums.iter(),
+            sets: metadata.sets.iter(),
+            signedness: &metadata.signedness,
             numeric_index: 0,
         };
         let mut columns = Vec::with_capacity(count);
-        for (at, (raw, name)) in types.iter().zip(extra.names).enumerate() {
-            let (mut kind, mut reading) = builder.next_column(*raw, &name)?;
+        for (index, (raw, name)) in types.iter().zip(metadata.names).enumerate() {
+            let (mut kind, mut encoding) = builder.next_column(*raw, &name)?;
             if let (MysqlCdcType::Binary(16 | 4), Some(declared)) = (&kind, catalog_type(&name)) {
-                reading = match declared {
+                encoding = match declared {
                     MysqlCdcType::Uuid => BinlogValueEncoding::Uuid,
                     MysqlCdcType::Inet6 => BinlogValueEncoding::Inet6,
                     MysqlCdcType::Inet4 => BinlogValueEncoding::Inet4,
-                    _ => reading,
+                    _ => encoding,
                 };
-                if !matches!(reading, BinlogValueEncoding::Bytes(..)) {
+                if !matches!(encoding, BinlogValueEncoding::Bytes(..)) {
                     kind = declared;
                 }
             }
             columns.push(MappedColumn {
                 name,
                 kind,
-                encoding: reading,
-                is_nullable: nullable[at / 8] >> (at % 8) & 1 == 1,
-                is_key: extra.key.contains(&at),
+                encoding,
+                is_nullable: nullable[index / 8] >> (index % 8) & 1 == 1,
+                is_key: metadata.key.contains(&index),
             });
         }
         Ok(columns)

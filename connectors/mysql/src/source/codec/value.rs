@@ -88,7 +88,7 @@ impl BinlogValueEncoding {
             Self::Signed(_) | Self::Unsigned(_) | Self::Text(..) => {}
             Self::Float => number::float(out, f32::from_le_bytes(reader.array()?)),
             Self::Double => number::double(out, f64::from_le_bytes(reader.array()?)),
-            Self::Decimal(whole, scale) => number::decimal(out, reader, *whole, *scale)?,
+            Self::Decimal(length, scale) => number::decimal(out, reader, *length, *scale)?,
             Self::Year => match reader.u8()? {
                 0 => out.push(b'0'),
                 year => number::unsigned(out, 1900 + u64::from(year)),
@@ -114,12 +114,12 @@ impl BinlogValueEncoding {
             Self::Set(width, labels) => {
                 let bits = reader.uint_le(usize::from(*width))?;
                 out.push(b'"');
-                let chosen = labels
+                let selected = labels
                     .iter()
                     .enumerate()
-                    .filter(|(at, _)| bits >> at & 1 == 1);
-                for (nth, (_, label)) in chosen.enumerate() {
-                    if nth > 0 {
+                    .filter(|(bit, _)| bits >> bit & 1 == 1);
+                for (ordinal, (_, label)) in selected.enumerate() {
+                    if ordinal > 0 {
                         out.push(b',');
                     }
                     out.extend_from_slice(label);
@@ -133,8 +133,8 @@ impl BinlogValueEncoding {
                     None => charset.write(out, compressed.get(1..).unwrap_or_default()),
                 }
             }
-            Self::Bytes(prefix, whole) => {
-                write_bytes(out, read_length_prefixed(reader, *prefix)?, *whole);
+            Self::Bytes(prefix, length) => {
+                write_bytes(out, read_length_prefixed(reader, *prefix)?, *length);
             }
             Self::CompressedBytes(prefix) => {
                 let compressed = read_length_prefixed(reader, *prefix)?;
@@ -170,14 +170,16 @@ impl BinlogValueEncoding {
             Self::DateTime(_) | Self::OldDateTime => MysqlDateTime::parse(text).write(out, false),
             Self::Timestamp(_) | Self::OldTimestamp => MysqlDateTime::parse(text).write(out, true),
             Self::Bits(_) => {
-                let bits = text.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte));
+                let bits = text
+                    .iter()
+                    .fold(0, |value, byte| value << 8 | u64::from(*byte));
                 number::unsigned(out, bits);
             }
             Self::Enum(..) | Self::Set(..) | Self::Text(..) | Self::CompressedText(..) => {
                 write_json_string(out, text);
             }
             Self::Uuid | Self::Inet6 | Self::Inet4 => write_json_string(out, text),
-            Self::Bytes(_, whole) => write_bytes(out, text, *whole),
+            Self::Bytes(_, padded_length) => write_bytes(out, text, *padded_length),
             Self::CompressedBytes(_) => write_bytes(out, text, 0),
             Self::Json(_) => {
                 out.extend_from_slice(text);
@@ -202,9 +204,9 @@ fn write_bytes(out: &mut Vec<u8>, value: &[u8], padded_length: usize) {
     out.push(b'"');
     if value.len() < padded_length {
         // The binlog omits trailing zeros of fixed-length values.
-        let mut full = value.to_vec();
-        full.resize(padded_length, 0);
-        write_base64(out, &full);
+        let mut padded = value.to_vec();
+        padded.resize(padded_length, 0);
+        write_base64(out, &padded);
     } else {
         write_base64(out, value);
     }
@@ -219,10 +221,10 @@ fn write_base64(out: &mut Vec<u8>, value: &[u8]) {
 }
 
 fn zero_padded<const N: usize>(value: &[u8]) -> [u8; N] {
-    let mut whole = [0; N];
+    let mut padded = [0; N];
     let length = value.len().min(N);
-    whole[..length].copy_from_slice(&value[..length]);
-    whole
+    padded[..length].copy_from_slice(&value[..length]);
+    padded
 }
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
@@ -237,8 +239,8 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 fn write_uuid(out: &mut Vec<u8>, value: [u8; 16]) {
     out.push(b'"');
-    for (at, byte) in value.iter().enumerate() {
-        if matches!(at, 4 | 6 | 8 | 10) {
+    for (index, byte) in value.iter().enumerate() {
+        if matches!(index, 4 | 6 | 8 | 10) {
             out.push(b'-');
         }
         out.push(HEX_DIGITS[usize::from(byte >> 4)]);

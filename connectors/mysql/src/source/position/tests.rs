@@ -1,10 +1,10 @@
 use super::*;
 
-fn position(file: &str, at: u64, (events, rows): (u64, u64)) -> MysqlCdcPosition {
+fn position(file: &str, offset: u64, (events, rows): (u64, u64)) -> MysqlCdcPosition {
     MysqlCdcPosition {
         server: "a".into(),
         file: file.into(),
-        at,
+        at: offset,
         events,
         rows,
         ..MysqlCdcPosition::default()
@@ -25,34 +25,38 @@ fn snapshot_position(snapshot_id: u64, opened: u64, rows: u64) -> MysqlCdcPositi
 
 #[test]
 fn positions_are_ordered_by_file_transaction_event_and_row() {
-    let order = [
+    let ordered = [
         position("binlog.999999", 700, (0, 0)),
         position("binlog.1000000", 4, (0, 0)),
         position("binlog.1000000", 4, (0, 2)),
         position("binlog.1000000", 4, (1, 1)),
         position("binlog.1000000", 90, (0, 0)),
     ];
-    for (index, low) in order.iter().enumerate() {
-        for (other, high) in order.iter().enumerate() {
-            assert_eq!(high.covers(low), other >= index, "{low:?} {high:?}");
+    for (low_index, low) in ordered.iter().enumerate() {
+        for (high_index, high) in ordered.iter().enumerate() {
+            assert_eq!(
+                high.covers(low),
+                high_index >= low_index,
+                "{low:?} {high:?}"
+            );
         }
     }
 }
 
 #[test]
 fn positions_on_different_servers_are_compared_by_gtid() {
-    let with = |server: &str, gtids: &str, rows: u64| MysqlCdcPosition {
+    let on_server = |server: &str, gtids: &str, rows: u64| MysqlCdcPosition {
         server: server.into(),
         gtids: gtids.into(),
         ..position("binlog.000001", 4, (0, rows))
     };
-    assert!(with("b", "0-2-9", 0).covers(&with("a", "0-1-8", 0)));
-    assert!(!with("b", "0-2-7", 0).covers(&with("a", "0-1-8", 0)));
-    assert!(!with("b", "", 0).covers(&with("a", "", 0)));
+    assert!(on_server("b", "0-2-9", 0).covers(&on_server("a", "0-1-8", 0)));
+    assert!(!on_server("b", "0-2-7", 0).covers(&on_server("a", "0-1-8", 0)));
+    assert!(!on_server("b", "", 0).covers(&on_server("a", "", 0)));
     // Both are partway through the transaction after number 8, which is not the same transaction on
     // both servers.
-    assert!(!with("b", "0-1-8", 5).covers(&with("a", "0-1-8", 3)));
-    assert!(with("b", "0-1-9", 0).covers(&with("a", "0-1-8", 3)));
+    assert!(!on_server("b", "0-1-8", 5).covers(&on_server("a", "0-1-8", 3)));
+    assert!(on_server("b", "0-1-9", 0).covers(&on_server("a", "0-1-8", 3)));
 }
 
 #[test]

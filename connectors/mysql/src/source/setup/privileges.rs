@@ -72,7 +72,7 @@ impl MysqlAccount {
     }
 
     /// Reports missing privileges for reading the binlog.
-    pub(crate) fn check_binlog_privileges(&self, fault: &mut impl FnMut(String, String)) {
+    pub(crate) fn check_binlog_privileges(&self, report_fault: &mut impl FnMut(String, String)) {
         // MySQL privilege names and their MariaDB equivalents.
         for (privilege, alias) in [
             ("REPLICATION SLAVE", "REPLICATION REPLICA"),
@@ -80,7 +80,7 @@ impl MysqlAccount {
         ] {
             if !self.has_any(&[privilege, alias]) {
                 let text = format!("account `{}` lacks the {privilege} privilege", self.user);
-                fault(text, self.grant_statement(privilege, "*.*"));
+                report_fault(text, self.grant_statement(privilege, "*.*"));
             }
         }
     }
@@ -90,7 +90,7 @@ impl MysqlAccount {
         &self,
         session: &mut MysqlSession,
         tables: &[MysqlCatalogTable],
-        fault: &mut impl FnMut(String, String),
+        report_fault: &mut impl FnMut(String, String),
     ) -> Result<(), MysqlSessionError> {
         for table in tables {
             let sql = format!(
@@ -109,7 +109,7 @@ impl MysqlAccount {
                         self.user,
                         table.quoted_name()
                     );
-                    fault(text, self.grant_statement("SELECT", &table.quoted_name()));
+                    report_fault(text, self.grant_statement("SELECT", &table.quoted_name()));
                 }
                 // Other errors are unrelated to privileges.
                 Err(MysqlSessionError::Server { .. }) | Ok(()) => {}
@@ -122,7 +122,7 @@ impl MysqlAccount {
                  prepared ones, which a snapshot must wait for",
                 self.user
             );
-            fault(text, self.grant_statement("XA_RECOVER_ADMIN", "*.*"));
+            report_fault(text, self.grant_statement("XA_RECOVER_ADMIN", "*.*"));
         }
         Ok(())
     }

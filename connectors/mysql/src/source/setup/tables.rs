@@ -16,21 +16,21 @@ pub(crate) async fn queue_new_tables(
     position
         .again
         .retain(|request| scope.contains(&request.database, &request.table));
-    let tables = Text::from(scope.fingerprint());
-    if position.tables == tables {
+    let fingerprint = Text::from(scope.fingerprint());
+    if position.tables == fingerprint {
         return Ok(());
     }
-    let before = std::mem::replace(&mut position.tables, tables);
+    let previous = std::mem::replace(&mut position.tables, fingerprint);
     // The initial snapshot covers all of them.
     let is_initial_snapshot = position
         .copy
         .as_ref()
-        .is_some_and(|copy| !copy.keyless && copy.only.is_none());
-    if before.is_empty() || is_initial_snapshot || !snapshots_new_tables {
+        .is_some_and(|snapshot| !snapshot.keyless && snapshot.only.is_none());
+    if previous.is_empty() || is_initial_snapshot || !snapshots_new_tables {
         return Ok(());
     }
     for found in catalog::list_tables(session, scope, charsets).await? {
-        if !scope.fingerprint_contains(&before, &found.database, &found.name) {
+        if !scope.fingerprint_contains(&previous, &found.database, &found.name) {
             tracing::info!(
                 table = found.quoted_name(),
                 "new table captured; queuing a snapshot"
@@ -52,27 +52,27 @@ pub(crate) async fn snapshot_requests(
 ) -> Result<Vec<MysqlSnapshotRequest>, ConnectorError> {
     let (mut session, scope) = connect(config).await?;
     let charsets = MysqlCharsets::load(&mut session).await?;
-    let found = catalog::list_tables(&mut session, &scope, &charsets).await?;
-    let mut selected: Vec<_> = found.iter().collect();
+    let captured = catalog::list_tables(&mut session, &scope, &charsets).await?;
+    let mut selected: Vec<_> = captured.iter().collect();
     if !names.is_empty() {
         selected.clear();
         for name in names {
-            let matches_name = |found: &&catalog::MysqlCatalogTable| {
-                *name == format!("{}.{}", found.database, found.name)
-                    || *name == found.quoted_name()
+            let matches_name = |captured: &&catalog::MysqlCatalogTable| {
+                *name == format!("{}.{}", captured.database, captured.name)
+                    || *name == captured.quoted_name()
             };
-            let found = found.iter().find(matches_name).ok_or_else(|| {
+            let captured = captured.iter().find(matches_name).ok_or_else(|| {
                 let message = format!("`{name}` is not a captured table");
                 ConnectorError::new(ErrorKind::Invalid, message)
             })?;
-            selected.push(found);
+            selected.push(captured);
         }
     }
-    let request = selected.into_iter().map(|found| MysqlSnapshotRequest {
-        database: found.database.clone(),
-        table: found.name.clone(),
+    let requests = selected.into_iter().map(|captured| MysqlSnapshotRequest {
+        database: captured.database.clone(),
+        table: captured.name.clone(),
         // Rows deleted in the source must not remain in the sinks.
         replaces: true,
     });
-    Ok(request.collect())
+    Ok(requests.collect())
 }

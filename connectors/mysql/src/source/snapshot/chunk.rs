@@ -81,10 +81,10 @@ impl TableChunkReader {
                 .iter()
                 .position(|column| column.name == *name)
         };
-        let order: Option<Vec<usize>> = definition.key.iter().map(column_index).collect();
-        let is_ordered = |at: &usize| {
+        let key_indexes: Option<Vec<usize>> = definition.key.iter().map(column_index).collect();
+        let is_ordered = |index: &usize| {
             !matches!(
-                definition.columns[*at].kind,
+                definition.columns[*index].kind,
                 // These types compare inexactly, or in a different order than they sort.
                 MysqlCdcType::Enum(_)
                     | MysqlCdcType::Set(_)
@@ -98,20 +98,22 @@ impl TableChunkReader {
                     | MysqlCdcType::Vector
             )
         };
-        match order {
-            Some(order) if !order.is_empty() && order.iter().all(is_ordered) => Ok(Self {
-                table: MysqlCapturedTable::new(
-                    &definition.database,
-                    &definition.name,
-                    definition.columns.clone(),
-                ),
-                key_hash: format!(
-                    "{:08x}",
-                    crc32fast::hash(definition.key_definitions.join("\0").as_bytes())
-                ),
-                definition,
-                key_indexes: order,
-            }),
+        match key_indexes {
+            Some(key_indexes) if !key_indexes.is_empty() && key_indexes.iter().all(is_ordered) => {
+                Ok(Self {
+                    table: MysqlCapturedTable::new(
+                        &definition.database,
+                        &definition.name,
+                        definition.columns.clone(),
+                    ),
+                    key_hash: format!(
+                        "{:08x}",
+                        crc32fast::hash(definition.key_definitions.join("\0").as_bytes())
+                    ),
+                    definition,
+                    key_indexes,
+                })
+            }
             _ => Err(Box::new(definition)),
         }
     }
@@ -123,8 +125,8 @@ impl TableChunkReader {
     }
 
     fn rows_per_chunk(&self) -> u64 {
-        let row = self.definition.bytes / self.definition.rows.max(1);
-        (TARGET_CHUNK_BYTES / row.max(1)).clamp(MIN_CHUNK_ROWS, MAX_CHUNK_ROWS)
+        let row_bytes = self.definition.bytes / self.definition.rows.max(1);
+        (TARGET_CHUNK_BYTES / row_bytes.max(1)).clamp(MIN_CHUNK_ROWS, MAX_CHUNK_ROWS)
     }
 
     fn key_sql(&self) -> String {
@@ -151,7 +153,7 @@ impl TableChunkReader {
 
     /// Builds a key comparison such as `(a > 1 OR (a = 1 AND b > 2))`. Servers use an index for
     /// this form, but not for `(a, b) > (1, 2)`.
-    fn key_comparison(&self, values: &[String], operator: &str, last: &str) -> String {
+    fn key_comparison(&self, values: &[String], operator: &str, last_operator: &str) -> String {
         let names = self
             .definition
             .key
@@ -159,9 +161,9 @@ impl TableChunkReader {
             .map(|name| quote_identifier(name));
         let pairs: Vec<(String, &String)> = names.zip(values).collect();
         let mut text = String::new();
-        for (nth, (name, value)) in pairs.iter().enumerate().rev() {
-            text = if nth + 1 == pairs.len() {
-                format!("{name} {last} {value}")
+        for (index, (name, value)) in pairs.iter().enumerate().rev() {
+            text = if index + 1 == pairs.len() {
+                format!("{name} {last_operator} {value}")
             } else {
                 format!("({name} {operator}= {value} AND ({name} {operator} {value} OR {text}))")
             };
@@ -210,10 +212,10 @@ impl TableChunkReader {
     }
 
     fn key_literals(&self, row: &MysqlTextRow) -> Vec<String> {
-        let field = |at: &usize| row.fields().nth(*at).flatten().unwrap_or_default();
+        let field = |index: &usize| row.fields().nth(*index).flatten().unwrap_or_default();
         self.key_indexes
             .iter()
-            .map(|at| self.literal(*at, field(at)))
+            .map(|index| self.literal(*index, field(index)))
             .collect()
     }
 
@@ -222,17 +224,17 @@ impl TableChunkReader {
     pub(crate) async fn read_with_retry(
         &self,
         session: &mut MysqlSession,
-        (range, name): (&ChunkKeyRange, &str),
+        (range, id_prefix): (&ChunkKeyRange, &str),
     ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
         self.wait_for_commits(session).await?;
         loop {
-            match self.read(session, (range, name)).await {
+            match self.read(session, (range, id_prefix)).await {
                 Err(ChunkReadError::Query(failure)) if is_lock_conflict(&failure) => {
                     let (table, failure) = (self.definition.quoted_name(), failure.to_string());
                     tracing::info!(table, failure, "table is locked; retrying");
                     sleep(LOCK_RETRY_DELAY).await;
                 }
-                read => return read,
+                result => return result,
             }
         }
     }
@@ -268,7 +270,7 @@ impl TableChunkReader {
     async fn read(
         &self,
         session: &mut MysqlSession,
-        (range, name): (&ChunkKeyRange, &str),
+        (range, id_prefix): (&ChunkKeyRange, &str),
     ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
         let sql = format!(
             "SELECT {columns} FROM {table}{condition} ORDER BY {key}",
@@ -277,19 +279,19 @@ impl TableChunkReader {
             condition = self.where_clause(range),
             key = self.key_sql(),
         );
-        let mut changes = RowMessageBuilder::default();
+        let mut builder = RowMessageBuilder::default();
         let (mut index, mut keys) = (0, Vec::new());
         if session.query_with_timeout(&sql, READ_TIMEOUT).await? {
             while let Some(row) = session.next_row_with_timeout(READ_TIMEOUT).await? {
-                changes.push_text_row(&self.table, row.fields(), (name, &mut index))?;
+                builder.push_text_row(&self.table, row.fields(), (id_prefix, &mut index))?;
                 keys.push(self.key_literals(&row));
             }
         }
         let until = binlog_end(session).await?;
-        let messages = changes.finish(&self.table, None).map(|mut message| {
+        let messages = builder.finish(&self.table, None).map(|mut message| {
             // A row gets the same ID every time it is read.
             let key = message.key.as_ref().map(Bytes::as_ref).unwrap_or_default();
-            message.id = format!("{name}:{}", String::from_utf8_lossy(key)).into();
+            message.id = format!("{id_prefix}:{}", String::from_utf8_lossy(key)).into();
             message
         });
         let rows = messages.zip(keys).collect();

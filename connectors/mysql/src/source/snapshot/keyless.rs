@@ -60,8 +60,8 @@ pub(crate) fn check_engine(table: &MysqlCatalogTable) -> Result<(), ConnectorErr
         table.quoted_name(),
         table.engine
     );
-    let fix = format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted_name());
-    Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(fix))
+    let hint = format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted_name());
+    Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
 }
 
 /// Opens a consistent view of the tables and returns it with the matching binlog position. Returns
@@ -71,22 +71,22 @@ pub(crate) async fn try_consistent_view(
     config: &MysqlCdcConfig,
     tables: &[MysqlCatalogTable],
 ) -> Result<Option<(MysqlSession, BinlogCoordinates)>, ConnectorError> {
-    let (mut session, mut other) = (connect(config).await?, connect(config).await?);
+    let (mut session, mut monitor) = (connect(config).await?, connect(config).await?);
     let deadline = Instant::now() + ATTEMPT_TIMEOUT;
     while Instant::now() < deadline {
-        let before = xa::commit_count(&mut other).await?;
-        if before.is_none() {
+        let commits_before = xa::commit_count(&mut monitor).await?;
+        if commits_before.is_none() {
             break;
         }
-        let at = if session.is_mariadb() {
+        let coordinates = if session.is_mariadb() {
             Some(begin_snapshot(&mut session).await?)
         } else {
-            visibility::try_exact_snapshot((&mut session, &mut other), tables, deadline).await?
+            visibility::try_exact_snapshot((&mut session, &mut monitor), tables, deadline).await?
         };
-        if let Some(at) = at
-            && xa::commit_count(&mut other).await? == before
+        if let Some(coordinates) = coordinates
+            && xa::commit_count(&mut monitor).await? == commits_before
         {
-            return Ok(Some((session, at)));
+            return Ok(Some((session, coordinates)));
         }
         session.run("ROLLBACK").await?;
         sleep(RETRY_DELAY).await;
@@ -105,29 +105,35 @@ pub(crate) async fn emit_tables(
     output: &mut BinlogOutput,
     base: &mut MysqlCdcPosition,
 ) -> Result<usize, BinlogTaskExit> {
-    let id_prefix = base.copy.as_ref().map(|copy| copy.began.clone());
+    let id_prefix = base.copy.as_ref().map(|snapshot| snapshot.began.clone());
     session.run("SAVEPOINT unlocked").await?;
-    for (done, found) in tables.iter().enumerate() {
-        let table = MysqlCapturedTable::new(&found.database, &found.name, found.columns.clone());
+    for (done, definition) in tables.iter().enumerate() {
+        let table = MysqlCapturedTable::new(
+            &definition.database,
+            &definition.name,
+            definition.columns.clone(),
+        );
         let id_prefix = id_prefix.as_deref().unwrap_or_default();
-        let name = format!("{id_prefix}:{}.{}", found.database, found.name);
+        let table_id_prefix = format!("{id_prefix}:{}.{}", definition.database, definition.name);
         let sql = format!(
             "SELECT {} FROM {}",
-            found.select_list(),
-            found.quoted_name()
+            definition.select_list(),
+            definition.quoted_name()
         );
-        let (mut changes, mut index) = (RowMessageBuilder::default(), 0);
-        let mut ddl_blocked = pin!(until_ddl_waits(config, found));
+        let (mut builder, mut index) = (RowMessageBuilder::default(), 0);
+        let mut ddl_blocked = pin!(until_ddl_waits(config, definition));
         let has_rows = session.query_with_timeout(&sql, READ_TIMEOUT).await?;
         while has_rows && let Some(row) = session.next_row_with_timeout(READ_TIMEOUT).await? {
-            let result = changes.push_text_row(&table, row.fields(), (&name, &mut index));
+            let result =
+                builder.push_text_row(&table, row.fields(), (&table_id_prefix, &mut index));
             result.map_err(|error| {
-                ConnectorError::new(ErrorKind::Corrupt, format!("`{name}`: {error}"))
+                ConnectorError::new(ErrorKind::Corrupt, format!("`{table_id_prefix}`: {error}"))
             })?;
             if index % ROWS_PER_BUFFER == 0 {
-                emit_rows(&mut changes, &table, output, base);
+                emit_rows(&mut builder, &table, output, base);
             }
-            if !output.is_full() || found.bytes <= SMALL_TABLE_BYTES && found.reads_block_writers()
+            if !output.is_full()
+                || definition.bytes <= SMALL_TABLE_BYTES && definition.reads_block_writers()
             {
                 continue;
             }
@@ -136,14 +142,14 @@ pub(crate) async fn emit_tables(
                 biased;
                 () = &mut ddl_blocked => {
                     drop(session);
-                    tracing::info!(table = found.quoted_name(), "snapshot is blocking DDL; aborting and retrying later");
+                    tracing::info!(table = definition.quoted_name(), "snapshot is blocking DDL; aborting and retrying later");
                     sent.await?;
                     return Ok(done);
                 }
                 sent = &mut sent => sent?,
             }
         }
-        emit_rows(&mut changes, &table, output, base);
+        emit_rows(&mut builder, &table, output, base);
         // Release the table's metadata lock but keep the snapshot, as
         // `mysqldump --single-transaction` does.
         session.run("ROLLBACK TO SAVEPOINT unlocked").await?;
@@ -154,15 +160,15 @@ pub(crate) async fn emit_tables(
 }
 
 fn emit_rows(
-    changes: &mut RowMessageBuilder,
+    builder: &mut RowMessageBuilder,
     table: &MysqlCapturedTable,
     output: &mut BinlogOutput,
     base: &mut MysqlCdcPosition,
 ) {
-    let mut messages = changes.finish(table, None).peekable();
+    let mut messages = builder.finish(table, None).peekable();
     while let Some(message) = messages.next() {
-        if let Some(copy) = &mut base.copy {
-            copy.rows += 1;
+        if let Some(snapshot) = &mut base.copy {
+            snapshot.rows += 1;
         }
         output.push_at(message, base.clone(), messages.peek().is_none());
     }

@@ -17,10 +17,10 @@ pub(crate) fn retain_columns(mut message: Message, columns: &[Text]) -> Message 
     // The payload was just serialized as JSON.
     let fields: HashMap<String, &RawValue> = serde_json::from_slice(&payload).unwrap_or_default();
     let (mut out, mut absent) = (Vec::new(), Vec::new());
-    for (at, column) in row.shape().columns().iter().enumerate() {
+    for (index, column) in row.shape().columns().iter().enumerate() {
         let is_kept = column.key || columns.contains(&column.name);
         let Some(value) = fields.get(&*column.name).filter(|_| is_kept) else {
-            absent.push(at as u16);
+            absent.push(index as u16);
             continue;
         };
         out.push(if out.is_empty() { b'{' } else { b',' });
@@ -30,7 +30,7 @@ pub(crate) fn retain_columns(mut message: Message, columns: &[Text]) -> Message 
     }
     out.push(b'}');
     let nulls = row.json_nulls().iter().copied();
-    let nulls: Vec<u16> = nulls.filter(|at| !absent.contains(at)).collect();
+    let nulls: Vec<u16> = nulls.filter(|index| !absent.contains(index)).collect();
     message.set_row(Some(
         RowMetadata::new(row.shape().clone())
             .with_unchanged(absent)
@@ -52,14 +52,14 @@ mod tests {
         let mut id = Column::new("id", ColumnKind::Text);
         id.key = true;
         let column = |name: &str| Column::new(name, ColumnKind::Json);
-        let shape = RowSchema::new(vec![column("a\""), id, column("b"), column("c")]);
+        let schema = RowSchema::new(vec![column("a\""), id, column("b"), column("c")]);
         let text = r#"{"a\"":1.50,"id":"1","b":null,"c":null}"#;
-        let row = RowMetadata::new(shape).with_json_nulls([2, 3]);
+        let row = RowMetadata::new(schema).with_json_nulls([2, 3]);
         let message = Message::new("1", text).with_row(row);
-        let rest = retain_columns(message, &[Text::from("c"), Text::from("a\"")]);
-        assert_eq!(rest.operation, Operation::Update);
-        assert_eq!(rest.payload.bytes(), r#"{"a\"":1.50,"id":"1","c":null}"#);
-        let row = rest.row().unwrap();
+        let trimmed = retain_columns(message, &[Text::from("c"), Text::from("a\"")]);
+        assert_eq!(trimmed.operation, Operation::Update);
+        assert_eq!(trimmed.payload.bytes(), r#"{"a\"":1.50,"id":"1","c":null}"#);
+        let row = trimmed.row().unwrap();
         assert_eq!((row.unchanged(), row.json_nulls()), (&[2][..], &[3][..]));
     }
 }

@@ -42,16 +42,16 @@ pub(crate) async fn wait_for_commits(
     let mut progress = if session.is_mariadb() {
         None
     } else {
-        Some(CommitProgress::since(session, end.clone()).await?)
+        Some(CommitProgress::starting_at(session, end.clone()).await?)
     };
-    let mut pause = MIN_POLL_INTERVAL;
+    let mut delay = MIN_POLL_INTERVAL;
     loop {
         let is_visible = if let Some(progress) = &mut progress {
             progress.has_passed_start(session).await?
         } else {
-            let seen = begin_snapshot(session).await?;
+            let visible = begin_snapshot(session).await?;
             session.run("ROLLBACK").await?;
-            !seen.is_before(&end)
+            !visible.is_before(&end)
         };
         if is_visible {
             return Ok(Some(end));
@@ -59,8 +59,8 @@ pub(crate) async fn wait_for_commits(
         if Instant::now() >= deadline {
             return Ok(None);
         }
-        sleep(pause).await;
-        pause = MAX_POLL_INTERVAL.min(2 * pause);
+        sleep(delay).await;
+        delay = MAX_POLL_INTERVAL.min(2 * delay);
     }
 }
 
@@ -101,14 +101,14 @@ impl InFlightCommits {
 
 /// Splits `uuid:5#12:6#13,uuid:…` into one entry per transaction.
 fn owned_gtids(text: &str) -> Vec<String> {
-    let mut all = Vec::new();
+    let mut gtids = Vec::new();
     for server in text.split(',') {
         let mut parts = server.trim().split(':');
         let uuid = parts.next().unwrap_or_default();
         let owned = parts.filter(|part| part.contains('#'));
-        all.extend(owned.map(|part| format!("{uuid}:{part}")));
+        gtids.extend(owned.map(|part| format!("{uuid}:{part}")));
     }
-    all
+    gtids
 }
 
 /// MySQL settings that affect how commits are tracked.
@@ -139,13 +139,13 @@ struct CommitProgress {
     settings: CommitSettings,
     /// GTIDs that were in flight at the start.
     first_gtids: Vec<String>,
-    /// How far the binlog has been listed. `later` counts the transactions found after the start.
-    listed: BinlogCoordinates,
-    later: u64,
+    /// How far the binlog has been listed.
+    listed_to: BinlogCoordinates,
+    transactions_since_start: u64,
 }
 
 impl CommitProgress {
-    async fn since(
+    async fn starting_at(
         session: &mut MysqlSession,
         start: BinlogCoordinates,
     ) -> Result<Self, MysqlSessionError> {
@@ -153,8 +153,8 @@ impl CommitProgress {
         Ok(Self {
             settings,
             first_gtids: InFlightCommits::read(session, settings).await?.gtids,
-            listed: start,
-            later: 0,
+            listed_to: start,
+            transactions_since_start: 0,
         })
     }
 
@@ -162,23 +162,28 @@ impl CommitProgress {
         &mut self,
         session: &mut MysqlSession,
     ) -> Result<bool, MysqlSessionError> {
-        let now = InFlightCommits::read(session, self.settings).await?;
-        let has_first = now.gtids.iter().any(|id| self.first_gtids.contains(id));
+        let in_flight = InFlightCommits::read(session, self.settings).await?;
+        let has_first = in_flight
+            .gtids
+            .iter()
+            .any(|id| self.first_gtids.contains(id));
         // If a transaction from before the start were still in flight, all later ones would be too.
-        if now.anonymous == 0 && !has_first || now.count() <= self.later {
+        if in_flight.anonymous == 0 && !has_first
+            || in_flight.count() <= self.transactions_since_start
+        {
             return Ok(true);
         }
         if self.settings.is_ordered {
-            let events = list_events(session, &self.listed)
+            let events = list_events(session, &self.listed_to)
                 .await?
                 .unwrap_or_default();
-            self.later += events
+            self.transactions_since_start += events
                 .iter()
                 .filter(|event| event.starts_transaction())
                 .count() as u64;
             match events.last() {
-                Some(last) if last.kind == "Rotate" => self.listed = binlog_end(session).await?,
-                Some(last) => self.listed.offset = self.listed.offset.max(last.end),
+                Some(last) if last.kind == "Rotate" => self.listed_to = binlog_end(session).await?,
+                Some(last) => self.listed_to.offset = self.listed_to.offset.max(last.end),
                 None => {}
             }
         }
@@ -235,8 +240,9 @@ async fn list_events(
 
 /// Splits events into transactions.
 fn transactions(events: &[ListedEvent]) -> Vec<&[ListedEvent]> {
-    let all = events.chunk_by(|_, next| !next.starts_transaction());
-    all.filter(|events| events[0].starts_transaction())
+    let groups = events.chunk_by(|_, next| !next.starts_transaction());
+    groups
+        .filter(|events| events[0].starts_transaction())
         .collect()
 }
 
@@ -250,52 +256,53 @@ fn any_may_affect(transactions: &[&[ListedEvent]], tables: &[MysqlCatalogTable])
 /// matches its view of `tables`. Returns `None` if a commit to one of them was in flight, so that
 /// it is unknown whether the snapshot includes it. The caller then rolls back and retries.
 pub(crate) async fn try_exact_snapshot(
-    (session, other): (&mut MysqlSession, &mut MysqlSession),
+    (session, monitor): (&mut MysqlSession, &mut MysqlSession),
     tables: &[MysqlCatalogTable],
     deadline: Instant,
 ) -> Result<Option<BinlogCoordinates>, MysqlSessionError> {
-    let settings = CommitSettings::read(other).await?;
-    let Some(base) = wait_for_commits(other, deadline).await? else {
+    let settings = CommitSettings::read(monitor).await?;
+    let Some(base) = wait_for_commits(monitor, deadline).await? else {
         return Ok(None);
     };
-    let logged = binlog_end(other).await?;
-    let in_flight = InFlightCommits::read(other, settings).await?.count() as usize;
+    let logged = binlog_end(monitor).await?;
+    let in_flight = InFlightCommits::read(monitor, settings).await?.count() as usize;
     session
         .run("START TRANSACTION WITH CONSISTENT SNAPSHOT")
         .await?;
-    let released = list_events(other, &base).await?;
+    let released = list_events(monitor, &base).await?;
     // After this wait, every transaction seen above can be listed in full.
-    let Some(settled) = wait_for_commits(other, deadline).await? else {
+    let Some(settled) = wait_for_commits(monitor, deadline).await? else {
         return Ok(None);
     };
-    let executed = binlog_end(other).await?;
-    let (Some(released), Some(events)) = (released, list_events(other, &base).await?) else {
+    let executed = binlog_end(monitor).await?;
+    let (Some(released), Some(events)) = (released, list_events(monitor, &base).await?) else {
         return Ok(None);
     };
     if executed.file != base.file || events.len() >= MAX_LISTED_EVENTS {
         return Ok(None);
     }
-    let all = transactions(&events);
-    let was_logged = all.partition_point(|events| events[0].start < logged.offset);
+    let logged_transactions = transactions(&events);
+    let logged_count =
+        logged_transactions.partition_point(|events| events[0].start < logged.offset);
     // The snapshot includes the first `visible` transactions, and none after the first `possible`.
     let visible = if settings.is_ordered || in_flight == 0 {
-        was_logged.saturating_sub(in_flight)
+        logged_count.saturating_sub(in_flight)
     } else {
         0
     };
     // The server may list one event more than it has released.
     let released = transactions(&released);
     let possible = released.iter().filter(|events| events.len() > 1).count();
-    let uncertain = all.get(visible..possible.min(all.len()));
+    let uncertain = logged_transactions.get(visible..possible.min(logged_transactions.len()));
     if any_may_affect(uncertain.unwrap_or_default(), tables) {
         return Ok(None);
     }
-    let invisible = &all[visible..];
+    let invisible = &logged_transactions[visible..];
     Ok(Some(BinlogCoordinates {
         offset: invisible
             .first()
             .map_or(settled.offset, |next| next[0].start),
-        gtids: subtract_gtids(other, &executed.gtids, invisible).await?,
+        gtids: subtract_gtids(monitor, &executed.gtids, invisible).await?,
         file: base.file,
     }))
 }
@@ -306,17 +313,17 @@ async fn subtract_gtids(
     gtids: &str,
     transactions: &[&[ListedEvent]],
 ) -> Result<String, MysqlSessionError> {
-    let mut named = Vec::new();
+    let mut excluded = Vec::new();
     for events in transactions {
         // The event's info column reads `SET @@SESSION.GTID_NEXT= 'uuid:5'`.
         let gtid = events[0].info.split('\'').nth(1);
-        named.extend(gtid.filter(|gtid| gtid.contains(':')));
+        excluded.extend(gtid.filter(|gtid| gtid.contains(':')));
     }
-    if named.is_empty() {
+    if excluded.is_empty() {
         return Ok(gtids.to_owned());
     }
-    let (all, some) = (quote_literal(gtids), quote_literal(&named.join(",")));
-    let sql = format!("SELECT GTID_SUBTRACT({all}, {some})");
+    let (set, subset) = (quote_literal(gtids), quote_literal(&excluded.join(",")));
+    let sql = format!("SELECT GTID_SUBTRACT({set}, {subset})");
     let row = session.row(&sql).await?;
     Ok(row.map(|row| row.text(0)).unwrap_or_default())
 }

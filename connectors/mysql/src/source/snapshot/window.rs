@@ -68,7 +68,7 @@ impl RowChangeHistory {
             return;
         }
         match self.partial.last_mut() {
-            Some((last, columns)) if *last == chunk => {
+            Some((stamp, columns)) if *stamp == chunk => {
                 columns.retain(|column| missing.contains(column));
             }
             _ => self.partial.push((chunk, missing)),
@@ -79,13 +79,13 @@ impl RowChangeHistory {
         if self.last_complete >= chunk {
             return SnapshotRowAction::Skip;
         }
-        let parts = self.partial.iter().filter(|(last, _)| *last >= chunk);
-        let mut parts = parts.map(|(_, columns)| columns);
-        let Some(first) = parts.next() else {
+        let omitted = self.partial.iter().filter(|(stamp, _)| *stamp >= chunk);
+        let mut omitted = omitted.map(|(_, columns)| columns);
+        let Some(first) = omitted.next() else {
             return SnapshotRowAction::Emit;
         };
         let mut columns = first.clone();
-        for others in parts {
+        for others in omitted {
             columns.retain(|column| others.contains(column));
         }
         if columns.is_empty() {
@@ -97,7 +97,7 @@ impl RowChangeHistory {
 
     /// Discards changes from before a chunk started. Returns whether any remain.
     fn forget_before(&mut self, chunk: u64) -> bool {
-        self.partial.retain(|(last, _)| *last >= chunk);
+        self.partial.retain(|(stamp, _)| *stamp >= chunk);
         self.last_complete >= chunk || !self.partial.is_empty()
     }
 }
@@ -106,7 +106,10 @@ impl RowChangeHistory {
 /// catalog and the binlog.
 fn omitted_columns(row: &RowMetadata) -> Vec<Text> {
     let columns = row.shape().columns();
-    let columns = row.unchanged().iter().map(|at| &columns[usize::from(*at)]);
+    let columns = row
+        .unchanged()
+        .iter()
+        .map(|index| &columns[usize::from(*index)]);
     columns.map(|column| column.name.clone()).collect()
 }
 
@@ -144,21 +147,21 @@ impl SnapshotWindows {
     /// Opens a window for a chunk that is about to be read, and returns the chunk's number.
     pub(crate) fn begin(&mut self, database: &Text, table: &Text) -> u64 {
         self.last_chunk += 1;
-        let last = self.last_chunk;
+        let chunk = self.last_chunk;
         if self.get_mut(database, table).is_none() {
             self.tables.push(TableSnapshotWindow {
                 database: database.clone(),
                 table: table.clone(),
                 keys: HashMap::new(),
                 chunks: Vec::new(),
-                last_chunk: last,
+                last_chunk: chunk,
             });
         }
         if let Some(window) = self.get_mut(database, table) {
-            window.chunks.push(last);
-            window.last_chunk = last;
+            window.chunks.push(chunk);
+            window.last_chunk = chunk;
         }
-        last
+        chunk
     }
 
     /// Returns which part of a chunk's row to emit.
@@ -225,8 +228,8 @@ mod tests {
 
     fn change(key: &'static str, operation: Operation, missing: &[u16]) -> Message {
         let column = |name: &str| Column::new(name, ColumnKind::Text);
-        let shape = RowSchema::new(vec![column("id"), column("a"), column("b")]);
-        let row = RowMetadata::new(shape).with_unchanged(missing.iter().copied());
+        let schema = RowSchema::new(vec![column("id"), column("a"), column("b")]);
+        let row = RowMetadata::new(schema).with_unchanged(missing.iter().copied());
         Message::new("1", "{}")
             .with_key(key)
             .with_operation(operation)
@@ -289,13 +292,14 @@ mod tests {
         window.record_change(&update("1", &[2]));
         window.record_change(&update("2", &[2]));
         window.record_change(&update("3", &[2]));
-        let used = |chunk| ["1", "2", "3"].map(|text| windows.action_for(chunk, Some(&key(text))));
-        let two = || SnapshotRowAction::EmitColumns(vec![Text::from("b")]);
+        let actions =
+            |chunk| ["1", "2", "3"].map(|text| windows.action_for(chunk, Some(&key(text))));
+        let only_b = || SnapshotRowAction::EmitColumns(vec![Text::from("b")]);
         assert_eq!(
-            used(first),
-            [two(), SnapshotRowAction::Skip, SnapshotRowAction::Skip]
+            actions(first),
+            [only_b(), SnapshotRowAction::Skip, SnapshotRowAction::Skip]
         );
-        assert_eq!(used(second), [two(), two(), two()]);
+        assert_eq!(actions(second), [only_b(), only_b(), only_b()]);
     }
 
     #[test]

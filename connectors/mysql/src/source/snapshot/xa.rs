@@ -62,8 +62,8 @@ pub(crate) async fn wait_for_end(
 ) -> Result<bool, MysqlSessionError> {
     while !waited_for.is_empty() && Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
-        let now = pending(session).await?;
-        waited_for.retain(|row| now.contains(row));
+        let still_pending = pending(session).await?;
+        waited_for.retain(|row| still_pending.contains(row));
     }
     Ok(waited_for.is_empty())
 }
@@ -88,8 +88,8 @@ pub(crate) fn hash_xid(id: &str) -> u32 {
 }
 
 /// Formats an XID as it appears in the binlog, in lowercase.
-pub(crate) fn format_xid(format: u32, (first, second): (&[u8], &[u8])) -> String {
-    format!("x'{}',x'{}',{format}", hex(first), hex(second))
+pub(crate) fn format_xid(format: u32, (gtrid, bqual): (&[u8], &[u8])) -> String {
+    format!("x'{}',x'{}',{format}", hex(gtrid), hex(bqual))
 }
 
 /// Prepared transactions that the server no longer lists, and the end of its binlog at the time of
@@ -103,10 +103,10 @@ pub(crate) struct InDoubtTransactions {
 /// commit or rollback, or they were lost in a crash: the server may log a transaction before it has
 /// prepared it.
 pub(crate) async fn find_in_doubt(
-    address: &MysqlConnectOptions,
+    options: &MysqlConnectOptions,
     ids: &[u32],
 ) -> Result<InDoubtTransactions, MysqlSessionError> {
-    let mut session = MysqlSession::connect(address).await?;
+    let mut session = MysqlSession::connect(options).await?;
     let rows = session.rows("XA RECOVER").await?;
     let listed: Vec<u32> = rows.iter().filter_map(recovered_xid_hash).collect();
     Ok(InDoubtTransactions {
@@ -123,10 +123,7 @@ pub(crate) async fn find_in_doubt(
 /// their data.
 fn recovered_xid_hash(row: &MysqlTextRow) -> Option<u32> {
     let data = row.fields().nth(3)??;
-    let (first, rest) = data.split_at_checked(row.number(1)? as usize)?;
-    let second = rest.get(..row.number(2)? as usize)?;
-    Some(hash_xid(&format_xid(
-        row.number(0)? as u32,
-        (first, second),
-    )))
+    let (gtrid, rest) = data.split_at_checked(row.number(1)? as usize)?;
+    let bqual = rest.get(..row.number(2)? as usize)?;
+    Some(hash_xid(&format_xid(row.number(0)? as u32, (gtrid, bqual))))
 }

@@ -44,7 +44,7 @@ pub(crate) struct BinlogDecoder {
     catalog_types: BinaryBackedColumns,
     /// The latest table map for each table ID.
     tables: HashMap<u64, TableMapCacheEntry>,
-    changes: RowMessageBuilder,
+    builder: RowMessageBuilder,
     /// End of the last complete transaction.
     position: MysqlCdcPosition,
     gtids: GtidSet,
@@ -92,7 +92,7 @@ impl BinlogDecoder {
             charsets,
             catalog_types: BinaryBackedColumns::new(),
             tables: HashMap::new(),
-            changes: RowMessageBuilder::default(),
+            builder: RowMessageBuilder::default(),
             gtids: gtids
                 .filter(|gtids: &GtidSet| !gtids.is_empty())
                 .unwrap_or_else(|| GtidSet::empty(is_mariadb)),
@@ -143,7 +143,7 @@ impl BinlogDecoder {
     pub(crate) fn is_partly_emitted(&self) -> bool {
         self.transaction
             .as_ref()
-            .is_some_and(|open| open.emitted > 0)
+            .is_some_and(|transaction| transaction.emitted > 0)
     }
 
     /// Returns whether a queued snapshot can start.
@@ -153,8 +153,8 @@ impl BinlogDecoder {
 
     /// Returns whether the binlog has been read up to the given position and no transaction is in
     /// progress.
-    pub(crate) fn has_reached(&self, file: &str, at: u64) -> bool {
-        !self.in_transaction() && self.position.compare(file, at) != std::cmp::Ordering::Less
+    pub(crate) fn has_reached(&self, file: &str, offset: u64) -> bool {
+        !self.in_transaction() && self.position.compare(file, offset) != std::cmp::Ordering::Less
     }
 
     /// Returns the captured table that a table map event describes, unless that definition is
@@ -165,8 +165,8 @@ impl BinlogDecoder {
         }
         let event = BinlogEvent::parse(bytes.clone(), self.has_checksum).ok()?;
         let (id, database, name) = TableMap::read_identity(&event.body).ok()?;
-        let mapped = self.tables.get(&id);
-        let is_cached = mapped.is_some_and(|mapped| mapped.body == event.body);
+        let entry = self.tables.get(&id);
+        let is_cached = entry.is_some_and(|entry| entry.body == event.body);
         (!is_cached && self.scope.contains(&database, &name)).then_some((database, name))
     }
 
@@ -182,7 +182,7 @@ impl BinlogDecoder {
     /// Decodes a raw event from the server.
     pub(crate) fn decode(&mut self, bytes: Bytes) -> Result<(), ConnectorError> {
         let start = self.next_offset;
-        self.read(bytes).map_err(|error| {
+        self.decode_event(bytes).map_err(|error| {
             let position = format!("{}:{start}", self.position.file);
             error.at_position(&position)
         })
@@ -225,14 +225,15 @@ impl BinlogDecoder {
 
     /// Returns whether a table's changes are emitted at the current position.
     fn should_emit(&self, database: &str, table: &str) -> bool {
-        let is_ahead =
-            |ahead: &MysqlSnapshotWatermark| ahead.database == database && ahead.table == table;
+        let is_ahead = |watermark: &MysqlSnapshotWatermark| {
+            watermark.database == database && watermark.table == table
+        };
         self.scope.contains(database, table) && !self.position.ahead.as_ref().is_some_and(is_ahead)
     }
 
     /// Skips a table's changes up to a position, because an emitted snapshot already includes them.
-    pub(crate) fn skip_table_until(&mut self, ahead: MysqlSnapshotWatermark) {
-        self.position.ahead = Some(ahead);
+    pub(crate) fn skip_table_until(&mut self, watermark: MysqlSnapshotWatermark) {
+        self.position.ahead = Some(watermark);
         // The set of emitted tables has changed. Table maps are logged again before each use.
         self.tables.clear();
         self.catch_up();
@@ -242,29 +243,29 @@ impl BinlogDecoder {
     fn catch_up(&mut self) {
         self.resolve_in_doubt();
         let position = &self.position;
-        let is_reached = |ahead: &MysqlSnapshotWatermark| {
-            position.compare(&ahead.file, ahead.at) != std::cmp::Ordering::Less
+        let is_reached = |watermark: &MysqlSnapshotWatermark| {
+            position.compare(&watermark.file, watermark.at) != std::cmp::Ordering::Less
         };
         if !position.ahead.as_ref().is_some_and(is_reached) {
             return;
         }
         self.tables.clear();
-        if let Some(ahead) = self
+        if let Some(watermark) = self
             .position
             .ahead
             .take()
-            .filter(|ahead| !ahead.prepared.is_empty())
+            .filter(|watermark| !watermark.prepared.is_empty())
         {
             // The snapshot could not see uncommitted XA rows that were already in the binlog.
             self.position.queue_snapshot(MysqlSnapshotRequest {
-                database: ahead.database,
-                table: ahead.table,
+                database: watermark.database,
+                table: watermark.table,
                 replaces: true,
             });
         }
     }
 
-    fn read(&mut self, bytes: Bytes) -> Result<(), BinlogStreamError> {
+    fn decode_event(&mut self, bytes: Bytes) -> Result<(), BinlogStreamError> {
         let has_checksum = match event::kind_of(&bytes) {
             Some(kind::FORMAT_DESCRIPTION) => {
                 self.has_checksum = event::describes_checksum(&bytes)?;
@@ -283,8 +284,8 @@ impl BinlogDecoder {
         let mut start = self.next_offset;
         if let Some(end) = event.end {
             // Offsets in event headers are 32 bits wide, but files can be larger.
-            let above = self.next_offset & !u64::from(u32::MAX);
-            let next = above | u64::from(end);
+            let high_bits = self.next_offset & !u64::from(u32::MAX);
+            let next = high_bits | u64::from(end);
             self.next_offset = if next < self.next_offset {
                 next + (1 << 32)
             } else {
@@ -298,8 +299,8 @@ impl BinlogDecoder {
             kind::QUERY | kind::MARIADB_QUERY_COMPRESSED => self.handle_query(event, start)?,
             kind::XID => self.commit(),
             kind::GTID | kind::ANONYMOUS_GTID | kind::TAGGED_GTID | kind::MARIADB_GTID => {
-                let name = format!("{}:{start}", self.position.file);
-                self.transaction = Some(BinlogTransaction::read(event, name)?);
+                let id_prefix = format!("{}:{start}", self.position.file);
+                self.transaction = Some(BinlogTransaction::read(event, id_prefix)?);
             }
             kind::TRANSACTION_PAYLOAD => {
                 self.compressed = Some(decompress::CompressedTransaction::read(&event.body)?);
@@ -368,8 +369,8 @@ impl BinlogDecoder {
     /// Returns whether a row event belongs to a captured table.
     fn is_captured(&self, body: &Bytes) -> bool {
         let id = BinlogCursor::new(body, "a row event").uint_le(6).ok();
-        let mapped = id.and_then(|id| self.tables.get(&id));
-        mapped.is_none_or(|mapped| mapped.table.is_some())
+        let entry = id.and_then(|id| self.tables.get(&id));
+        entry.is_none_or(|entry| entry.table.is_some())
     }
 
     fn handle_rows(&mut self, event: &BinlogEvent, start: u64) -> Result<(), BinlogStreamError> {
@@ -380,23 +381,23 @@ impl BinlogDecoder {
         if rows.images.is_empty() {
             return Ok(());
         }
-        let mapped = self
+        let entry = self
             .tables
             .get(&rows.table_id)
             .ok_or(BinlogStreamError::MissingTableMap)?;
         let file = &self.position.file;
-        let open = self
+        let transaction = self
             .transaction
             .get_or_insert_with(|| BinlogTransaction::new(format!("{file}:{start}")));
-        let events = open.events;
-        open.events += 1;
-        if mapped.table.is_none() {
+        let event_index = transaction.events;
+        transaction.events += 1;
+        if entry.table.is_none() {
             return Ok(());
         }
-        let mut from = self.unreported_position();
+        let mut transaction_start = self.unreported_position();
         let table = self.tables.get(&rows.table_id);
-        let table = table.and_then(|mapped| mapped.table.as_ref());
-        let (Some(table), Some(open)) = (table, &mut self.transaction) else {
+        let table = table.and_then(|entry| entry.table.as_ref());
+        let (Some(table), Some(transaction)) = (table, &mut self.transaction) else {
             return Ok(());
         };
         if rows.columns != table.columns.len() {
@@ -409,16 +410,18 @@ impl BinlogDecoder {
         } else {
             rows.images
         };
-        let naming = (&*open.name, &mut open.index);
-        self.changes.push_event(table, &rows, images, naming)?;
-        let time = open.time_ms.unwrap_or(i64::from(event.seconds) * 1000);
+        let id_state = (&*transaction.id_prefix, &mut transaction.index);
+        self.builder.push_event(table, &rows, images, id_state)?;
+        let time = transaction
+            .time_ms
+            .unwrap_or(i64::from(event.seconds) * 1000);
         let mut window = self.windows.get_mut(&table.database, &table.name);
-        for (nth, message) in (1..).zip(self.changes.finish(table, Some(time))) {
+        for (row_number, message) in (1..).zip(self.builder.finish(table, Some(time))) {
             // Changes skipped on resume are also newer than the snapshot.
             if let Some(window) = &mut window {
                 window.record_change(&message);
             }
-            if (events, nth) <= self.resume_after {
+            if (event_index, row_number) <= self.resume_after {
                 continue;
             }
             let is_partial = |row: &RowMetadata| !row.unchanged().is_empty();
@@ -426,8 +429,9 @@ impl BinlogDecoder {
                 let name = format!("{}.{}", table.database, table.name);
                 return Err(BinlogStreamError::PartialRow(name));
             }
-            self.output.push(message, (events, nth), from.take());
-            open.emitted += 1;
+            self.output
+                .push(message, (event_index, row_number), transaction_start.take());
+            transaction.emitted += 1;
         }
         Ok(())
     }
@@ -436,18 +440,18 @@ impl BinlogDecoder {
     fn commit(&mut self) {
         self.position.at = self.next_offset;
         self.resume_after = (0, 0);
-        let Some(open) = self.transaction.take() else {
+        let Some(transaction) = self.transaction.take() else {
             return;
         };
         self.catch_up();
-        match open.gtid {
+        match transaction.gtid {
             Some(TransactionGtid::Mysql(server, number)) => self.gtids.add_mysql(&server, number),
             Some(TransactionGtid::MariaDb(domain, server, number)) => {
                 self.gtids.add_mariadb(domain, server, number);
             }
             None => {}
         }
-        if open.emitted > 0 {
+        if transaction.emitted > 0 {
             let position = self.position();
             self.output.end_transaction(position);
             self.has_unsaved_request = false;

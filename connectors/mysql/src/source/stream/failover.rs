@@ -15,19 +15,19 @@ use crate::{
 /// Checks that the new server has every transaction already read and has not purged any later ones.
 pub(crate) async fn check_gtids(
     session: &mut MysqlSession,
-    address: &MysqlConnectOptions,
+    options: &MysqlConnectOptions,
     position: &MysqlCdcPosition,
 ) -> Result<(), ConnectorError> {
-    let unknown = || {
+    let no_gtids_error = || {
         ConnectorError::gap(format!(
-            "cannot resume on `{address}`: the binlog was read up to `{1}:{2}` on a different \
+            "cannot resume on `{options}`: the binlog was read up to `{1}:{2}` on a different \
              server (`{0}`), and no GTIDs are available",
             position.server, position.file, position.at
         ))
     };
-    let ours: GtidSet = position.gtids.parse().map_err(|_| unknown())?;
+    let ours: GtidSet = position.gtids.parse().map_err(|_| no_gtids_error())?;
     if ours.is_empty() && !session.is_mariadb() {
-        return Err(unknown());
+        return Err(no_gtids_error());
     }
     let missing = if session.is_mariadb() {
         let logged = select_variable(session, "@@GLOBAL.gtid_binlog_state").await?;
@@ -40,7 +40,7 @@ pub(crate) async fn check_gtids(
         ))
     };
     if !missing.is_empty() {
-        return Err(missing_transactions_error(session, address, &missing).await);
+        return Err(missing_transactions_error(session, options, &missing).await);
     }
     if session.is_mariadb() {
         return Ok(());
@@ -50,7 +50,7 @@ pub(crate) async fn check_gtids(
         return Ok(());
     }
     Err(ConnectorError::gap(format!(
-        "`{address}` no longer has all transactions after `{ours}`: it has purged `{purged}`"
+        "`{options}` no longer has all transactions after `{ours}`: it has purged `{purged}`"
     )))
 }
 
@@ -70,11 +70,11 @@ async fn select_variable(
 /// through replication.
 async fn missing_transactions_error(
     session: &mut MysqlSession,
-    address: &MysqlConnectOptions,
+    options: &MysqlConnectOptions,
     missing: &GtidSet,
 ) -> ConnectorError {
     let message = format!(
-        "`{address}` is missing transactions `{missing}`, which were already emitted from another server"
+        "`{options}` is missing transactions `{missing}`, which were already emitted from another server"
     );
     if is_replicating(session).await {
         let message = format!("{message}; it is still replicating");
@@ -93,8 +93,11 @@ async fn is_replicating(session: &mut MysqlSession) -> bool {
         Err(failure) if failure.code() == Some(1064) => session.rows("SHOW REPLICA STATUS").await,
         rows => rows,
     };
-    let is_running =
-        |row: &MysqlTextRow| THREAD_STATE_COLUMNS.iter().all(|at| row.text(*at) == "Yes");
+    let is_running = |row: &MysqlTextRow| {
+        THREAD_STATE_COLUMNS
+            .iter()
+            .all(|index| row.text(*index) == "Yes")
+    };
     rows.is_ok_and(|rows| rows.iter().any(is_running))
 }
 
@@ -106,10 +109,10 @@ pub(crate) fn switch_server(position: &mut MysqlCdcPosition, server: String) {
     // The new server may have split the transaction's rows into events differently, so replay it
     // from the start.
     (position.events, position.rows) = (0, 0);
-    if let Some(ahead) = position.ahead.take() {
+    if let Some(watermark) = position.ahead.take() {
         let request = MysqlSnapshotRequest {
-            database: ahead.database,
-            table: ahead.table,
+            database: watermark.database,
+            table: watermark.table,
             replaces: true,
         };
         position.again.insert(0, request);

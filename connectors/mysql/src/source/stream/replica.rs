@@ -68,13 +68,13 @@ pub(crate) async fn earliest_position(
 /// Builds a position from a file and offset, including the GTIDs of all earlier transactions.
 pub(crate) async fn position_at(
     session: &mut MysqlSession,
-    at: BinlogCoordinates,
+    coordinates: BinlogCoordinates,
 ) -> Result<MysqlCdcPosition, MysqlSessionError> {
     let gtids = if session.is_mariadb() {
         let sql = format!(
             "SELECT BINLOG_GTID_POS({}, {})",
-            quote_literal(&at.file),
-            at.offset
+            quote_literal(&coordinates.file),
+            coordinates.offset
         );
         session
             .row(&sql)
@@ -82,12 +82,12 @@ pub(crate) async fn position_at(
             .map(|row| row.text(0))
             .unwrap_or_default()
     } else {
-        at.gtids
+        coordinates.gtids
     };
     Ok(MysqlCdcPosition {
         server: server_identity(session).await?,
-        file: at.file,
-        at: at.offset,
+        file: coordinates.file,
+        at: coordinates.offset,
         gtids: gtids.replace(['\n', ' '], ""),
         ..MysqlCdcPosition::default()
     })
@@ -96,27 +96,27 @@ pub(crate) async fn position_at(
 /// Starts streaming the binlog from a position. If the server has changed, the position is located
 /// by GTID.
 pub(crate) async fn start_stream(
-    address: &MysqlConnectOptions,
+    options: &MysqlConnectOptions,
     position: &mut MysqlCdcPosition,
-    id: u32,
+    server_id: u32,
 ) -> Result<MysqlSession, ConnectorError> {
-    let mut session = MysqlSession::connect(address).await?;
+    let mut session = MysqlSession::connect(options).await?;
     let server = server_identity(&mut session).await?;
     let by_gtid = server != position.server;
     if by_gtid {
-        failover::check_gtids(&mut session, address, position).await?;
+        failover::check_gtids(&mut session, options, position).await?;
         tracing::info!(
-            server = %address,
+            server = %options,
             "server changed; resuming the binlog stream by GTID"
         );
     } else {
         check_position_available(&mut session, position).await?;
     }
     configure_session(&mut session, by_gtid.then_some(&*position.gtids)).await?;
-    let mut replica = id.to_le_bytes().to_vec();
+    let mut registration = server_id.to_le_bytes().to_vec();
     // Empty host name, user and password; zero port, rank and source ID.
-    replica.extend([0; 3 + 2 + 4 + 4]);
-    session.register(&replica).await?;
+    registration.extend([0; 3 + 2 + 4 + 4]);
+    session.register(&registration).await?;
     match position
         .gtids
         .parse::<GtidSet>()
@@ -126,7 +126,7 @@ pub(crate) async fn start_stream(
         Some(gtids) if by_gtid && !session.is_mariadb() => {
             const BINLOG_THROUGH_GTID: u16 = 4;
             let mut body = BINLOG_THROUGH_GTID.to_le_bytes().to_vec();
-            body.extend(id.to_le_bytes());
+            body.extend(server_id.to_le_bytes());
             body.extend(0_u32.to_le_bytes());
             body.extend(4_u64.to_le_bytes());
             body.extend((gtids.len() as u32).to_le_bytes());
@@ -134,21 +134,21 @@ pub(crate) async fn start_stream(
             session.dump(Command::COM_BINLOG_DUMP_GTID, &body).await?;
         }
         _ => {
-            let (file, at) = if by_gtid {
+            let (file, offset) = if by_gtid {
                 ("", 4)
             } else {
                 (&*position.file, position.at)
             };
-            let at = u32::try_from(at).map_err(|_| {
+            let offset = u32::try_from(offset).map_err(|_| {
                 let message = format!(
                     "binlog file `{file}` is larger than 4 GiB, and the replication protocol \
-                     cannot request offset {at}"
+                     cannot request offset {offset}"
                 );
                 ConnectorError::gap(message).with_remedy("SET GLOBAL max_binlog_size = 1073741824")
             })?;
-            let mut body = at.to_le_bytes().to_vec();
+            let mut body = offset.to_le_bytes().to_vec();
             body.extend([0; 2]);
-            body.extend(id.to_le_bytes());
+            body.extend(server_id.to_le_bytes());
             body.extend(file.as_bytes());
             session.dump(Command::COM_BINLOG_DUMP, &body).await?;
         }
@@ -232,7 +232,7 @@ pub(crate) fn classify_stream_error(
         "not in the master's binlog",
     ]
     .iter()
-    .any(|words| text.to_lowercase().contains(words))
+    .any(|phrase| text.to_lowercase().contains(phrase))
     {
         return ConnectorError::gap(message);
     }

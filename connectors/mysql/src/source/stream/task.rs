@@ -39,9 +39,9 @@ const POSITION_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_EVENT_BURST: usize = 4096;
 
 pub(crate) struct BinlogTask {
-    /// The address as resolved when the source was opened. Later connections resolve secrets again
-    /// from `config`.
-    pub(crate) address: MysqlConnectOptions,
+    /// The connection options as resolved when the source was opened. Later connections resolve
+    /// secrets again from `config`.
+    pub(crate) connect_options: MysqlConnectOptions,
     pub(crate) config: MysqlCdcConfig,
     pub(crate) scope: MysqlTableFilter,
     pub(crate) charsets: MysqlCharsets,
@@ -51,7 +51,7 @@ pub(crate) struct BinlogTask {
     pub(crate) is_mariadb: bool,
     pub(crate) connections: usize,
     /// When the source was opened.
-    pub(crate) opened: u64,
+    pub(crate) opened_ms: u64,
     /// Whether to snapshot tables that appear later.
     pub(crate) snapshots_new_tables: bool,
     pub(crate) report: watch::Sender<SourceReport>,
@@ -71,8 +71,8 @@ pub(crate) struct BinlogTaskState {
     last_position: ReportedBinlogPosition,
     last_report_at: Option<Instant>,
     started_ms: i64,
-    rows: u64,
-    tables: u64,
+    total_rows: u64,
+    total_tables: u64,
 }
 
 impl BinlogTaskState {
@@ -83,7 +83,7 @@ impl BinlogTaskState {
 
 /// The last reported position.
 struct ReportedBinlogPosition {
-    when: Instant,
+    reported_at: Instant,
     file: String,
     offset: u64,
 }
@@ -91,7 +91,7 @@ struct ReportedBinlogPosition {
 impl ReportedBinlogPosition {
     fn now(position: &MysqlCdcPosition) -> Self {
         Self {
-            when: Instant::now(),
+            reported_at: Instant::now(),
             file: position.file.clone(),
             offset: position.at,
         }
@@ -111,16 +111,17 @@ impl BinlogTask {
         commands: UnboundedReceiver<MysqlSnapshotRequest>,
     ) {
         // A table that was being read in a single pass is still first in the queue.
-        let must_restart = |copy: &mut MysqlSnapshotProgress| copy.only.is_some() && !copy.keyless;
+        let must_restart =
+            |progress: &mut MysqlSnapshotProgress| progress.only.is_some() && !progress.keyless;
         self.position.copy.take_if(must_restart);
-        if let Some(copy) = &mut self.position.copy {
-            copy.opened = self.opened;
+        if let Some(progress) = &mut self.position.copy {
+            progress.opened = self.opened_ms;
         }
         if self
             .position
             .copy
             .as_ref()
-            .is_some_and(|copy| !copy.keyless)
+            .is_some_and(|progress| !progress.keyless)
         {
             match self.snapshot_keyless_tables(&mut output).await {
                 Ok(()) => {}
@@ -129,12 +130,14 @@ impl BinlogTask {
             }
         }
         // The snapshot may have taken a long time, so resolve secrets again.
-        match self.config.address() {
-            Ok(address) => self.address = address,
+        match self.config.connect_options() {
+            Ok(options) => self.connect_options = options,
             Err(error) => return output.fail(error).await,
         }
         let stream =
-            match replica::start_stream(&self.address, &mut self.position, self.server_id).await {
+            match replica::start_stream(&self.connect_options, &mut self.position, self.server_id)
+                .await
+            {
                 Ok(stream) => stream,
                 Err(error) => return output.fail(error).await,
             };
@@ -144,8 +147,8 @@ impl BinlogTask {
         decoder.snapshots_new_tables = self.snapshots_new_tables;
         decoder.warning = self.warning.take();
         if self.is_mariadb && !self.position.prepared.is_empty() {
-            match xa::find_in_doubt(&self.address, &self.position.prepared).await {
-                Ok(doubtful) => decoder.set_in_doubt(doubtful),
+            match xa::find_in_doubt(&self.connect_options, &self.position.prepared).await {
+                Ok(in_doubt) => decoder.set_in_doubt(in_doubt),
                 Err(failure) => return decoder.output.fail(failure.into()).await,
             }
         }
@@ -157,7 +160,7 @@ impl BinlogTask {
     }
 
     async fn connect(&self) -> Result<MysqlSession, ConnectorError> {
-        Ok(MysqlSession::connect(&self.config.address()?).await?)
+        Ok(MysqlSession::connect(&self.config.connect_options()?).await?)
     }
 
     async fn stream_events(
@@ -177,11 +180,11 @@ impl BinlogTask {
             last_position: ReportedBinlogPosition::now(&self.position),
             last_report_at: None,
             started_ms: timestamp_after(0) as i64,
-            rows: 0,
-            tables: 0,
+            total_rows: 0,
+            total_tables: 0,
         };
         if let Some(snapshot) = &state.snapshot {
-            (state.rows, state.tables) = (snapshot.rows_left(), snapshot.tables_left());
+            (state.total_rows, state.total_tables) = (snapshot.rows_left(), snapshot.tables_left());
         }
         loop {
             if !decoder.in_transaction() {
@@ -212,7 +215,7 @@ impl BinlogTask {
                 Some(request) = state.commands.recv() => decoder.request_snapshot(request),
             }
             // Report a position even if uncaptured tables keep the stream busy.
-            let is_due = state.last_position.when.elapsed() > POSITION_INTERVAL;
+            let is_due = state.last_position.reported_at.elapsed() > POSITION_INTERVAL;
             if !stream.has_event()
                 || decoder.output.is_full()
                 || is_due
@@ -236,7 +239,7 @@ impl BinlogTask {
         let event = event.ok_or_else(|| {
             let message = format!(
                 "`{}` closed the binlog stream because it is shutting down",
-                self.address
+                self.connect_options
             );
             ConnectorError::new(ErrorKind::Unavailable, message)
         })?;
@@ -263,14 +266,14 @@ impl BinlogTask {
                 self.send(state, decoder).await?;
             }
         }
-        let definitions = decoder.windows.take_ddl_statements();
-        let is_awaited = |text: &String| {
+        let ddl_statements = decoder.windows.take_ddl_statements();
+        let affects_snapshot = |text: &String| {
             state
                 .snapshot
                 .as_ref()
-                .is_some_and(|it| it.mentions_pending_table(text))
+                .is_some_and(|snapshot| snapshot.mentions_pending_table(text))
         };
-        if decoder.windows.take_invalidated() || definitions.iter().any(is_awaited) {
+        if decoder.windows.take_invalidated() || ddl_statements.iter().any(affects_snapshot) {
             self.reload_snapshot(state, decoder).await?;
         }
         Ok(())
@@ -281,7 +284,7 @@ impl BinlogTask {
         state: &mut BinlogTaskState,
         decoder: &mut BinlogDecoder,
     ) -> Result<(), BinlogTaskExit> {
-        let is_open = decoder.in_transaction();
+        let in_transaction = decoder.in_transaction();
         if decoder.has_unsaved_request && !decoder.is_partly_emitted() {
             // The binlog may stay idle for a long time, and the request must be persisted
             // regardless.
@@ -291,10 +294,10 @@ impl BinlogTask {
             decoder.output.send(false).await?;
             decoder.output.send_position(position).await?;
         } else if !decoder.output.is_empty() {
-            decoder.output.send(is_open).await?;
+            decoder.output.send(in_transaction).await?;
             state.last_position = ReportedBinlogPosition::now(decoder.position_mut());
-        } else if !is_open
-            && state.last_position.when.elapsed() > POSITION_INTERVAL
+        } else if !in_transaction
+            && state.last_position.reported_at.elapsed() > POSITION_INTERVAL
             && !state.last_position.matches(decoder.position_mut())
         {
             // The server purges old files, so keep the position moving even when the captured
@@ -310,7 +313,7 @@ impl BinlogTask {
     fn update_report(&self, state: &mut BinlogTaskState, decoder: &BinlogDecoder) {
         if state
             .last_report_at
-            .is_some_and(|at| at.elapsed() < Duration::from_secs(1))
+            .is_some_and(|reported_at| reported_at.elapsed() < Duration::from_secs(1))
         {
             return;
         }
@@ -329,9 +332,9 @@ impl BinlogTask {
             report.phase = "snapshotting and streaming changes".into();
             let mut progress = SnapshotProgress::default();
             progress.rows_done = snapshot.progress().rows;
-            progress.rows = state.rows.max(progress.rows_done);
-            progress.tables = state.tables;
-            progress.tables_done = state.tables.saturating_sub(snapshot.tables_left());
+            progress.rows = state.total_rows.max(progress.rows_done);
+            progress.tables = state.total_tables;
+            progress.tables_done = state.total_tables.saturating_sub(snapshot.tables_left());
             progress.began_ms = state.started_ms;
             report.snapshot = Some(progress);
         }

@@ -20,9 +20,9 @@ async fn changes_arrive_in_order_and_transactions_end_with_position() {
     let factory = factory(server, &db, &json!({"snapshot": "log"}));
     let mut reader = CdcReader::open(&factory, None).await;
     let messages = reader.read(6).await;
-    let all: Vec<_> = messages.iter().map(summarize).collect();
+    let summaries: Vec<_> = messages.iter().map(summarize).collect();
     assert_eq!(
-        all,
+        summaries,
         [
             r#"create 1 {"id":1,"v":"a"}"#,
             r#"create 2 {"id":2,"v":null}"#,
@@ -32,13 +32,16 @@ async fn changes_arrive_in_order_and_transactions_end_with_position() {
             r#"delete 1 {"id":1,"v":"b"}"#,
         ]
     );
-    let before: Vec<_> = messages
+    let before_images: Vec<_> = messages
         .iter()
         .map(|message| message.before.as_deref())
         .collect();
-    assert_eq!(before[2], Some(&br#"{"id":1,"v":"a"}"#[..]));
-    assert_eq!(before[5], Some(&payload(&messages[5]).into_bytes()[..]));
-    assert_eq!([before[0], before[4]], [None, None]);
+    assert_eq!(before_images[2], Some(&br#"{"id":1,"v":"a"}"#[..]));
+    assert_eq!(
+        before_images[5],
+        Some(&payload(&messages[5]).into_bytes()[..])
+    );
+    assert_eq!([before_images[0], before_images[4]], [None, None]);
     let has_position: Vec<_> = messages
         .iter()
         .map(|message| message.position.is_some())
@@ -116,9 +119,12 @@ async fn interrupted_transaction_resumes_after_last_row() {
          BEGIN; INSERT INTO t SELECT seq, repeat('x', 900) FROM seq_1_to_50; \
          INSERT INTO u SELECT seq, repeat('x', 900) FROM seq_1_to_50; COMMIT; INSERT INTO t VALUES (51, '')"
     ));
-    let whole = read_with_reconnects(server, &db, 101, 1000).await;
-    assert_eq!(whole.iter().collect::<HashSet<_>>().len(), 101);
-    assert_eq!(read_with_reconnects(server, &db, 101, 7).await, whole);
+    let uninterrupted = read_with_reconnects(server, &db, 101, 1000).await;
+    assert_eq!(uninterrupted.iter().collect::<HashSet<_>>().len(), 101);
+    assert_eq!(
+        read_with_reconnects(server, &db, 101, 7).await,
+        uninterrupted
+    );
 }
 
 #[tokio::test]
@@ -139,9 +145,11 @@ async fn mid_transaction_position_is_start_offset_plus_row_count() {
     let after: MysqlCdcPosition = reader.position.as_ref().unwrap().decode().unwrap();
     reader.close().await;
     // Other tests write to this binlog too, possibly between the two transactions.
-    let at =
+    let file_offset =
         |binlog_position: &MysqlCdcPosition| (binlog_position.file.clone(), binlog_position.at);
-    assert!(at(&first) <= at(&inside) && at(&inside) < at(&after));
+    assert!(
+        file_offset(&first) <= file_offset(&inside) && file_offset(&inside) < file_offset(&after)
+    );
     let inside = Position::encode(1, &inside);
     let mut reader = CdcReader::open(&factory, Some(inside)).await;
     assert_eq!(payload(&reader.read(1).await[0]), r#"{"id":3}"#);
@@ -299,7 +307,7 @@ async fn interrupted_transaction_resumes_at_same_row_after_table_list_changes() 
         let tables: Vec<_> = tables.iter().map(|table| format!("{db}.{table}")).collect();
         factory(server, &db, &json!({"snapshot": "log", "tables": tables}))
     };
-    for (before, done, after, rest) in [
+    for (old_tables, rows_read, new_tables, expected_keys) in [
         (
             &["a", "b"][..],
             4,
@@ -310,18 +318,18 @@ async fn interrupted_transaction_resumes_at_same_row_after_table_list_changes() 
         (&["a", "b"], 5, &["c"], &["7", "8", "9"]),
         (&["b", "c"], 5, &["a", "c"], &["8", "9"]),
     ] {
-        let mut reader = CdcReader::open(&factory_for(before), None).await;
-        reader.read(done).await;
+        let mut reader = CdcReader::open(&factory_for(old_tables), None).await;
+        reader.read(rows_read).await;
         let position = reader.position.clone();
         reader.close().await;
-        let mut reader = CdcReader::open(&factory_for(after), position).await;
-        let messages = reader.read(rest.len()).await;
+        let mut reader = CdcReader::open(&factory_for(new_tables), position).await;
+        let messages = reader.read(expected_keys.len()).await;
         let key = |message: &hermod_sdk::Message| {
             let key = message.key.as_deref().unwrap_or(b"-");
             String::from_utf8_lossy(key).into_owned()
         };
         let keys: Vec<_> = messages.iter().map(key).collect();
-        assert_eq!(keys, rest, "{before:?} {after:?}");
+        assert_eq!(keys, expected_keys, "{old_tables:?} {new_tables:?}");
         reader.close().await;
     }
 }
@@ -339,8 +347,8 @@ async fn insert_with_partial_row_image_stops_source() {
     assert_eq!(reader.read(1).await.len(), 1);
     let error = reader.read_until_error().await;
     assert!(error.is_gap(), "{}", error.report());
-    let remedy = error.remedy().unwrap_or_default();
-    assert!(remedy.contains("binlog_row_image = 'FULL'"), "{remedy}");
+    let hint = error.remedy().unwrap_or_default();
+    assert!(hint.contains("binlog_row_image = 'FULL'"), "{hint}");
 }
 
 #[tokio::test]

@@ -33,8 +33,8 @@ impl SourceDriver for MysqlSourceDriver {
     async fn produce(&mut self, count: usize) {
         // Each row is inserted in its own transaction.
         let name = &self.database;
-        let one = format!("INSERT INTO {name}.t (text) VALUES ('row'); ");
-        self.server.sql(&one.repeat(count));
+        let insert = format!("INSERT INTO {name}.t (text) VALUES ('row'); ");
+        self.server.sql(&insert.repeat(count));
     }
 
     async fn restart(&mut self) -> bool {

@@ -20,8 +20,8 @@ fn start_primary_and_replica() -> (MariaDb, MariaDb) {
 
 fn wait_for_replication(primary: &MariaDb, replica: &MariaDb) {
     let position = primary.sql("SELECT @@gtid_binlog_pos");
-    let waited = replica.sql(&format!("SELECT MASTER_GTID_WAIT('{position}', 30)"));
-    assert_eq!(waited, "0");
+    let wait_result = replica.sql(&format!("SELECT MASTER_GTID_WAIT('{position}', 30)"));
+    assert_eq!(wait_result, "0");
 }
 
 async fn read(
@@ -74,7 +74,7 @@ async fn server_missing_read_transactions_reports_gap_with_gtid() {
     assert_eq!(
         error.kind().policy(),
         ErrorPolicy::Pause,
-        "it will catch up"
+        "the replica will catch up"
     );
     replica.sql("STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE");
     wait_for_replication(&primary, &replica);
@@ -82,7 +82,7 @@ async fn server_missing_read_transactions_reports_gap_with_gtid() {
     replica.sql("STOP SLAVE");
     primary.sql("INSERT INTO t VALUES (4)");
     let (_, position) = read(&primary, position, 1).await;
-    let lost = primary.sql("SELECT @@gtid_binlog_pos");
+    let lost_gtid = primary.sql("SELECT @@gtid_binlog_pos");
     drop(primary);
     // The replica then assigns the same sequence numbers to its own transactions.
     for _ in 0..2 {
@@ -92,7 +92,7 @@ async fn server_missing_read_transactions_reports_gap_with_gtid() {
             .await;
         assert!(error.is_gap() && error.kind() == ErrorKind::Corrupt);
         let report = error.report();
-        assert!(report.contains(&format!("`{lost}`")), "{report}");
+        assert!(report.contains(&format!("`{lost_gtid}`")), "{report}");
         replica.sql(
             "INSERT INTO t SELECT max(id) + 1 FROM t; INSERT INTO t SELECT max(id) + 1 FROM t",
         );

@@ -148,8 +148,8 @@ impl SweepRun {
             ..LIMIT
         };
         let resnapshot_at = self.rng.roll(batches * 3 + 1);
-        for nth in 0..batches {
-            if nth == resnapshot_at {
+        for batch_index in 0..batches {
+            if batch_index == resnapshot_at {
                 let table = tables[self.rng.roll(tables.len() as u64) as usize];
                 let command =
                     SourceCommand::snapshot(vec![format!("{}.{table}", self.database).into()]);
@@ -257,8 +257,8 @@ async fn sweep(server: &mut MariaDb, seed: u64) -> BTreeMap<&'static str, u32> {
     };
     let stop = Arc::new(AtomicBool::new(false));
     let mut writers = JoinSet::new();
-    for nth in 1..=2 {
-        let rng = SweepRng::of(seed ^ nth << 32);
+    for index in 1..=2 {
+        let rng = SweepRng::of(seed ^ index << 32);
         let stop = Arc::clone(&stop);
         let writer = WorkloadWriter {
             database: name.clone(),
@@ -267,18 +267,22 @@ async fn sweep(server: &mut MariaDb, seed: u64) -> BTreeMap<&'static str, u32> {
         };
         writers.spawn(writer.run(server.url(), stop));
     }
-    let (few, all) = (&["t", "u", "k"][..], &["t", "u", "k", "late"][..]);
+    let (initial_tables, all_tables) = (&["t", "u", "k"][..], &["t", "u", "k", "late"][..]);
     let rounds = 8 + sweep.rng.roll(8);
-    let late = sweep.rng.roll(rounds);
-    for nth in 0..rounds {
-        let tables = if nth < late { few } else { all };
+    let add_table_round = sweep.rng.roll(rounds);
+    for index in 0..rounds {
+        let tables = if index < add_table_round {
+            initial_tables
+        } else {
+            all_tables
+        };
         sweep.round(server, tables).await;
     }
     let stop_writers = async {
         stop.store(true, Ordering::Relaxed);
         writers.join_all().await;
     };
-    sweep.finish(server, all, stop_writers).await;
+    sweep.finish(server, all_tables, stop_writers).await;
     server.sql(&format!("DROP DATABASE {name}"));
     sweep.phases
 }

@@ -17,12 +17,14 @@ async fn logs_in_over_tcp_and_unix_socket() {
          CREATE USER 'old'@'%' IDENTIFIED BY 'se:cret'; CREATE USER 'old'@'localhost' IDENTIFIED BY 'se:cret'; \
          GRANT SUPER, SELECT, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO 'new'@'%', 'old'@'%', 'old'@'localhost'",
     );
-    let with = |user: &str, password: &str| json!({"user": user, "password": password});
-    probe(server, with("new", "se:cret")).await.unwrap();
-    probe(server, with("old", "se:cret")).await.unwrap();
+    let credentials = |user: &str, password: &str| json!({"user": user, "password": password});
+    probe(server, credentials("new", "se:cret")).await.unwrap();
+    probe(server, credentials("old", "se:cret")).await.unwrap();
     let socket = json!({"host": server.socket(), "user": "old", "password": "se:cret"});
     probe(server, socket).await.unwrap();
-    let error = probe(server, with("old", "wrong")).await.unwrap_err();
+    let error = probe(server, credentials("old", "wrong"))
+        .await
+        .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(!error.report().contains("wrong"), "{}", error.report());
 }
@@ -51,18 +53,18 @@ async fn tls_encrypts_connection_and_verifies_server() {
     let (cert, key) = (certificate.display().to_string(), key.display().to_string());
     let server = MariaDb::start_with(&[("ssl-cert", &cert), ("ssl-key", &key)]);
     server.sql("CREATE USER 'tls'@'%' REQUIRE SSL; GRANT ALL ON *.* TO 'tls'@'%'");
-    let with = |mode: &str, host: &str| {
+    let tls_overrides = |mode: &str, host: &str| {
         json!({"connection_string": format!("mysql://tls@{host}:{}/", server.port()),
                "sslmode": mode, "sslrootcert": cert})
     };
-    probe(&server, with("verify-full", "localhost"))
+    probe(&server, tls_overrides("verify-full", "localhost"))
         .await
         .unwrap();
-    probe(&server, with("verify-ca", "127.0.0.1"))
+    probe(&server, tls_overrides("verify-ca", "127.0.0.1"))
         .await
         .unwrap();
     probe(&server, json!({"user": "tls"})).await.unwrap();
-    probe(&server, with("verify-full", "127.0.0.1"))
+    probe(&server, tls_overrides("verify-full", "127.0.0.1"))
         .await
         .unwrap_err();
     probe(&server, json!({"user": "tls", "sslmode": "disable"}))

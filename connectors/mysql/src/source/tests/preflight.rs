@@ -98,7 +98,7 @@ async fn reports_each_table_that_account_cannot_see() {
     let findings = factory.check().await.unwrap();
     let fixes: Vec<_> = findings
         .iter()
-        .filter_map(|it| it.mend.as_deref())
+        .filter_map(|finding| finding.mend.as_deref())
         .collect();
     let expected = [
         "GRANT SELECT ON `shop`.`closed` TO 'weak'@'%'",

@@ -58,13 +58,13 @@ async fn resnapshot_replaces_existing_rows() {
         reader.source.command(command).await.unwrap();
         let messages = read_snapshot(&mut reader).await;
         let count = |table: &str, predicate: fn(&Message) -> bool| {
-            let mut found = messages.iter().filter(|message| message.table == table);
-            let first = found.next().unwrap();
+            let mut table_messages = messages.iter().filter(|message| message.table == table);
+            let first = table_messages.next().unwrap();
             assert!(matches!(
                 first.table_event(),
                 Some(TableEvent::Truncate { .. })
             ));
-            found.filter(|message| predicate(message)).count()
+            table_messages.filter(|message| predicate(message)).count()
         };
         let is_snapshot_row = |message: &Message| message.operation == Operation::Snapshot;
         assert_eq!(
@@ -184,14 +184,14 @@ async fn added_table_is_snapshotted_even_if_first_run_crashes() {
     read_until(&mut reader, r#"{"id":2}"#).await;
     let position = reader.position.clone();
     reader.close().await;
-    let all = factory_for(&["a", "b", "c"]);
+    let all_tables = factory_for(&["a", "b", "c"]);
     // Nothing from this run is stored.
-    drop(CdcReader::open(&all, position.clone()).await);
-    let mut reader = CdcReader::open(&all, position).await;
+    drop(CdcReader::open(&all_tables, position.clone()).await);
+    let mut reader = CdcReader::open(&all_tables, position).await;
     let first = reader.read(1500).await;
     let position = reader.position.clone();
     reader.close().await;
-    let mut reader = CdcReader::open(&all, position).await;
+    let mut reader = CdcReader::open(&all_tables, position).await;
     let rest = reader.read(1502).await;
     let rows: HashSet<_> = first.iter().chain(&rest).map(summarize).collect();
     assert_eq!(rows.len(), 3002);
@@ -264,20 +264,20 @@ async fn wait_for_warning(server: &MariaDb, db: &str, reader: &mut CdcReader, ex
 #[tokio::test(flavor = "multi_thread")]
 async fn warns_about_dropped_and_renamed_tables() {
     let server = MariaDb::shared();
-    let (db, other) = (create_database(server), create_database(server));
+    let (db, other_db) = (create_database(server), create_database(server));
     server.sql(&format!(
         "USE {db}; CREATE TABLE noise (v int); CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY); \
-         CREATE TABLE {other}.old (id int PRIMARY KEY); INSERT INTO {other}.old VALUES (5), (6)"
+         CREATE TABLE {other_db}.old (id int PRIMARY KEY); INSERT INTO {other_db}.old VALUES (5), (6)"
     ));
     let mut reader = CdcReader::open(&factory(server, &db, &json!({})), None).await;
     server.sql(&format!("INSERT INTO {db}.t VALUES (1)"));
     read_until(&mut reader, r#"{"id":1}"#).await;
     server.sql(&format!("USE {db}; DROP TABLE u"));
     wait_for_warning(server, &db, &mut reader, &format!("`{db}.u` was dropped")).await;
-    server.sql(&format!("USE {db}; ALTER TABLE t RENAME {other}.t"));
-    let renamed_warning = format!("`{db}.t` was renamed to `{other}.t`, which is not captured");
+    server.sql(&format!("USE {db}; ALTER TABLE t RENAME {other_db}.t"));
+    let renamed_warning = format!("`{db}.t` was renamed to `{other_db}.t`, which is not captured");
     wait_for_warning(server, &db, &mut reader, &renamed_warning).await;
-    server.sql(&format!("RENAME TABLE {other}.old TO {db}.new"));
+    server.sql(&format!("RENAME TABLE {other_db}.old TO {db}.new"));
     let rows = read_until(&mut reader, r#"{"id":6}"#).await;
     let rows: Vec<_> = rows.iter().filter(|row| row.table == "new").collect();
     assert!(
@@ -391,15 +391,15 @@ async fn tables_that_lose_their_key_mid_snapshot_miss_no_rows() {
     let mut reader = CdcReader::open(&factory, position).await;
     let messages = read_snapshot(&mut reader).await;
     for (table, rows) in [("a", 0), ("k", 0), ("t", 3000), ("z", 2)] {
-        let mut found = messages.iter().filter(|message| message.table == table);
+        let mut table_messages = messages.iter().filter(|message| message.table == table);
         assert_eq!(
-            found
+            table_messages
                 .next()
                 .is_some_and(|first| first.table_event().is_some()),
             rows > 0
         );
-        let rows_found: HashSet<_> = found.map(payload).collect();
-        assert_eq!(rows_found.len(), rows, "{table}");
+        let payloads: HashSet<_> = table_messages.map(payload).collect();
+        assert_eq!(payloads.len(), rows, "{table}");
     }
     reader.close().await;
 }

@@ -78,36 +78,36 @@ async fn canary_detects_row_locks_and_table_locks_on_mysql_8_4() {
 
 /// Starts a snapshot while a transaction is in the binlog but still waiting for a semi-synchronous
 /// replica that does not exist. The stream starts after that transaction, so only the snapshot can
-/// deliver its rows. `polls` names the status counter of a statement that the snapshot repeats
-/// while it waits.
+/// deliver its rows. The tuple names the variable that enables semi-synchronous replication, and
+/// the status counter of a statement that the snapshot repeats while it waits.
 async fn snapshot_during_pending_commit(
     server: &dyn TestServer,
-    (switch, polls): (&str, &str),
-    table: &str,
+    (semi_sync_variable, poll_counter): (&str, &str),
+    columns: &str,
 ) {
     let db = create_database(server);
     server.run(&format!(
-        "CREATE TABLE {db}.t ({table}); INSERT INTO {db}.t VALUES (1, 0); SET GLOBAL {switch} = ON"
+        "CREATE TABLE {db}.t ({columns}); INSERT INTO {db}.t VALUES (1, 0); SET GLOBAL {semi_sync_variable} = ON"
     ));
     let mut writer = application_session(server).await;
     let update = format!("UPDATE {db}.t SET v = 7");
     let mut commits = JoinSet::new();
     commits.spawn(async move { writer.query(&update).await.unwrap() });
-    let waiting = "SELECT count(*) FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'";
-    wait_until(TIMEOUT, || server.run(waiting) == "1", String::new);
+    let waiting_query = "SELECT count(*) FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'";
+    wait_until(TIMEOUT, || server.run(waiting_query) == "1", String::new);
     assert_eq!(server.run(&format!("SELECT v FROM {db}.t")), "0");
 
-    let threshold = super::global_status(server, polls) + 8;
+    let threshold = super::global_status(server, poll_counter) + 8;
     let mut reader = CdcReader::open(&factory(server, &db, &json!({})), None).await;
-    let has_waited = || super::global_status(server, polls) > threshold;
+    let has_waited = || super::global_status(server, poll_counter) > threshold;
     wait_until(TIMEOUT, has_waited, || {
         "the snapshot does not wait".to_owned()
     });
-    server.run(&format!("SET GLOBAL {switch} = OFF"));
+    server.run(&format!("SET GLOBAL {semi_sync_variable} = OFF"));
     commits.join_all().await;
     let row = &reader.read(1).await[0];
     assert_eq!(row.operation, Operation::Snapshot);
-    assert_eq!(payload(row), r#"{"id":1,"v":7}"#, "{table}");
+    assert_eq!(payload(row), r#"{"id":1,"v":7}"#, "{columns}");
     reader.close().await;
 }
 
@@ -232,7 +232,9 @@ async fn i11_stalled_snapshot_yields_to_ddl_and_restarts_table_on_mysql_8_4_and_
         let mut has_restarted = false;
         while !has_restarted {
             let messages = reader.batch(LIMIT).await.unwrap();
-            has_restarted = messages.iter().any(|it| it.table_event().is_some());
+            has_restarted = messages
+                .iter()
+                .any(|message| message.table_event().is_some());
             snapshot.apply(&messages);
         }
         snapshot.finish(&mut reader, server, &db).await;

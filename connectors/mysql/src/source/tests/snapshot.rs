@@ -37,8 +37,8 @@ impl TableReplica {
         }
         let row: Value = serde_json::from_str(&payload(message)).unwrap();
         if let Some(version) = row["v"].as_u64() {
-            let before = self.versions.insert(key.clone(), version);
-            if before.is_some_and(|before| before > version) {
+            let previous = self.versions.insert(key.clone(), version);
+            if previous.is_some_and(|previous| previous > version) {
                 self.out_of_order.push(label.clone());
             }
         }
@@ -49,8 +49,8 @@ impl TableReplica {
         // Columns that a change omits keep their values.
         match (existing, &row) {
             (Some(existing), Value::Object(fields)) => {
-                for (db, value) in fields {
-                    existing[db] = value.clone();
+                for (column, value) in fields {
+                    existing[column] = value.clone();
                 }
             }
             _ => {
@@ -66,10 +66,10 @@ fn churn(server: &dyn TestServer, db: &str, stop: &AtomicBool) {
     let mut round = 0;
     while !stop.load(Ordering::Relaxed) {
         round += 1;
-        let new = 100_000 + round * 10;
+        let new_id = 100_000 + round * 10;
         server.run(&format!(
             "USE {db}; UPDATE t SET v = {round} WHERE id % 97 = {round} % 97; \
-             BEGIN; DELETE FROM t WHERE id % 89 = {round} % 89; INSERT INTO t VALUES ({new}, {round}, ''), ({new} + 1, {round}, ''); COMMIT; \
+             BEGIN; DELETE FROM t WHERE id % 89 = {round} % 89; INSERT INTO t VALUES ({new_id}, {round}, ''), ({new_id} + 1, {round}, ''); COMMIT; \
              UPDATE IGNORE t SET id = id + 1000000, v = {round} WHERE id % 83 = {round} % 83 AND id < 100000 LIMIT 20; \
              INSERT IGNORE INTO t SELECT seq * 7, {round}, '' FROM {} WHERE seq % 61 = {round} % 61",
             numbers(5000)
@@ -153,12 +153,12 @@ async fn snapshot_under_load(
         }
     }
     reader.close().await;
-    let (expected, found) = (contents(server, &db), &replica.rows);
+    let (expected, actual) = (contents(server, &db), &replica.rows);
     let missing: Vec<_> = expected
         .iter()
-        .filter(|(key, row)| found.get(*key) != Some(row))
+        .filter(|(key, row)| actual.get(*key) != Some(row))
         .collect();
-    let extra: Vec<_> = found
+    let extra: Vec<_> = actual
         .keys()
         .filter(|key| !expected.contains_key(*key))
         .collect();
@@ -263,15 +263,15 @@ async fn queued_table_is_snapshotted_with_its_current_schema() {
         // The first table is larger than the read-ahead buffer, so the second has to wait.
         reader.read(1).await;
         server.run(&format!("ALTER TABLE {db}.b {change}"));
-        let copied = loop {
+        let snapshot_row = loop {
             let messages = reader.batch(LIMIT).await.unwrap();
             let is_snapshot_row = |it: &Message| it.table == "b" && it.table_event().is_none();
             if let Some(message) = messages.into_iter().find(is_snapshot_row) {
                 break message;
             }
         };
-        assert_eq!(copied.operation, Operation::Snapshot);
-        assert_eq!(payload(&copied), row, "{change}");
+        assert_eq!(snapshot_row.operation, Operation::Snapshot);
+        assert_eq!(payload(&snapshot_row), row, "{change}");
         reader.close().await;
     }
 }

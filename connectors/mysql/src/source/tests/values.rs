@@ -6,7 +6,8 @@ use serde_json::json;
 
 use super::{CdcReader, MariaDb, create_database, factory, payload};
 
-/// Column type, SQL literal, and expected JSON.
+/// Column type, SQL literal, and expected JSON. The expected value `200 ä` is a placeholder for a
+/// string of 200 `ä` characters.
 const VALUES: [(&str, &str, &str); 75] = [
     ("tinyint", "-128", "-128"),
     ("tinyint unsigned", "255", "255"),
@@ -151,14 +152,14 @@ const VALUES: [(&str, &str, &str); 75] = [
 
 /// Reads the same rows once from the binlog and once from a snapshot.
 async fn read_binlog_and_snapshot(server: &MariaDb, db: &str, count: usize) -> [Vec<Message>; 2] {
-    let mut all = Vec::new();
+    let mut reads = Vec::new();
     for snapshot in ["log", "initial"] {
         let factory = factory(server, db, &json!({"snapshot": snapshot}));
         let mut reader = CdcReader::open(&factory, None).await;
-        all.push(reader.read(count).await);
+        reads.push(reader.read(count).await);
         reader.close().await;
     }
-    all.try_into().unwrap()
+    reads.try_into().unwrap()
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use tokio_postgres::config::ChannelBinding;
 use super::*;
 
 /// Returns settings with this connection string and defaults for all other keys.
-fn access(connection_string: &Secret) -> PgConnectionFields<'_> {
+fn connection_fields(connection_string: &Secret) -> PgConnectionFields<'_> {
     PgConnectionFields {
         connection_string: Some(connection_string),
         host: None,
@@ -23,12 +23,12 @@ fn access(connection_string: &Secret) -> PgConnectionFields<'_> {
 }
 
 fn address(text: &str) -> PgConnectSettings {
-    let address = PgConnectSettings::resolve(&access(&Secret::new(text)));
+    let address = PgConnectSettings::resolve(&connection_fields(&Secret::new(text)));
     address.unwrap_or_else(|error| panic!("{text}: {}", error.report()))
 }
 
 fn parse_error(text: &str) -> String {
-    let error = PgConnectSettings::resolve(&access(&Secret::new(text))).err();
+    let error = PgConnectSettings::resolve(&connection_fields(&Secret::new(text))).err();
     error
         .unwrap_or_else(|| panic!("{text} was accepted"))
         .report()
@@ -139,15 +139,15 @@ fn i10_unknown_keyword_is_not_echoed() {
 
 #[test]
 fn keywords_map_to_connection_options() {
-    let found = address(
+    let settings = address(
         "host=a,,c hostaddr=127.0.0.1,::1, port=6000,,6002 user=u dbname=d password=p options='-c a=b' \
          application_name=shop channel_binding=disable connect_timeout=7 keepalives_idle=5 keepalives_interval=6 \
          keepalives_count=2 tcp_user_timeout=8000",
     );
-    assert_eq!(found.display_name, "a:6000,[::1]:5432,c:6002/d");
-    assert_eq!(found.servers[0].address, Some([127, 0, 0, 1].into()));
-    assert_eq!(found.connect_timeout, Duration::from_secs(7));
-    let options = &found.options;
+    assert_eq!(settings.display_name, "a:6000,[::1]:5432,c:6002/d");
+    assert_eq!(settings.servers[0].address, Some([127, 0, 0, 1].into()));
+    assert_eq!(settings.connect_timeout, Duration::from_secs(7));
+    let options = &settings.options;
     assert_eq!(options.get_options(), Some("-c a=b"));
     assert_eq!(options.get_application_name(), Some("shop"));
     assert_eq!(options.get_channel_binding(), ChannelBinding::Disable);
@@ -173,12 +173,12 @@ fn explicit_keys_override_connection_string() {
         connect_timeout_ms: 500,
         application_name: "ours",
         sslmode: Some(PostgresTlsMode::Require),
-        ..access(&text)
+        ..connection_fields(&text)
     };
-    let found = PgConnectSettings::resolve(&config).unwrap();
-    assert_eq!(found.connect_timeout, Duration::from_millis(500));
-    assert_eq!(found.options.get_application_name(), Some("ours"));
-    assert_eq!(found.modes, [SslMode::Require]);
+    let settings = PgConnectSettings::resolve(&config).unwrap();
+    assert_eq!(settings.connect_timeout, Duration::from_millis(500));
+    assert_eq!(settings.options.get_application_name(), Some("ours"));
+    assert_eq!(settings.modes, [SslMode::Require]);
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn sslmode_selects_matching_tls_modes() {
     ] {
         assert_eq!(address(text).modes, modes, "{text}");
     }
-    for (text, word) in [
+    for (text, expected_text) in [
         ("sslmode=verify-ca", "`sslrootcert`"),
         (
             "sslmode=require sslrootcert=system",
@@ -211,7 +211,7 @@ fn sslmode_selects_matching_tls_modes() {
         ("sslmode=full", "`verify-full`"),
     ] {
         assert!(
-            parse_error(text).contains(word),
+            parse_error(text).contains(expected_text),
             "{text}: {}",
             parse_error(text)
         );
@@ -220,7 +220,7 @@ fn sslmode_selects_matching_tls_modes() {
 
 #[test]
 fn i10_address_is_displayed_without_password() {
-    let found = address("postgres://joe:hunter2@db.example:6000/shop");
-    assert_eq!(found.display_name, "db.example:6000/shop");
+    let settings = address("postgres://joe:hunter2@db.example:6000/shop");
+    assert_eq!(settings.display_name, "db.example:6000/shop");
     assert!(!parse_error("postgres://joe:hunter2@[").contains("hunter2"));
 }

@@ -47,13 +47,13 @@ impl BisectTransaction for PgBatchParts<'_> {
         Ok(())
     }
 
-    async fn write_empty(&mut self, _like: usize) -> Result<(), SqlTransactionError> {
+    async fn write_empty(&mut self, _like_row: usize) -> Result<(), SqlTransactionError> {
         self.write_range(0..0).await
     }
 
-    fn is_same_operation(&self, one: usize, other: usize) -> bool {
+    fn is_same_operation(&self, a: usize, b: usize) -> bool {
         let is_delete = |index: usize| self.records[index].message.operation == Operation::Delete;
-        is_delete(one) == is_delete(other)
+        is_delete(a) == is_delete(b)
     }
 
     fn supplies_column(&self, _row: usize, table: &str, column: &str) -> bool {

@@ -41,19 +41,19 @@ impl PgSinkSession {
         staged: Option<&StagingStatements>,
     ) -> Result<SinkWriteResult, SqlTransactionError> {
         let copy = staged.map_or(&self.copy, |staged| &staged.copy);
-        let all: Vec<&SinkRecord> = batch.records.iter().collect();
+        let records: Vec<&SinkRecord> = batch.records.iter().collect();
         // Usually no record has been written before, so encode them all while the server starts the
         // transaction.
         let encoded_early = async {
             yield_now().await;
-            self.encode(&all, staged.is_some())
+            self.encode(&records, staged.is_some())
         };
         let (offset, copy, encoded_early) =
             tokio::join!(biased; self.begin(batch), self.copy_in(copy), encoded_early);
         let offset = offset?;
         let mut copy = pin!(copy?);
         let unwritten = offset.unwritten(batch);
-        let (rows, rejected) = if unwritten.len() == all.len() {
+        let (rows, rejected) = if unwritten.len() == records.len() {
             encoded_early
         } else {
             self.encode(&unwritten, staged.is_some())
@@ -64,12 +64,12 @@ impl PgSinkSession {
                 .map_err(transaction_error)?;
             return Err(SqlTransactionError::NeedsFallback);
         }
-        let reached = TransactionProgress {
+        let progress = TransactionProgress {
             count: rows.len(),
             rejected,
         };
         let bytes = rows.slice(0..rows.len());
-        let Some((last, position)) = offset_to_commit(batch, offset.last, &unwritten, &reached)
+        let Some((last, position)) = offset_to_commit(batch, offset.last, &unwritten, &progress)
         else {
             send_copy_data(copy.as_mut(), Bytes::new())
                 .await
@@ -78,7 +78,7 @@ impl PgSinkSession {
                 .batch_execute("ROLLBACK")
                 .await
                 .map_err(transaction_error)?;
-            return Ok(batch_outcome(batch, offset.last, &reached));
+            return Ok(batch_outcome(batch, offset.last, &progress));
         };
         let (delete, merge) = staged.map_or((None, None), |staged| staged.statements_for(&rows));
         // Pipelined. If one statement fails, the rest fail too, and the commit becomes a rollback.
@@ -93,14 +93,14 @@ impl PgSinkSession {
         deleted.map_err(transaction_error)?;
         merged.map_err(transaction_error)?;
         committed?;
-        Ok(batch_outcome(batch, offset.last, &reached))
+        Ok(batch_outcome(batch, offset.last, &progress))
     }
 
     /// Writes the records that precede the one that the server rejects.
     pub(crate) async fn attempt_narrow(
         &self,
         batch: &Batch,
-        blame: &mut FaultAttribution,
+        fault_attribution: &mut FaultAttribution,
     ) -> Result<SinkWriteResult, SqlTransactionError> {
         let offset = self.begin(batch).await?;
         let unwritten = offset.unwritten(batch);
@@ -117,14 +117,14 @@ impl PgSinkSession {
             rows: &rows,
             staged,
         };
-        let reached = match bisect(&mut parts, &unwritten, blame).await? {
-            Some(reached) => reached,
+        let progress = match bisect(&mut parts, &unwritten, fault_attribution).await? {
+            Some(progress) => progress,
             None => TransactionProgress {
                 count: rows.len(),
                 rejected,
             },
         };
-        match offset_to_commit(batch, offset.last, &unwritten, &reached) {
+        match offset_to_commit(batch, offset.last, &unwritten, &progress) {
             Some((last, position)) => self.commit(batch, last, position).await?,
             None => self
                 .client
@@ -132,7 +132,7 @@ impl PgSinkSession {
                 .await
                 .map_err(transaction_error)?,
         }
-        Ok(batch_outcome(batch, offset.last, &reached))
+        Ok(batch_outcome(batch, offset.last, &progress))
     }
 
     /// Starts a transaction and locks the offset row.
@@ -152,8 +152,8 @@ impl PgSinkSession {
         position: Option<&Position>,
     ) -> Result<(), SqlTransactionError> {
         let owner = (&*self.workflow, &*self.sink);
-        let token = &self.offset_statements;
-        token
+        let statements = &self.offset_statements;
+        statements
             .commit(&self.client, owner, batch, last, position)
             .await
     }

@@ -75,18 +75,18 @@ fn escapes_row_and_column_delimiters() {
 
 #[test]
 fn invalid_json_is_rejected_before_sending() {
-    for bad in ["{\"a\": \"\u{1}\"}", "{", "", "{} {}", "\u{feff}{}"] {
+    for invalid in ["{\"a\": \"\u{1}\"}", "{", "", "{} {}", "\u{feff}{}"] {
         let (text, rejection) = encode(
             &unmapped(PgInputEncoding::Json),
             vec![
                 Message::new("1", "{}"),
-                Message::new("2", bad),
+                Message::new("2", invalid),
                 Message::new("3", "{}"),
             ],
             false,
         );
-        assert_eq!(text, "1\t{}\n", "{bad:?}");
-        assert!(rejection.is_some(), "{bad:?}");
+        assert_eq!(text, "1\t{}\n", "{invalid:?}");
+        assert!(rejection.is_some(), "{invalid:?}");
     }
 }
 
@@ -99,10 +99,10 @@ fn bytea_accepts_binary_and_text_rejects_it() {
         false,
     );
     assert_eq!(text, "1\t\\\\x005cff\n");
-    for bad in [bytes, b"a\0b".to_vec()] {
+    for invalid in [bytes, b"a\0b".to_vec()] {
         let (_, rejection) = encode(
             &unmapped(PgInputEncoding::Text),
-            vec![Message::new("1", bad)],
+            vec![Message::new("1", invalid)],
             false,
         );
         assert!(rejection.unwrap().contains("`bytea`"));
@@ -169,8 +169,8 @@ fn number_in_time_column_is_unix_timestamp() {
         "\"2024-02-29\"",
         "20240229",
     ];
-    let messages =
-        messages.map(|at| Message::new("x", format!(r#"{{"id": 1, "order": {{"total": {at}}}}}"#)));
+    let messages = messages
+        .map(|time| Message::new("x", format!(r#"{{"id": 1, "order": {{"total": {time}}}}}"#)));
     let (text, rejection) = encode(&target, messages.into(), false);
     let times: Vec<_> = text
         .lines()

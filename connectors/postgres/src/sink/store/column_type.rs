@@ -37,8 +37,8 @@ pub(crate) async fn target_type(
     {
         return Ok(existing);
     }
-    let list = if column.list { "[]" } else { "" };
-    Ok(format!("{}{list}", generic_type(column)))
+    let array_suffix = if column.list { "[]" } else { "" };
+    Ok(format!("{}{array_suffix}", generic_type(column)))
 }
 
 /// Generic string types, which map to plain text regardless of the source database.

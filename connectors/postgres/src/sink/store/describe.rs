@@ -60,16 +60,16 @@ pub(crate) async fn describe(
 ) -> Result<Option<SqlTargetTable>, ConnectorError> {
     let query = "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, row_security_active(c.oid) \
                  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)";
-    let found = client.query_opt(query, &[&name.quoted(quoted)]).await;
-    let Some(found) = found.map_err(connector_error)? else {
+    let table_row = client.query_opt(query, &[&name.quoted(quoted)]).await;
+    let Some(table_row) = table_row.map_err(connector_error)? else {
         return Ok(None);
     };
-    let schema: String = found.try_get(1).map_err(connector_error)?;
-    let relation: &str = found.try_get(2).map_err(connector_error)?;
-    let persistence: &str = found.try_get(3).map_err(connector_error)?;
-    let config_error = |message, remedy| {
+    let schema: String = table_row.try_get(1).map_err(connector_error)?;
+    let relation: &str = table_row.try_get(2).map_err(connector_error)?;
+    let persistence: &str = table_row.try_get(3).map_err(connector_error)?;
+    let config_error = |message, hint| {
         let error = ConnectorError::new(ErrorKind::Auth, message);
-        Err(ConnectorError::with_remedy(error, remedy))
+        Err(ConnectorError::with_remedy(error, hint))
     };
     if !matches!(relation, "r" | "p") {
         let message = format!("`{name}` is not a table");
@@ -81,7 +81,7 @@ pub(crate) async fn describe(
         let message = format!("the table `{name}` is UNLOGGED, so a server crash would empty it");
         return config_error(message, format!("ALTER TABLE {sql} SET LOGGED"));
     }
-    let id: u32 = found.try_get(0).map_err(connector_error)?;
+    let id: u32 = table_row.try_get(0).map_err(connector_error)?;
     let columns = client.query(COLUMNS, &[&id]).await;
     let columns: Result<Vec<_>, _> = columns
         .map_err(connector_error)?
@@ -93,7 +93,7 @@ pub(crate) async fn describe(
         table: name.table.clone(),
     };
     let mut table = SqlTargetTable::new(name, sql, columns.map_err(connector_error)?);
-    table.allows_bulk_load = !found.try_get::<_, bool>(4).map_err(connector_error)?;
+    table.allows_bulk_load = !table_row.try_get::<_, bool>(4).map_err(connector_error)?;
     let mut has_key = false;
     for row in client.query(KEYS, &[&id]).await.map_err(connector_error)? {
         if row.get("is_key") && !has_key {

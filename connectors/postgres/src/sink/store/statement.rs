@@ -57,9 +57,9 @@ pub(crate) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement {
     let restarts = steps
         .iter()
         .any(|step| step.action == SqlStatementKind::Truncate { restart: true });
-    let end = if restarts { " RESTART IDENTITY" } else { "" };
+    let restart_clause = if restarts { " RESTART IDENTITY" } else { "" };
     PgBoundStatement {
-        sql: format!("TRUNCATE {}{end}", tables.join(", ")),
+        sql: format!("TRUNCATE {}{restart_clause}", tables.join(", ")),
         values: Vec::new(),
     }
 }
@@ -155,12 +155,12 @@ impl HistorySqlDialect for PgHistoryDialect<'_, '_> {
         )
     }
 
-    fn differs(&self, column: &SqlTableColumn, one: &str, other: &str) -> String {
+    fn differs(&self, column: &SqlTableColumn, a: &str, b: &str) -> String {
         // Some types have no equality operator.
         let lacks_equality =
             column.is_nested || matches!(column.spec.kind, ColumnKind::Json | ColumnKind::Other);
-        let text = if lacks_equality { "::text" } else { "" };
-        format!("{one}{text} IS DISTINCT FROM {other}{text}")
+        let cast = if lacks_equality { "::text" } else { "" };
+        format!("{a}{cast} IS DISTINCT FROM {b}{cast}")
     }
 
     fn before_values(&self) -> &'static str {

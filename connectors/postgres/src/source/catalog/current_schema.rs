@@ -67,11 +67,11 @@ impl CurrentTableNames {
     pub(crate) fn may_be_renamed(
         &self,
         encoding: &PgColumnEncoding,
-        all: &[PgColumnEncoding],
+        stream_columns: &[PgColumnEncoding],
     ) -> bool {
         let is_known = |column: &CurrentColumnName| {
-            let mut all = all.iter();
-            all.any(|encoding| matches_name(&column.name, encoding))
+            let mut stream_columns = stream_columns.iter();
+            stream_columns.any(|encoding| matches_name(&column.name, encoding))
         };
         encoding.number.is_none() && !self.columns.iter().all(is_known)
     }
@@ -91,12 +91,12 @@ fn matches_name(quoted: &str, encoding: &PgColumnEncoding) -> bool {
 }
 
 fn parse_column(row: PgTextRow) -> Option<(String, CurrentColumnName)> {
-    let [qualified_name, number, type_id, name, operators] = row.try_into().ok()?;
+    let [qualified_name, number, type_id, name, operator_schema] = row.try_into().ok()?;
     let column = CurrentColumnName {
         number: number?.parse().ok()?,
         type_id: type_id?.parse().ok()?,
         name: name?,
-        operator_schema: operators,
+        operator_schema,
     };
     Some((qualified_name?, column))
 }
@@ -136,12 +136,12 @@ pub(crate) fn after_key(key: &[&CurrentColumnName], values: &[&str]) -> String {
         .zip(values)
         .enumerate()
         .map(|(index, (column, value))| {
-            let before = key.iter().zip(values).take(index);
-            let mut all: Vec<_> = before
+            let leading = key.iter().zip(values).take(index);
+            let mut conditions: Vec<_> = leading
                 .map(|(column, value)| column.compare("=", value))
                 .collect();
-            all.push(column.compare(">", value));
-            format!("({})", all.join(" AND "))
+            conditions.push(column.compare(">", value));
+            format!("({})", conditions.join(" AND "))
         });
     format!("({})", parts.collect::<Vec<_>>().join(" OR "))
 }
@@ -152,11 +152,11 @@ mod tests {
 
     #[test]
     fn compares_keys_with_their_types_operators() {
-        let column = |name: &str, operators: Option<&str>| CurrentColumnName {
+        let column = |name: &str, operator_schema: Option<&str>| CurrentColumnName {
             number: 1,
             type_id: 25,
             name: name.to_owned(),
-            operator_schema: operators.map(str::to_owned),
+            operator_schema: operator_schema.map(str::to_owned),
         };
         let (a, b, c) = (
             column("a", None),

@@ -34,8 +34,8 @@ pub(crate) struct IdentityProblem {
 }
 
 impl IdentityProblem {
-    pub(crate) fn finding(&self, weight: FindingSeverity) -> PreflightFinding {
-        PreflightFinding::new(weight, self.text.clone()).with_remedy(self.fix.clone())
+    pub(crate) fn finding(&self, severity: FindingSeverity) -> PreflightFinding {
+        PreflightFinding::new(severity, self.text.clone()).with_remedy(self.fix.clone())
     }
 }
 
@@ -104,8 +104,8 @@ pub(crate) fn describe(problems: &[IdentityProblem]) -> String {
 }
 
 fn texts(problems: &[IdentityProblem]) -> String {
-    let first = problems.iter().take(DESCRIBED_MAX);
-    let mut texts: Vec<_> = first.map(|problem| problem.text.clone()).collect();
+    let shown = problems.iter().take(DESCRIBED_MAX);
+    let mut texts: Vec<_> = shown.map(|problem| problem.text.clone()).collect();
     if problems.len() > DESCRIBED_MAX {
         texts.push(format!("and {} more", problems.len() - DESCRIBED_MAX));
     }
@@ -113,8 +113,8 @@ fn texts(problems: &[IdentityProblem]) -> String {
 }
 
 fn fixes(problems: &[IdentityProblem], limit: usize) -> String {
-    let first = problems.iter().take(limit);
-    let mut fixes: Vec<_> = first.map(|problem| &*problem.fix).collect();
+    let shown = problems.iter().take(limit);
+    let mut fixes: Vec<_> = shown.map(|problem| &*problem.fix).collect();
     fixes.dedup();
     fixes.join("; ")
 }
@@ -143,7 +143,7 @@ async fn load(
     };
     let generated = |kind| format!("a.attgenerated = '{kind}'");
     let checks_generated = version >= 18;
-    let (stored, computed) = (
+    let (stored_columns, virtual_columns) = (
         names("c.oid", &generated('s')),
         names("c.oid", &generated('v')),
     );
@@ -161,7 +161,7 @@ async fn load(
          'identity', c.relreplident::text, 'is_planned', p.oid IS NULL, \
          'publishes_generated', coalesce(to_jsonb(p) ->> 'pubgencols' = 's', false), 'column_list', {column_list}, \
          'checks_generated', {checks_generated}, \
-         'filter_columns', {filter_columns}, 'stored_columns', {stored}, 'virtual_columns', {computed}, \
+         'filter_columns', {filter_columns}, 'stored_columns', {stored_columns}, 'virtual_columns', {virtual_columns}, \
          'indexes', ARRAY(SELECT json_build_object('name', quote_ident(x.relname), 'is_primary', i.indisprimary, \
          'is_identity', i.indisreplident, 'columns', {key}, 'is_usable', i.indisvalid AND i.indislive AND i.indimmediate \
          AND i.indpred IS NULL AND i.indexprs IS NULL AND cardinality({nullable}) = 0) \

@@ -113,14 +113,14 @@ impl PublicationLayout {
         let published = self
             .0
             .values()
-            .filter(|it| it.role == RelationRole::Published);
-        published.map(|it| (it.name.clone(), it.id))
+            .filter(|relation| relation.role == RelationRole::Published);
+        published.map(|relation| (relation.name.clone(), relation.id))
     }
 
     /// Returns a warning for each unlogged partition.
     pub(crate) fn unlogged(&self) -> impl Iterator<Item = String> {
-        self.0.values().filter(|it| it.is_unlogged).map(|it| {
-            let name = &it.name;
+        self.0.values().filter(|relation| relation.is_unlogged).map(|relation| {
+            let name = &relation.name;
             format!("changes of the UNLOGGED partition {name} are not captured; run `ALTER TABLE {name} SET LOGGED` and request a snapshot")
         })
     }
@@ -129,16 +129,19 @@ impl PublicationLayout {
     pub(crate) fn changes_since(&self, previous: &Self) -> Vec<LayoutChange> {
         // A TRUNCATE of the whole table appears in the stream, and gives every partition a new
         // filenode.
-        let is_same = |it: &&LayoutRelation| {
+        let is_unchanged = |entry: &&LayoutRelation| {
             previous
                 .0
-                .get(&it.id)
-                .is_some_and(|old| old.file == it.file)
+                .get(&entry.id)
+                .is_some_and(|old| old.file == entry.file)
         };
-        let with_rows = self.0.values().filter(|it| it.file.is_some());
-        let partly_unchanged: HashSet<u32> = with_rows.filter(is_same).map(|it| it.root).collect();
+        let with_rows = self.0.values().filter(|entry| entry.file.is_some());
+        let partly_unchanged: HashSet<u32> = with_rows
+            .filter(is_unchanged)
+            .map(|entry| entry.root)
+            .collect();
         let mut changes = Vec::new();
-        let mut add = |relation: &LayoutRelation, description: &str| {
+        let mut record_change = |relation: &LayoutRelation, description: &str| {
             let (Some(root), Some(_)) =
                 (self.0.get(&relation.root), previous.0.get(&relation.root))
             else {
@@ -157,18 +160,18 @@ impl PublicationLayout {
         };
         for new in self.0.values() {
             match (previous.0.get(&new.id), new.role) {
-                (None, RelationRole::Child) => add(new, "is a new inheritance child"),
-                (None, RelationRole::Attached) => add(new, "was attached as a partition"),
+                (None, RelationRole::Child) => record_change(new, "is a new inheritance child"),
+                (None, RelationRole::Attached) => record_change(new, "was attached as a partition"),
                 (Some(old), RelationRole::Attached) if old.linked_by != new.linked_by => {
-                    add(new, "was attached as a partition");
+                    record_change(new, "was attached as a partition");
                 }
                 (Some(old), RelationRole::Published) if new.is_altered_since(old) => {
-                    add(new, "has had its columns or key altered");
+                    record_change(new, "has had its columns or key altered");
                 }
                 (Some(old), RelationRole::Partition | RelationRole::Attached)
                     if old.file != new.file && partly_unchanged.contains(&new.root) =>
                 {
-                    add(new, "was truncated or rewritten");
+                    record_change(new, "was truncated or rewritten");
                 }
                 _ => {}
             }
@@ -176,10 +179,10 @@ impl PublicationLayout {
         for old in previous
             .0
             .values()
-            .filter(|it| !self.0.contains_key(&it.id))
+            .filter(|entry| !self.0.contains_key(&entry.id))
         {
             if matches!(old.role, RelationRole::Partition | RelationRole::Attached) {
-                add(old, "was detached or dropped");
+                record_change(old, "was detached or dropped");
             }
         }
         changes

@@ -79,13 +79,13 @@ fn parse_unit(row: PgTextRow) -> Option<PgSnapshotUnit> {
         leaf_schema,
         leaf_name,
         pages,
-        file,
+        filenode,
     ] = row.try_into().ok()?;
     Some(PgSnapshotUnit {
         leaf: leaf?.parse().ok()?,
         leaf_name: table(&leaf_schema?, &leaf_name?),
         pages: pages?.parse().ok()?,
-        filenode: file?.parse().ok()?,
+        filenode: filenode?.parse().ok()?,
         published: PublishedTable {
             id: id?.parse().ok()?,
             schema: schema?,
@@ -225,13 +225,13 @@ pub(crate) async fn resolve_for_resnapshot(
     publication: &str,
     tables: &[Text],
 ) -> Result<Vec<u32>, ConnectorError> {
-    let mut all: Vec<_> = snapshot_units(catalog, publication).await?;
+    let mut units: Vec<_> = snapshot_units(catalog, publication).await?;
     // The partitions of a table are not necessarily adjacent.
-    all.sort_by_key(|unit| unit.published.id);
-    all.dedup_by_key(|unit| unit.published.id);
+    units.sort_by_key(|unit| unit.published.id);
+    units.dedup_by_key(|unit| unit.published.id);
     let mut selected: Vec<PublishedTable> = Vec::new();
     for name in tables {
-        let found = all.iter().find(|unit| {
+        let matching = units.iter().find(|unit| {
             let PublishedTable {
                 schema,
                 name: table,
@@ -239,14 +239,14 @@ pub(crate) async fn resolve_for_resnapshot(
             } = &unit.published;
             **name == format!("{schema}.{table}")
         });
-        let Some(found) = found else {
+        let Some(matching) = matching else {
             let message = format!("`{name}` is not a captured table");
             return Err(ConnectorError::new(ErrorKind::Invalid, message));
         };
-        selected.push(found.published.clone());
+        selected.push(matching.published.clone());
     }
     if tables.is_empty() {
-        selected = all.into_iter().map(|unit| unit.published).collect();
+        selected = units.into_iter().map(|unit| unit.published).collect();
     }
     let ids: Vec<_> = selected.iter().map(|published| published.id).collect();
     let keyless = without_key(catalog, &ids).await?;
@@ -255,8 +255,8 @@ pub(crate) async fn resolve_for_resnapshot(
             let PublishedTable { schema, name, .. } = published;
             let message =
                 format!("`{schema}.{name}` has no key, which an incremental snapshot requires");
-            let remedy = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table(schema, name));
-            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_remedy(remedy));
+            let hint = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table(schema, name));
+            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_remedy(hint));
         }
     }
     Ok(ids)

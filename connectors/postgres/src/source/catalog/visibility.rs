@@ -37,10 +37,10 @@ impl InvisibleXids {
 
 #[cfg(test)]
 impl InvisibleXids {
-    pub(crate) fn new(from: u32, ids: &[u32]) -> Self {
+    pub(crate) fn new(xmax: u32, in_progress: &[u32]) -> Self {
         Self {
-            xmax: from,
-            in_progress: ids.to_vec(),
+            xmax,
+            in_progress: in_progress.to_vec(),
         }
     }
 }

@@ -99,7 +99,7 @@ impl PgLogin {
         loop {
             let frame = connection.read_response("authentication").await?;
             let unexpected = || PgWireError::Unexpected {
-                found: char::from(frame.tag),
+                tag: char::from(frame.tag),
                 phase: "authentication",
             };
             if frame.tag != b'R' {
@@ -185,7 +185,7 @@ async fn read_auth_message(
     let frame = connection.read_response("authentication").await?;
     if frame.tag != b'R' || !frame.body.starts_with(&kind.to_be_bytes()) {
         return Err(PgWireError::Unexpected {
-            found: char::from(frame.tag),
+            tag: char::from(frame.tag),
             phase: "authentication",
         });
     }

@@ -121,10 +121,10 @@ mod tests {
 
     #[test]
     fn every_byte_round_trips_in_each_code_page() {
-        let all: Vec<u8> = (0..=255).collect();
+        let bytes: Vec<u8> = (0..=255).collect();
         for encoding in ["WIN1250", "WIN1251", "WIN1252", "WIN1254", "WIN1258"] {
             let page = CodePage::for_encoding(encoding).unwrap();
-            assert_eq!(page.encode(&page.decode(&all)), all, "{encoding}");
+            assert_eq!(page.encode(&page.decode(&bytes)), bytes, "{encoding}");
         }
     }
 }

@@ -44,9 +44,12 @@ pub(crate) struct PgCdcEndpoint {
 impl PgCdcEndpoint {
     /// Resolves secrets and loads the configured certificates.
     pub(crate) fn from_config(config: &PostgresCdcConfig) -> Result<Self, ConnectorError> {
-        let proxy = config.proxy.as_ref().and_then(|it| it.password.as_ref());
+        let proxy_password = config
+            .proxy
+            .as_ref()
+            .and_then(|settings| settings.password.as_ref());
         let credentials = [config.connection_string.as_ref(), config.password.as_ref()];
-        let mut secrets = credentials.into_iter().chain([proxy]).flatten();
+        let mut secrets = credentials.into_iter().chain([proxy_password]).flatten();
         let may_rotate = secrets.any(|secret| secret.literal().is_none());
         Ok(Self {
             settings: PgConnectSettings::resolve(&config.connection_fields())?,
@@ -78,9 +81,9 @@ impl PgCdcEndpoint {
     ) -> Result<PgWireConnection, ConnectorError> {
         let mut errors = Vec::new();
         for server in &self.settings.servers {
-            let limit = self.settings.connect_timeout;
-            let result = timeout(limit, self.connect_to(server, session_mode)).await;
-            match result.unwrap_or_else(|_| Err(connect_timeout_error(server, limit))) {
+            let connect_timeout = self.settings.connect_timeout;
+            let result = timeout(connect_timeout, self.connect_to(server, session_mode)).await;
+            match result.unwrap_or_else(|_| Err(connect_timeout_error(server, connect_timeout))) {
                 Ok(connection) => return Ok(connection),
                 Err(error) => errors.push(error),
             }
@@ -249,8 +252,8 @@ async fn check_server(
     Ok(())
 }
 
-fn startup_error(server: &PgHost, failure: PgWireError) -> ConnectorError {
-    if let PgWireError::Server(response) = &failure
+fn startup_error(server: &PgHost, wire_error: PgWireError) -> ConnectorError {
+    if let PgWireError::Server(response) = &wire_error
         && response.message.contains("unsupported startup parameter")
     {
         let message = format!(
@@ -261,9 +264,9 @@ fn startup_error(server: &PgHost, failure: PgWireError) -> ConnectorError {
         );
         return ConnectorError::new(ErrorKind::Auth, message);
     }
-    match failure {
+    match wire_error {
         PgWireError::Io(error) => connect_error(server, error),
-        failure => failure.into(),
+        wire_error => wire_error.into(),
     }
 }
 

@@ -207,7 +207,7 @@ impl PgWireConnection {
                         &self.decode_text(frame.body),
                     )));
                 }
-                0 => return Err(PgWireError::Unexpected { found: '0', phase }),
+                0 => return Err(PgWireError::Unexpected { tag: '0', phase }),
                 _ => return Ok(frame),
             }
         }
@@ -230,7 +230,7 @@ impl PgWireConnection {
             match frame.tag {
                 b'D' => rows.push(parse_data_row(&frame.body, self.code_page).ok_or(
                     PgWireError::Unexpected {
-                        found: 'D',
+                        tag: 'D',
                         phase: "a query",
                     },
                 )?),
@@ -281,8 +281,11 @@ impl PgWireConnection {
         if frame.tag == tag {
             return Ok(());
         }
-        let found = char::from(frame.tag);
-        Err(PgWireError::Unexpected { found, phase })
+        let actual_tag = char::from(frame.tag);
+        Err(PgWireError::Unexpected {
+            tag: actual_tag,
+            phase,
+        })
     }
 
     async fn send_query(&mut self, sql: &str) -> Result<(), PgWireError> {

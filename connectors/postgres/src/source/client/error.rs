@@ -17,10 +17,10 @@ pub(crate) enum PgWireError {
     #[error("the connection to PostgreSQL failed")]
     Io(#[from] io::Error),
     /// The server sent a message that is not valid at this point of the protocol.
-    #[error("PostgreSQL sent an unexpected `{found}` message during {phase}")]
+    #[error("PostgreSQL sent an unexpected `{tag}` message during {phase}")]
     Unexpected {
         /// The message's tag.
-        found: char,
+        tag: char,
         /// The operation in progress.
         phase: &'static str,
     },
@@ -95,8 +95,8 @@ impl PgErrorResponse {
     }
 }
 
-/// Returns the hint for connection and availability errors. The remedy for any other error depends
-/// on the statement.
+/// Returns the hint for connection and availability errors. The fix for any other error depends on
+/// the statement.
 fn connection_hint(code: &str) -> Option<&'static str> {
     let is_connection_error = matches!(code.get(..2), Some("28" | "3D" | "53" | "57"));
     hint_for(code).filter(|_| is_connection_error)

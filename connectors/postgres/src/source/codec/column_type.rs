@@ -19,7 +19,7 @@ pub(crate) struct PgTypeInfo {
     /// The delimiter between values of this type in an array.
     pub(crate) delimiter: u8,
     /// Whether this is `citext`, the extension type for case-insensitive text.
-    pub(crate) is_text: bool,
+    pub(crate) is_citext: bool,
 }
 
 /// Types by OID.
@@ -41,7 +41,7 @@ pub(crate) fn resolve_type(id: u32, modifier: i32, types: &PgTypeMap) -> PgValue
     let (id, modifier) = element.map_or((id, modifier), |id| base_type(id, modifier, types));
     let info = types.get(&id);
     let (kind, encoding) = match info {
-        Some(info) if info.typtype == b'e' || info.is_text => {
+        Some(info) if info.typtype == b'e' || info.is_citext => {
             (ColumnKind::Text, PgJsonEncoding::Text)
         }
         _ => built_in(id),
@@ -139,12 +139,12 @@ mod tests {
     const NESTED_DOMAIN: u32 = 20_004;
 
     fn types() -> PgTypeMap {
-        let plain = PgTypeInfo {
+        let base_info = PgTypeInfo {
             typtype: b'b',
             base: None,
             element: None,
             delimiter: b',',
-            is_text: false,
+            is_citext: false,
         };
         let numeric = (Type::NUMERIC.oid(), (12 << 16 | 2) + 4);
         HashMap::from([
@@ -152,14 +152,14 @@ mod tests {
                 ENUM,
                 PgTypeInfo {
                     typtype: b'e',
-                    ..plain
+                    ..base_info
                 },
             ),
             (
                 ARRAY,
                 PgTypeInfo {
                     element: Some(ENUM),
-                    ..plain
+                    ..base_info
                 },
             ),
             (
@@ -167,7 +167,7 @@ mod tests {
                 PgTypeInfo {
                     typtype: b'd',
                     base: Some(numeric),
-                    ..plain
+                    ..base_info
                 },
             ),
             (
@@ -175,7 +175,7 @@ mod tests {
                 PgTypeInfo {
                     typtype: b'd',
                     base: Some((DOMAIN, -1)),
-                    ..plain
+                    ..base_info
                 },
             ),
         ])
@@ -187,9 +187,9 @@ mod tests {
         let domain = resolve_type(NESTED_DOMAIN, -1, &types);
         assert_eq!(domain.kind, ColumnKind::Decimal);
         assert_eq!((domain.size, domain.scale), (Some(12), Some(2)));
-        let list = resolve_type(ARRAY, -1, &types);
-        assert_eq!(list.kind, ColumnKind::Text);
-        assert_eq!(list.format.delimiter, Some(b','));
+        let array = resolve_type(ARRAY, -1, &types);
+        assert_eq!(array.kind, ColumnKind::Text);
+        assert_eq!(array.format.delimiter, Some(b','));
         assert_eq!(resolve_type(99_999, -1, &types).kind, ColumnKind::Other);
     }
 

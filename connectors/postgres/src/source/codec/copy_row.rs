@@ -37,20 +37,20 @@ impl PgCopyRow {
     /// Builds a row of `count` columns from fetched values. Missing columns are marked as
     /// unchanged.
     pub(crate) fn from_values(count: usize, values: &[(usize, Option<String>)]) -> Self {
-        let mut line = Self::default();
+        let mut row = Self::default();
         for column in 0..count {
-            line.count += 1;
+            row.count += 1;
             match values.iter().find(|(index, _)| *index == column) {
                 Some((_, Some(text))) => {
-                    line.bytes.push(b't');
-                    line.bytes.extend((text.len() as u32).to_be_bytes());
-                    line.bytes.extend(text.as_bytes());
+                    row.bytes.push(b't');
+                    row.bytes.extend((text.len() as u32).to_be_bytes());
+                    row.bytes.extend(text.as_bytes());
                 }
-                Some((_, None)) => line.bytes.push(b'n'),
-                None => line.bytes.push(b'u'),
+                Some((_, None)) => row.bytes.push(b'n'),
+                None => row.bytes.push(b'u'),
             }
         }
-        line
+        row
     }
 
     fn push(&mut self, field: &[u8]) {
@@ -116,11 +116,11 @@ mod tests {
 
     #[test]
     fn distinguishes_escapes_nulls_and_empty_strings() {
-        let mut line = PgCopyRow::default();
-        line.parse_line(b"1\t\\N\t\ta\\tb\\\\N\\n\n");
-        let data: Vec<_> = line.tuple().values().collect();
+        let mut row = PgCopyRow::default();
+        row.parse_line(b"1\t\\N\t\ta\\tb\\\\N\\n\n");
+        let values: Vec<_> = row.tuple().values().collect();
         assert_eq!(
-            data,
+            values,
             [
                 TupleValue::Text(b"1"),
                 TupleValue::Null,

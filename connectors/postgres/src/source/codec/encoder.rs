@@ -58,9 +58,9 @@ impl RowMessageEncoder {
         self.json_nulls.clear();
         self.out.put_u8(b'{');
         let mut is_first = true;
-        let mut before = previous_row.map(|row| row.values());
+        let mut previous_values = previous_row.map(|row| row.values());
         for (index, (encoding, mut datum)) in table.columns.iter().zip(new.values()).enumerate() {
-            let previous = before.as_mut().and_then(Iterator::next);
+            let previous = previous_values.as_mut().and_then(Iterator::next);
             if datum == TupleValue::Unchanged {
                 let previous = previous.filter(|_| is_full_row || encoding.is_identity);
                 let fetched_value = fetched.iter().find(|(column, _)| *column == index);
@@ -79,7 +79,7 @@ impl RowMessageEncoder {
                 self.out.put_u8(b',');
             }
             is_first = false;
-            self.out.put_slice(&encoding.label);
+            self.out.put_slice(&encoding.json_prefix);
             match datum {
                 TupleValue::Text(text) => {
                     if value_json::write(&mut self.out, encoding.format, text) {
@@ -133,7 +133,7 @@ impl RowMessageEncoder {
                 self.out.put_u8(b',');
             }
             is_first = false;
-            self.out.put_slice(&encoding.label);
+            self.out.put_slice(&encoding.json_prefix);
             match datum {
                 TupleValue::Text(text) => {
                     value_json::write(&mut self.out, encoding.format, text);
@@ -184,7 +184,7 @@ impl RowMessageEncoder {
         if self.unchanged.is_empty() && self.json_nulls.is_empty() {
             return table.metadata.clone();
         }
-        let row = RowMetadata::new(Arc::clone(&table.shape))
+        let row = RowMetadata::new(Arc::clone(&table.row_schema))
             .with_unchanged(self.unchanged.iter().copied())
             .with_json_nulls(self.json_nulls.iter().copied());
         Message::new("", "").with_row(row).metadata
@@ -280,8 +280,8 @@ pub(crate) fn omitted_columns(
     if matches!(old, Some(OldTuple::Row(_))) {
         return Vec::new();
     }
-    let data = table.columns.iter().zip(new.values()).enumerate();
-    let omitted = data
+    let columns = table.columns.iter().zip(new.values()).enumerate();
+    let omitted = columns
         .filter(|(_, (encoding, datum))| *datum == TupleValue::Unchanged && !encoding.is_identity);
     omitted.map(|(index, _)| index).collect()
 }

@@ -409,10 +409,10 @@ mod tests {
         let Some(OldTuple::Key(old)) = old else {
             panic!("expected a key as old tuple");
         };
-        let data: Vec<_> = old.values().collect();
-        assert_eq!(data, [TupleValue::Text(b"1"), TupleValue::Null]);
-        let data: Vec<_> = new.values().collect();
-        assert_eq!(data, [TupleValue::Text(b"2"), TupleValue::Unchanged]);
+        let values: Vec<_> = old.values().collect();
+        assert_eq!(values, [TupleValue::Text(b"1"), TupleValue::Null]);
+        let values: Vec<_> = new.values().collect();
+        assert_eq!(values, [TupleValue::Text(b"2"), TupleValue::Unchanged]);
     }
 
     #[test]
@@ -426,13 +426,17 @@ mod tests {
             message(&[b"M", &[0; 9], b"hermod\0\0\0\0\x02hi"]),
         ];
         for change in &complete {
-            let columns = |event| match event {
+            let parse_columns = |event| match event {
                 PgoutputEvent::Relation(relation) => relation.attributes().map(|_| ()),
                 _ => Ok(()),
             };
-            assert_eq!(parse_event(change).and_then(columns), Ok(()), "{change:?}");
+            assert_eq!(
+                parse_event(change).and_then(parse_columns),
+                Ok(()),
+                "{change:?}"
+            );
             for end in 0..change.len() {
-                let truncated = parse_event(&change[..end]).and_then(columns);
+                let truncated = parse_event(&change[..end]).and_then(parse_columns);
                 // The commit timestamp that follows the LSNs is not read.
                 let is_commit = change[0] == b'C' && end > 17;
                 assert_eq!(truncated.is_err(), !is_commit, "{change:?} up to {end}");

@@ -29,13 +29,13 @@ pub(crate) fn column(
 ) -> (Column, PgValueEncoder) {
     let mut types = PgTypeMap::new();
     register_type(pg_type, &mut types);
-    let value = resolve_type(pg_type.oid(), modifier, &types);
-    let mut column = Column::new(name.to_owned(), value.kind);
-    column.list = value.format.delimiter.is_some();
-    column.size = value.size;
-    column.scale = value.scale;
+    let value_type = resolve_type(pg_type.oid(), modifier, &types);
+    let mut column = Column::new(name.to_owned(), value_type.kind);
+    column.list = value_type.format.delimiter.is_some();
+    column.size = value_type.size;
+    column.scale = value_type.scale;
     column.native = type_name.into();
-    (column, PgValueEncoder(value.format))
+    (column, PgValueEncoder(value_type.format))
 }
 
 fn register_type(pg_type: &Type, types: &mut PgTypeMap) {
@@ -44,7 +44,7 @@ fn register_type(pg_type: &Type, types: &mut PgTypeMap) {
         base: None,
         element: None,
         delimiter: if *pg_type == Type::BOX { b';' } else { b',' },
-        is_text: pg_type.name() == "citext",
+        is_citext: pg_type.name() == "citext",
     };
     match pg_type.kind() {
         Kind::Enum(_) => info.typtype = b'e',

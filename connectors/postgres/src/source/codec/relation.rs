@@ -34,31 +34,40 @@ pub(crate) struct PgCatalogColumn {
 
 /// Restores the names that columns had at the time of the `Relation` message, where their order
 /// identifies them. Columns keep their order, and a dropped column keeps its slot.
-pub(crate) fn restore_column_names(facts: &mut [PgCatalogColumn], members: &[PgStreamColumn]) {
-    let rename = |facts: &mut [PgCatalogColumn], members: &[PgStreamColumn]| {
+pub(crate) fn restore_column_names(
+    catalog_columns: &mut [PgCatalogColumn],
+    stream_columns: &[PgStreamColumn],
+) {
+    let rename = |catalog_columns: &mut [PgCatalogColumn], stream_columns: &[PgStreamColumn]| {
         // If the counts differ, columns were added or dropped and the mapping is ambiguous.
-        if facts.len() == members.len() {
-            for (fact, member) in facts.iter_mut().zip(members) {
-                fact.name.clone_from(&member.name);
+        if catalog_columns.len() == stream_columns.len() {
+            for (catalog_entry, stream_column) in catalog_columns.iter_mut().zip(stream_columns) {
+                catalog_entry.name.clone_from(&stream_column.name);
             }
             return true;
         }
         false
     };
-    if rename(facts, members) {
+    if rename(catalog_columns, stream_columns) {
         return;
     }
-    let (mut fact, mut start) = (0, 0);
-    for (index, member) in members.iter().enumerate() {
-        let found = facts[fact..]
+    let (mut catalog_entry, mut stream_index) = (0, 0);
+    for (index, stream_column) in stream_columns.iter().enumerate() {
+        let distance = catalog_columns[catalog_entry..]
             .iter()
-            .position(|fact| fact.name == member.name);
-        if let Some(length) = found {
-            rename(&mut facts[fact..fact + length], &members[start..index]);
-            (fact, start) = (fact + length + 1, index + 1);
+            .position(|catalog_entry| catalog_entry.name == stream_column.name);
+        if let Some(length) = distance {
+            rename(
+                &mut catalog_columns[catalog_entry..catalog_entry + length],
+                &stream_columns[stream_index..index],
+            );
+            (catalog_entry, stream_index) = (catalog_entry + length + 1, index + 1);
         }
     }
-    rename(&mut facts[fact..], &members[start..]);
+    rename(
+        &mut catalog_columns[catalog_entry..],
+        &stream_columns[stream_index..],
+    );
 }
 
 /// A version of a table's schema.
@@ -73,7 +82,7 @@ pub(crate) struct PgTableSchema {
     pub(crate) key: Vec<usize>,
     /// Whether two rows may temporarily share a key within a transaction.
     pub(crate) has_deferrable_key: bool,
-    pub(crate) shape: Arc<RowSchema>,
+    pub(crate) row_schema: Arc<RowSchema>,
     /// The metadata shared by all messages that carry a complete row.
     pub(crate) metadata: MessageMetadata,
 }
@@ -86,7 +95,7 @@ pub(crate) struct PgColumnEncoding {
     pub(crate) number: Option<u16>,
     pub(crate) type_id: u32,
     /// The JSON-encoded name, followed by a colon.
-    pub(crate) label: Box<[u8]>,
+    pub(crate) json_prefix: Box<[u8]>,
     pub(crate) format: PgValueFormat,
     pub(crate) is_identity: bool,
 }
@@ -130,36 +139,36 @@ impl PgTableSchema {
         let mut columns = Vec::with_capacity(stream_columns.len());
         let mut encodings = Vec::with_capacity(stream_columns.len());
         for (index, stream_column) in stream_columns.iter().enumerate() {
-            let value = resolve_type(stream_column.type_id, stream_column.modifier, types);
-            let mut column = Column::new(&*stream_column.name, value.kind);
-            column.list = value.format.delimiter.is_some();
+            let value_type = resolve_type(stream_column.type_id, stream_column.modifier, types);
+            let mut column = Column::new(&*stream_column.name, value_type.kind);
+            column.list = value_type.format.delimiter.is_some();
             column.key = is_key(stream_column);
             column.nullable = !column.key
                 && !catalog_column(stream_column)
                     .is_some_and(|catalog_column| catalog_column.is_required);
-            column.size = value.size;
-            column.scale = value.scale;
+            column.size = value_type.size;
+            column.scale = value_type.scale;
             column.native = type_names
                 .get(index)
                 .map(|name| Text::from(&**name))
                 .unwrap_or_default();
             columns.push(column);
-            let mut label = bytes::BytesMut::new();
-            value_json::write_text(&mut label, stream_column.name.as_bytes());
-            label.extend_from_slice(b":");
+            let mut json_prefix = bytes::BytesMut::new();
+            value_json::write_text(&mut json_prefix, stream_column.name.as_bytes());
+            json_prefix.extend_from_slice(b":");
             encodings.push(PgColumnEncoding {
                 name: stream_column.name.clone(),
                 number: catalog_column(stream_column)
                     .and_then(|catalog_column| catalog_column.number),
                 type_id: stream_column.type_id,
-                label: label.to_vec().into(),
-                format: value.format,
+                json_prefix: json_prefix.to_vec().into(),
+                format: value_type.format,
                 is_identity: stream_column.is_identity,
             });
         }
         let key = columns.iter().enumerate().filter(|(_, column)| column.key);
         let key = key.map(|(index, _)| index).collect();
-        let shape = RowSchema::new(columns);
+        let row_schema = RowSchema::new(columns);
         Self {
             id: ident.id,
             database: ident.database.clone(),
@@ -172,9 +181,9 @@ impl PgTableSchema {
                     .iter()
                     .any(|catalog_column| catalog_column.is_deferrable),
             metadata: Message::new("", "")
-                .with_row(RowMetadata::new(Arc::clone(&shape)))
+                .with_row(RowMetadata::new(Arc::clone(&row_schema)))
                 .metadata,
-            shape,
+            row_schema,
         }
     }
 }
@@ -183,12 +192,16 @@ impl PgTableSchema {
 mod tests {
     use super::*;
 
-    fn table(identity: u8, identifies: [bool; 2], facts: &[PgCatalogColumn]) -> PgTableSchema {
-        let member = |name: &str, identifies| PgStreamColumn {
+    fn table(
+        identity: u8,
+        is_identity: [bool; 2],
+        catalog_columns: &[PgCatalogColumn],
+    ) -> PgTableSchema {
+        let stream_column = |name: &str, is_identity| PgStreamColumn {
             name: name.to_owned(),
             type_id: 23,
             modifier: -1,
-            is_identity: identifies,
+            is_identity,
         };
         let ident = PgTableIdent {
             id: 1,
@@ -196,19 +209,29 @@ mod tests {
             schema: "public",
             name: "t",
         };
-        let members = [member("id", identifies[0]), member("b", identifies[1])];
-        PgTableSchema::new(&ident, identity, &members, &[], facts, &PgTypeMap::new())
+        let stream_columns = [
+            stream_column("id", is_identity[0]),
+            stream_column("b", is_identity[1]),
+        ];
+        PgTableSchema::new(
+            &ident,
+            identity,
+            &stream_columns,
+            &[],
+            catalog_columns,
+            &PgTypeMap::new(),
+        )
     }
 
     fn catalog_columns() -> Vec<PgCatalogColumn> {
-        let fact = |name: &str, is_key| PgCatalogColumn {
+        let column = |name: &str, is_key| PgCatalogColumn {
             name: name.to_owned(),
             number: None,
             is_required: is_key,
             is_key,
             is_deferrable: false,
         };
-        vec![fact("id", true), fact("b", false)]
+        vec![column("id", true), column("b", false)]
     }
 
     #[test]
@@ -221,21 +244,24 @@ mod tests {
     #[test]
     fn renamed_column_is_matched_by_position() {
         let renamed = |current: &[&str], streamed: &[&str]| {
-            let fact = |name: &&str| PgCatalogColumn {
+            let catalog_column = |name: &&str| PgCatalogColumn {
                 name: (*name).to_owned(),
                 ..PgCatalogColumn::default()
             };
-            let member = |name: &&str| PgStreamColumn {
+            let stream_column = |name: &&str| PgStreamColumn {
                 name: (*name).to_owned(),
                 type_id: 23,
                 modifier: -1,
                 is_identity: false,
             };
-            let mut facts: Vec<_> = current.iter().map(fact).collect();
-            restore_column_names(&mut facts, &streamed.iter().map(member).collect::<Vec<_>>());
-            facts
+            let mut catalog_columns: Vec<_> = current.iter().map(catalog_column).collect();
+            restore_column_names(
+                &mut catalog_columns,
+                &streamed.iter().map(stream_column).collect::<Vec<_>>(),
+            );
+            catalog_columns
                 .into_iter()
-                .map(|fact| fact.name)
+                .map(|catalog_column| catalog_column.name)
                 .collect::<Vec<_>>()
                 .join(" ")
         };
@@ -244,7 +270,8 @@ mod tests {
             renamed(&["id", "x", "b", "new"], &["id", "a", "b"]),
             "id a b new"
         );
-        // One of the two was dropped, either earlier or later.
+        // Ambiguous: one of the two candidates was dropped, either before or after the `Relation`
+        // message.
         assert_eq!(
             renamed(&["id", "-", "x", "b"], &["id", "a", "b"]),
             "id - x b"

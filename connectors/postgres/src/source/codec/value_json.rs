@@ -119,24 +119,24 @@ fn find_escape(text: &[u8]) -> Option<usize> {
     let mut index = 0;
     // Sets the high bit of every zero byte. Borrows can cause false positives, which the per-byte
     // check filters out.
-    let zero = |word: u64| word.wrapping_sub(ONES) & !word;
+    let zero_bytes = |word: u64| word.wrapping_sub(ONES) & !word;
     while let Some((word, _)) = text[index..].split_first_chunk::<8>() {
         let word = u64::from_ne_bytes(*word);
         let control = word.wrapping_sub(ONES * 0x20) & !word;
-        let quote = zero(word ^ (ONES * u64::from(b'"')));
-        let backslash = zero(word ^ (ONES * u64::from(b'\\')));
+        let quote = zero_bytes(word ^ (ONES * u64::from(b'"')));
+        let backslash = zero_bytes(word ^ (ONES * u64::from(b'\\')));
         if (control | quote | backslash) & HIGHS != 0 {
-            let found = text[index..index + 8]
+            let offset = text[index..index + 8]
                 .iter()
                 .position(|byte| needs_escape(*byte));
-            if let Some(found) = found {
-                return Some(index + found);
+            if let Some(offset) = offset {
+                return Some(index + offset);
             }
         }
         index += 8;
     }
-    let found = text[index..].iter().position(|byte| needs_escape(*byte));
-    found.map(|found| index + found)
+    let offset = text[index..].iter().position(|byte| needs_escape(*byte));
+    offset.map(|offset| index + offset)
 }
 
 #[inline]
@@ -211,15 +211,15 @@ fn write_array(out: &mut BytesMut, encoding: PgJsonEncoding, delimiter: u8, text
                 write_scalar(out, encoding, &element);
             }
             _ => {
-                let ends = |byte: &u8| *byte == delimiter || *byte == b'}';
+                let is_terminator = |byte: &u8| *byte == delimiter || *byte == b'}';
                 let length = text[index..]
                     .iter()
-                    .position(ends)
+                    .position(is_terminator)
                     .unwrap_or(text.len() - index);
                 match &text[index..index + length] {
                     b"NULL" => out.put_slice(b"null"),
-                    plain => {
-                        write_scalar(out, encoding, plain);
+                    unquoted => {
+                        write_scalar(out, encoding, unquoted);
                     }
                 }
                 index += length;
@@ -264,7 +264,7 @@ mod tests {
 
     #[test]
     fn encodes_each_type() {
-        let all = [
+        let cases = [
             (PgJsonEncoding::Boolean, "t", "true"),
             (PgJsonEncoding::Number, "0.1000", "0.1000"),
             (PgJsonEncoding::Number, "1e+20", "1e+20"),
@@ -312,7 +312,7 @@ mod tests {
                 r#"{"a": 1, "a":2}"#,
             ),
         ];
-        for (encoding, text, expected) in all {
+        for (encoding, text, expected) in cases {
             assert_eq!(json(encoding, text), expected);
         }
     }
@@ -336,9 +336,9 @@ mod tests {
             for index in 0..20 {
                 let mut text = "é23456789abcdefghijk".to_owned();
                 text.insert(text.floor_char_boundary(index), char::from(code));
-                let expected: String =
+                let decoded: String =
                     serde_json::from_str(&json(PgJsonEncoding::Text, &text)).unwrap();
-                assert_eq!(expected, text);
+                assert_eq!(decoded, text);
             }
         }
     }

@@ -23,10 +23,10 @@ impl FromStr for Lsn {
     type Err = ParseLsnError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let half = |text| u32::from_str_radix(text, 16).ok().map(u64::from);
+        let parse_half = |text| u32::from_str_radix(text, 16).ok().map(u64::from);
         let parts = text.split_once('/');
         parts
-            .and_then(|(high, low)| Some(Self(half(high)? << 32 | half(low)?)))
+            .and_then(|(high, low)| Some(Self(parse_half(high)? << 32 | parse_half(low)?)))
             .ok_or_else(|| ParseLsnError(text.to_owned()))
     }
 }

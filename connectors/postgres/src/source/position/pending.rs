@@ -15,23 +15,23 @@ pub(crate) const BYTES_MAX: usize = 40 << 10;
 pub(crate) type PendingSnapshotTables = BTreeMap<u32, bool>;
 
 /// Adds tables. A table that is flagged for truncation stays flagged.
-pub(crate) fn add(all: &mut PendingSnapshotTables, more: &PendingSnapshotTables) {
-    for (table, replaces) in more {
-        *all.entry(*table).or_default() |= *replaces;
+pub(crate) fn add(pending: &mut PendingSnapshotTables, tables: &PendingSnapshotTables) {
+    for (table, replaces) in tables {
+        *pending.entry(*table).or_default() |= *replaces;
     }
 }
 
 pub(crate) fn encode(tables: &PendingSnapshotTables) -> Text {
-    let encode_group = |flag: bool| {
-        let all = tables
+    let encode_group = |truncates: bool| {
+        let group = tables
             .iter()
-            .filter(move |(_, replaces)| **replaces == flag);
-        encode_oids(all.map(|(table, _)| *table))
+            .filter(move |(_, replaces)| **replaces == truncates);
+        encode_oids(group.map(|(table, _)| *table))
     };
-    let (mut text, replacing) = (encode_group(false), encode_group(true));
-    if !replacing.is_empty() {
+    let (mut text, truncated) = (encode_group(false), encode_group(true));
+    if !truncated.is_empty() {
         text.push('!');
-        text.push_str(&replacing);
+        text.push_str(&truncated);
     }
     text.into()
 }
@@ -43,14 +43,14 @@ fn encode_oids(tables: impl Iterator<Item = u32>) -> String {
         let delta = table - last;
         last = table;
         match runs.last_mut() {
-            Some((same, count)) if *same == delta => *count += 1,
+            Some((run_delta, count)) if *run_delta == delta => *count += 1,
             _ => runs.push((delta, 1)),
         }
     }
     for (delta, count) in runs {
-        let space = if text.is_empty() { "" } else { " " };
+        let separator = if text.is_empty() { "" } else { " " };
         // Writing to a `String` cannot fail.
-        write!(text, "{space}{delta}").ok();
+        write!(text, "{separator}{delta}").ok();
         if count > 1 {
             write!(text, "*{count}").ok();
         }
@@ -59,10 +59,10 @@ fn encode_oids(tables: impl Iterator<Item = u32>) -> String {
 }
 
 pub(crate) fn decode(text: &str) -> PendingSnapshotTables {
-    let (plain, replacing) = text.split_once('!').unwrap_or((text, ""));
-    let plain = decode_oids(plain).map(|table| (table, false));
-    plain
-        .chain(decode_oids(replacing).map(|table| (table, true)))
+    let (untruncated, truncated) = text.split_once('!').unwrap_or((text, ""));
+    let untruncated = decode_oids(untruncated).map(|table| (table, false));
+    untruncated
+        .chain(decode_oids(truncated).map(|table| (table, true)))
         .collect()
 }
 

@@ -34,12 +34,17 @@ pub(crate) async fn evict(
     if problems.is_empty() {
         return Ok(false);
     }
-    let members = problems.iter().map(|p| (p.member, &*p.member_name));
+    let members = problems
+        .iter()
+        .map(|entry| (entry.member, &*entry.member_name));
     let members: BTreeMap<_, _> = members.collect();
     for id in members.keys() {
         metadata.exclude_table(*id);
     }
-    let tables: Vec<_> = members.values().map(|it| format!("ONLY {it}")).collect();
+    let tables: Vec<_> = members
+        .values()
+        .map(|member_name| format!("ONLY {member_name}"))
+        .collect();
     let (quoted, tables) = (name(publication), tables.join(", "));
     let statements = [
         format!("ALTER PUBLICATION {quoted} DROP TABLE {tables}"),
@@ -68,7 +73,7 @@ pub(crate) async fn admit(
     metadata: &PublicationMetadata,
     missing: &mut Vec<PgCatalogTable>,
 ) -> Result<Vec<IdentityProblem>, ConnectorError> {
-    let mut ids: Vec<_> = missing.iter().map(|found| found.id).collect();
+    let mut ids: Vec<_> = missing.iter().map(|table| table.id).collect();
     if spec.tables.is_empty() {
         ids.clone_from(&metadata.excluded);
     }
@@ -77,18 +82,18 @@ pub(crate) async fn admit(
     if problems.is_empty() {
         return Ok(problems);
     }
-    let is_single = |text: &&String| text.parse().is_ok_and(|it: PgTableName| it.table != "*");
-    let single: Vec<_> = spec.tables.iter().filter(is_single).cloned().collect();
-    let named = resolve_tables(catalog, &single).await?;
+    let is_explicit = |text: &&String| text.parse().is_ok_and(|it: PgTableName| it.table != "*");
+    let explicit_names: Vec<_> = spec.tables.iter().filter(is_explicit).cloned().collect();
+    let named = resolve_tables(catalog, &explicit_names).await?;
     let is_newly_named = |problem: &IdentityProblem| {
         !metadata.excluded.contains(&problem.member)
             && named.iter().any(|it| it.id == problem.member)
     };
-    let is_first_start = spec.since.is_none() && !spec.tables.is_empty();
+    let is_first_start = spec.resume_lsn.is_none() && !spec.tables.is_empty();
     if is_first_start || problems.iter().any(is_newly_named) {
         return Err(identity::startup_error(&problems));
     }
-    missing.retain(|found| !problems.iter().any(|problem| problem.member == found.id));
+    missing.retain(|table| !problems.iter().any(|problem| problem.member == table.id));
     Ok(problems)
 }
 
@@ -99,15 +104,15 @@ pub(crate) async fn record_backfills(
     catalog: &mut PgCatalog,
     spec: &PublicationSpec<'_>,
     metadata: &mut PublicationMetadata,
-    (kept, added): (&[PgCatalogTable], &[PgCatalogTable]),
+    (retained, added): (&[PgCatalogTable], &[PgCatalogTable]),
 ) -> Result<(), ConnectorError> {
-    let incomplete = kept
+    let incomplete = retained
         .iter()
-        .filter(|found| metadata.excluded.contains(&found.id));
-    let ids: Vec<_> = incomplete.chain(added).map(|found| found.id).collect();
+        .filter(|table| metadata.excluded.contains(&table.id));
+    let ids: Vec<_> = incomplete.chain(added).map(|table| table.id).collect();
     let keyless = tables::without_key(catalog, &ids).await?;
     for id in ids {
-        if spec.since.is_some() && keyless.contains(&id) {
+        if spec.resume_lsn.is_some() && keyless.contains(&id) {
             metadata.exclude_table(id);
         } else {
             metadata.add_table(id);
@@ -120,7 +125,10 @@ pub(crate) async fn record_backfills(
 pub(crate) fn warning(problems: &[IdentityProblem], incomplete: &[String]) -> Option<String> {
     let mut parts = Vec::new();
     if !problems.is_empty() {
-        let mut tables: Vec<_> = problems.iter().map(|it| &*it.member_name).collect();
+        let mut tables: Vec<_> = problems
+            .iter()
+            .map(|problem| &*problem.member_name)
+            .collect();
         tables.sort_unstable();
         tables.dedup();
         let (tables, problems) = (tables.join(", "), identity::describe(problems));

@@ -37,7 +37,7 @@ pub(crate) struct GuardStatus {
     /// dropped tables.
     pub(crate) warning: Option<String>,
     /// The error of the last check, if it failed.
-    failure: Option<String>,
+    check_error: Option<String>,
     /// Tables whose copies may differ from the source until their next snapshot, with the latest reason.
     pub(crate) diverged: BTreeMap<u32, String>,
 }
@@ -45,8 +45,8 @@ pub(crate) struct GuardStatus {
 impl GuardStatus {
     pub(crate) fn warnings(&self) -> impl Iterator<Item = &str> {
         let diverged = self.diverged.values().take(LISTED_TABLES_MAX);
-        let own = self.failure.iter().chain(&self.warning);
-        own.chain(diverged).map(String::as_str)
+        let guard_warnings = self.check_error.iter().chain(&self.warning);
+        guard_warnings.chain(diverged).map(String::as_str)
     }
 }
 
@@ -108,13 +108,14 @@ impl PublicationGuard {
             let (publication, reason) = (&self.publication, error.report());
             format!("cannot check the tables of the publication `{publication}`: {reason}")
         });
-        if failure == self.status.borrow().failure {
+        if failure == self.status.borrow().check_error {
             return;
         }
         if let Some(failure) = &failure {
             tracing::warn!("{failure}");
         }
-        self.status.send_modify(|status| status.failure = failure);
+        self.status
+            .send_modify(|status| status.check_error = failure);
     }
 
     async fn check(&mut self) -> Result<(), ConnectorError> {
@@ -165,14 +166,14 @@ impl PublicationGuard {
                 self.status.send_modify(|status| status.must_reopen = true);
                 continue;
             }
-            let remedy = if change.needs_publishing {
+            let hint = if change.needs_publishing {
                 "add it to the publication, and request a snapshot"
             } else {
                 "to bring the target up to date, make sure that it has the same columns and \
                  key, and request a snapshot"
             };
             let description = change.text;
-            let warning = format!("{description}, which produces no change events; {remedy}");
+            let warning = format!("{description}, which produces no change events; {hint}");
             tracing::warn!("{warning}");
             self.status.send_modify(|status| {
                 status.diverged.insert(change.table, warning);
@@ -182,7 +183,7 @@ impl PublicationGuard {
         Ok(())
     }
 
-    /// Returns warnings for the captured tables that no longer have their names.
+    /// Returns warnings for the captured tables that were replaced, dropped or renamed.
     async fn check_names(&mut self) -> Result<Vec<String>, ConnectorError> {
         let mut warnings = Vec::new();
         for (name, successor) in layout::reassigned(&mut self.catalog, &self.names).await? {

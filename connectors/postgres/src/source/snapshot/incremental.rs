@@ -92,21 +92,21 @@ pub(crate) struct PgChunkReaderHandle {
     /// Bounded in practice: each request yields a few events, and only one request is active at a
     /// time.
     events: UnboundedReceiver<PgChunkEvent>,
-    number: u64,
+    current_chunk: u64,
     has_table: bool,
 }
 
 impl PgChunkReaderHandle {
     pub(crate) fn next_number(&mut self) -> u64 {
-        self.number += 1;
-        self.number
+        self.current_chunk += 1;
+        self.current_chunk
     }
 
     /// Returns the table of the chunk being read.
     pub(crate) async fn table(&mut self) -> Option<Arc<PgTableSchema>> {
         loop {
             if let PgChunkEvent::Started(number, table) = self.events.recv().await?
-                && number == self.number
+                && number == self.current_chunk
             {
                 self.has_table = table.is_some();
                 return table;
@@ -119,7 +119,7 @@ impl PgChunkReaderHandle {
     pub(crate) async fn chunk(&mut self) -> Option<PgSnapshotChunk> {
         while self.has_table {
             if let PgChunkEvent::Read(chunk) = self.events.recv().await?
-                && chunk.number == self.number
+                && chunk.number == self.current_chunk
             {
                 return Some(*chunk);
             }
@@ -156,7 +156,7 @@ pub(crate) fn chunk_reader(
         commands: requests.tables,
         requests: requests_tx,
         events,
-        number: 0,
+        current_chunk: 0,
         has_table: false,
     };
     let reader = PgChunkReader {
@@ -208,9 +208,11 @@ impl PgChunkReader {
             None => self.endpoint.connect(PgSessionMode::Sql).await?,
         };
         let (id, publication) = (request.state.table, Some(&*self.publication));
-        let found = find_by_oid(&mut self.catalog, id).await?;
-        let table = match &found {
-            Some(found) => Some(load_projection(&mut self.catalog, found, publication).await?),
+        let published = find_by_oid(&mut self.catalog, id).await?;
+        let table = match &published {
+            Some(published) => {
+                Some(load_projection(&mut self.catalog, published, publication).await?)
+            }
             None => None,
         };
         // Chunking requires a key. Requests for keyless tables are rejected earlier.
@@ -261,8 +263,8 @@ impl PgChunkReader {
         let lock = format!(
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '2s'; LOCK TABLE {table_name} IN ACCESS SHARE MODE"
         );
-        let locked = connection.query(&lock).await;
-        locked.map_err(ConnectorError::from)?;
+        let lock_result = connection.query(&lock).await;
+        lock_result.map_err(ConnectorError::from)?;
         let rows = connection
             .query(visibility::QUERY)
             .await
@@ -305,13 +307,13 @@ impl PgChunkReader {
             // Discard the remaining rows by closing the session.
             *connection = self.endpoint.connect(PgSessionMode::Sql).await?;
         } else {
-            let committed = connection.query("COMMIT").await;
-            committed.map_err(ConnectorError::from)?;
+            let commit_result = connection.query("COMMIT").await;
+            commit_result.map_err(ConnectorError::from)?;
         }
-        let last = copy_rows
+        let last_key = copy_rows
             .last()
             .filter(|_| is_truncated || copy_rows.len() == limit);
-        let last = last
+        let last_key = last_key
             .map(|copy_row| row_key(table_schema, copy_row))
             .unwrap_or_default();
         let row_bytes = bytes / copy_rows.len().max(1) + 1;
@@ -321,7 +323,7 @@ impl PgChunkReader {
             table: Arc::clone(table_schema),
             rows: copy_rows,
             invisible,
-            last_key: last,
+            last_key,
         })
     }
 }
@@ -344,11 +346,11 @@ fn statement(
     limit: usize,
 ) -> Option<String> {
     let table_schema = &projection.table;
-    let is_same = |plan| {
-        let column = current.column(plan);
-        column.is_some_and(|column| column.type_id == plan.type_id)
+    let has_same_type = |encoding| {
+        let column = current.column(encoding);
+        column.is_some_and(|column| column.type_id == encoding.type_id)
     };
-    if !table_schema.columns.iter().all(is_same) {
+    if !table_schema.columns.iter().all(has_same_type) {
         return None;
     }
     let key = table_schema
@@ -364,13 +366,13 @@ fn statement(
     conditions.extend(projection.filter.iter().map(|filter| format!("({filter})")));
     let condition = match &*conditions {
         [] => String::new(),
-        all => format!(" WHERE {}", all.join(" AND ")),
+        clauses => format!(" WHERE {}", clauses.join(" AND ")),
     };
-    let request: Vec<_> = key.iter().map(|column| &*column.name).collect();
+    let order_by: Vec<_> = key.iter().map(|column| &*column.name).collect();
     Some(format!(
         "COPY (SELECT {} FROM {}{condition} ORDER BY {} LIMIT {limit}) TO STDOUT",
         projection.columns,
         current.qualified_name,
-        request.join(", ")
+        order_by.join(", ")
     ))
 }

@@ -71,7 +71,7 @@ struct SnapshotPageRange {
     /// Quoted name of the leaf table that holds the rows.
     leaf_name: String,
     /// The table's filenode, set on first read. It must be the same for all ranges of the table.
-    file: Arc<OnceLock<u32>>,
+    filenode: Arc<OnceLock<u32>>,
     statement: String,
     /// If set, the position assigned to every row of the range, instead of each row's own location.
     fixed_position: Option<SnapshotRowOffset>,
@@ -89,7 +89,7 @@ pub(crate) struct InitialSnapshotPlan<'a> {
     pub(crate) snapshot: &'a str,
     pub(crate) sessions: usize,
     /// The LSN at which streaming starts.
-    pub(crate) since: Lsn,
+    pub(crate) start_lsn: Lsn,
     /// Whether the snapshot was exported after that LSN, so that rows may appear in both the
     /// snapshot and the stream.
     pub(crate) is_resumed: bool,
@@ -108,9 +108,9 @@ pub(crate) async fn run(
     };
     let leaves = snapshot_units(catalog, plan.publication).await?;
     restart_if_rewritten(&mut state, &leaves);
-    let (ranges, work) = channel(1);
+    let (range_tx, range_rx) = channel(1);
     // The sessions are aborted when this function returns.
-    let _sessions = open_sessions(plan, catalog, work).await?;
+    let _sessions = open_sessions(plan, catalog, range_rx).await?;
     // Random per run, to distinguish this read from all others.
     let read_id = RandomState::new().hash_one(plan.snapshot) as u32 | 1;
     let is_started = |table| {
@@ -140,9 +140,9 @@ pub(crate) async fn run(
             truncated.push(id);
             pending.push_back(queue_truncate(plan, &projection.table, start).await);
         }
-        let file = Arc::new(OnceLock::new());
+        let filenode = Arc::new(OnceLock::new());
         if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
-            file.set(state.file).ok();
+            filenode.set(state.file).ok();
         }
         for (statement, fixed_position) in
             statements(unit, &projection, &state, start, plan.is_resumed)
@@ -152,13 +152,13 @@ pub(crate) async fn run(
                 table: Arc::clone(&projection.table),
                 start,
                 leaf_name: unit.leaf_name.clone(),
-                file: Arc::clone(&file),
+                filenode: Arc::clone(&filenode),
                 statement,
                 fixed_position,
                 rows,
             };
             pending.push_back(chunks);
-            if ranges.send(range).await.is_err() {
+            if range_tx.send(range).await.is_err() {
                 // All sessions have stopped; the oldest pending range has the error.
                 while !pending.is_empty() {
                     drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
@@ -174,7 +174,7 @@ pub(crate) async fn run(
     while !pending.is_empty() {
         drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
     }
-    finish(plan.since, held_back, output).await
+    finish(plan.start_lsn, held_back, output).await
 }
 
 /// Restarts the table being copied if it was rewritten, because its rows have moved.
@@ -188,15 +188,15 @@ fn restart_if_rewritten(state: &mut PostgresSnapshotState, leaves: &[PgSnapshotU
 async fn open_sessions(
     plan: &InitialSnapshotPlan<'_>,
     catalog: &PgCatalog,
-    work: mpsc::Receiver<SnapshotPageRange>,
+    range_rx: mpsc::Receiver<SnapshotPageRange>,
 ) -> Result<JoinSet<()>, ConnectorError> {
-    let work = Arc::new(Mutex::new(work));
+    let range_rx = Arc::new(Mutex::new(range_rx));
     let mut sessions = JoinSet::new();
     let (blockers_tx, blockers) = watch::channel(Vec::new());
     sessions.spawn(lock_waits::watch(catalog.with_new_session(), blockers_tx));
     for _ in 0..plan.sessions.max(1) {
         let session = PgSnapshotSession::open(plan, blockers.clone()).await?;
-        sessions.spawn(session.run(Arc::clone(&work)));
+        sessions.spawn(session.run(Arc::clone(&range_rx)));
     }
     Ok(sessions)
 }
@@ -207,14 +207,14 @@ async fn queue_truncate(
     table: &PgTableSchema,
     start: SnapshotRowOffset,
 ) -> ByteQueueReceiver<SnapshotRowsResult> {
-    let id = format!("{}/{}:0", plan.since, table.id);
+    let id = format!("{}/{}:0", plan.start_lsn, table.id);
     let message = table_event_message(table, id.into(), TableEvent::truncate(false, false));
-    let after = PgCdcOffset::Snapshot(start);
+    let offset = PgCdcOffset::Snapshot(start);
     let (rows, chunks) = queue(2, READ_AHEAD_BYTES);
     // The queue has capacity for both.
-    let mut steps = PositionedMessages::default();
-    steps.push(message, after);
-    rows.send(Ok(steps), 0).await.ok();
+    let mut messages = PositionedMessages::default();
+    messages.push(message, offset);
+    rows.send(Ok(messages), 0).await.ok();
     rows.send(Ok(PositionedMessages::default()), 0).await.ok();
     chunks
 }
@@ -257,12 +257,14 @@ async fn drain(
     if let Some(mut chunks) = pending.pop_front() {
         loop {
             // I6: an unfinished range must not be mistaken for an empty one.
-            let steps = chunks.recv().await.ok_or_else(session_lost)??;
-            if steps.is_empty() {
+            let messages = chunks.recv().await.ok_or_else(session_lost)??;
+            if messages.is_empty() {
                 break;
             }
-            tracker.count(&steps);
-            output.forward(std::mem::replace(held_back, steps)).await?;
+            tracker.count(&messages);
+            output
+                .forward(std::mem::replace(held_back, messages))
+                .await?;
         }
     }
     Ok(())
@@ -270,11 +272,11 @@ async fn drain(
 
 /// Attaches the stream's start position to the last row.
 async fn finish(
-    since: Lsn,
+    start_lsn: Lsn,
     held_back: PositionedMessages<PgCdcOffset>,
     output: &mut PgCdcOutput,
 ) -> Result<(), CdcStopReason> {
-    let end = PgCdcOffset::Stream(since, 0);
+    let end = PgCdcOffset::Stream(start_lsn, 0);
     if held_back.is_empty() {
         output.send_position(end).await?;
     }
@@ -304,17 +306,17 @@ fn statements(
     let has_key = !projection.table.key.is_empty();
     // Without a key, a row written since the original snapshot would be duplicated by the stream.
     let keyless_filter = visible_before.clone().filter(|_| !has_key);
-    let (mut first, mut statements) = (format!("ctid >= '({},0)'", 0), Vec::new());
+    let (mut lower_bound, mut statements) = (format!("ctid >= '({},0)'", 0), Vec::new());
     let mut page = 0;
     if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
         let ctid = format!("'({},{})'", state.page, state.row);
         if has_key {
             // Rows that have moved here from unread pages. The stream has their changes, but not
             // their unchanged TOAST values.
-            let moved = visible_before.map_or(String::new(), |visible_before| {
+            let moved_filter = visible_before.map_or(String::new(), |visible_before| {
                 format!(" AND NOT {visible_before}")
             });
-            let condition = format!("ctid <= {ctid}{moved}");
+            let condition = format!("ctid <= {ctid}{moved_filter}");
             let row_position = SnapshotRowOffset {
                 page: state.page,
                 row: state.row,
@@ -325,23 +327,23 @@ fn statements(
                 Some(row_position),
             ));
         }
-        first = format!("ctid > {ctid}");
+        lower_bound = format!("ctid > {ctid}");
         page = state.page;
     }
     loop {
-        let next = (page / RANGE_PAGES + 1) * RANGE_PAGES;
-        let is_last = next >= unit.pages;
-        let end = format!("ctid < '({next},0)'");
-        let mut conditions = vec![&*first];
+        let next_page = (page / RANGE_PAGES + 1) * RANGE_PAGES;
+        let is_last = next_page >= unit.pages;
+        let upper_bound = format!("ctid < '({next_page},0)'");
+        let mut conditions = vec![&*lower_bound];
         // The last range is unbounded, because the table may have grown since it was measured.
-        conditions.extend((!is_last).then_some(&*end));
+        conditions.extend((!is_last).then_some(&*upper_bound));
         conditions.extend(keyless_filter.as_deref());
         statements.push((statement(unit, projection, &conditions), None));
         if is_last {
             return statements;
         }
-        first = format!("ctid >= '({next},0)'");
-        page = next;
+        lower_bound = format!("ctid >= '({next_page},0)'");
+        page = next_page;
     }
 }
 
@@ -371,11 +373,11 @@ fn statement(
 /// Row versions store 32-bit transaction IDs. An ID that appears to be in the future has wrapped
 /// around, so it predates the snapshot.
 fn visible_in_snapshot(txid_snapshot: &Text) -> Option<String> {
-    let first: u64 = txid_snapshot.split(':').next()?.parse().ok()?;
-    let (low, txid_snapshot) = (first & 0xffff_ffff, literal(txid_snapshot));
-    let id = format!("((xmin::text::bigint - {low} + 4294967296) % 4294967296 + {first})");
+    let xmin: u64 = txid_snapshot.split(':').next()?.parse().ok()?;
+    let (xmin_low, txid_snapshot) = (xmin & 0xffff_ffff, literal(txid_snapshot));
+    let xid = format!("((xmin::text::bigint - {xmin_low} + 4294967296) % 4294967296 + {xmin})");
     Some(format!(
-        "({id} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({id}, {txid_snapshot}))"
+        "({xid} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({xid}, {txid_snapshot}))"
     ))
 }
 
@@ -409,7 +411,7 @@ impl PgSnapshotSession {
             connection: plan.endpoint.connect(PgSessionMode::Sql).await?,
             begin,
             blockers,
-            id_prefix: plan.since.to_string(),
+            id_prefix: plan.start_lsn.to_string(),
             copy_row: PgCopyRow::default(),
             encoder: RowMessageEncoder::default(),
         })
@@ -442,12 +444,13 @@ impl PgSnapshotSession {
             }
         };
         let row = row.and_then(|row| <[_; 2]>::try_from(row).ok());
-        let [file, is_hidden] = row.ok_or_else(session_lost)?;
-        let file = file
-            .and_then(|file| file.parse().ok())
+        let [filenode, is_hidden] = row.ok_or_else(session_lost)?;
+        let filenode = filenode
+            .and_then(|filenode| filenode.parse().ok())
             .ok_or_else(session_lost)?;
-        if is_hidden.as_deref() == Some("f") && *range.file.get_or_init(|| file) == file {
-            return Ok(file);
+        if is_hidden.as_deref() == Some("f") && *range.filenode.get_or_init(|| filenode) == filenode
+        {
+            return Ok(filenode);
         }
         let message = format!(
             "the table {leaf_name} was rewritten during the snapshot and will be read again from the start"
@@ -455,9 +458,9 @@ impl PgSnapshotSession {
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
     }
 
-    async fn run(mut self, work: Arc<Mutex<mpsc::Receiver<SnapshotPageRange>>>) {
+    async fn run(mut self, range_rx: Arc<Mutex<mpsc::Receiver<SnapshotPageRange>>>) {
         loop {
-            let range = work.lock().await.recv().await;
+            let range = range_rx.lock().await.recv().await;
             let Some(range) = range else {
                 return;
             };
@@ -472,9 +475,9 @@ impl PgSnapshotSession {
     async fn read(&mut self, range: &SnapshotPageRange) -> Result<(), ConnectorError> {
         let mut last = None;
         loop {
-            let (steps, is_complete) = self.read_after(range, &mut last).await?;
-            let bytes = steps.bytes();
-            if !steps.is_empty() && range.rows.send(Ok(steps), bytes).await.is_err() {
+            let (messages, is_complete) = self.read_after(range, &mut last).await?;
+            let bytes = messages.bytes();
+            if !messages.is_empty() && range.rows.send(Ok(messages), bytes).await.is_err() {
                 return Ok(());
             }
             if is_complete {
@@ -495,20 +498,20 @@ impl PgSnapshotSession {
         range: &SnapshotPageRange,
         last: &mut Option<(u32, u16)>,
     ) -> Result<(PositionedMessages<PgCdcOffset>, bool), ConnectorError> {
-        let file = self.lock_table(range).await?;
+        let filenode = self.lock_table(range).await?;
         if range.fixed_position.is_some() {
             self.connection.read_timeout = LONG_READ_TIMEOUT;
         }
         self.connection.copy_out(&range.statement).await?;
-        let mut steps = PositionedMessages::with_capacity(CHUNK_ROWS);
+        let mut messages = PositionedMessages::with_capacity(CHUNK_ROWS);
         let (mut id_prefix, mut page) = (String::new(), None);
         while let Some(row) = self.connection.next_copy_row().await? {
             let end = memchr::memchr2(b'\t', b'\n', &row).unwrap_or(row.len());
-            let (row_page, number) = parse_ctid(&row[..end]).ok_or_else(session_lost)?;
-            if Some((row_page, number)) <= *last {
+            let (row_page, item) = parse_ctid(&row[..end]).ok_or_else(session_lost)?;
+            if Some((row_page, item)) <= *last {
                 continue;
             }
-            *last = Some((row_page, number));
+            *last = Some((row_page, item));
             if page != Some(row_page) {
                 page = Some(row_page);
                 id_prefix = format!("{}/{}.{row_page}", self.id_prefix, range.start.table);
@@ -518,7 +521,7 @@ impl PgSnapshotSession {
             let context = Row {
                 table: &range.table,
                 id_prefix: &id_prefix,
-                number: number.into(),
+                number: item.into(),
                 time_ms: None,
             };
             let tuple = self.copy_row.tuple();
@@ -529,22 +532,19 @@ impl PgSnapshotSession {
                 None,
                 &FetchedValues::new(),
             );
-            let after = range.fixed_position.unwrap_or(SnapshotRowOffset {
+            let offset = range.fixed_position.unwrap_or(SnapshotRowOffset {
                 page: row_page,
-                row: number,
+                row: item,
                 ..range.start
             });
-            let after = PgCdcOffset::Snapshot(SnapshotRowOffset {
-                filenode: file,
-                ..after
-            });
-            steps.push(message, after);
-            if steps.len() >= CHUNK_ROWS || steps.bytes() >= CHUNK_BYTES {
-                let process = self.connection.backend_pid();
+            let offset = PgCdcOffset::Snapshot(SnapshotRowOffset { filenode, ..offset });
+            messages.push(message, offset);
+            if messages.len() >= CHUNK_ROWS || messages.bytes() >= CHUNK_BYTES {
+                let pid = self.connection.backend_pid();
                 let permit = tokio::select! {
                     biased;
-                    true = lock_waits::until_blocking(&mut self.blockers, process) => None,
-                    permit = range.rows.reserve(steps.bytes()) => Some(permit.map_err(|_| session_lost())?),
+                    true = lock_waits::until_blocking(&mut self.blockers, pid) => None,
+                    permit = range.rows.reserve(messages.bytes()) => Some(permit.map_err(|_| session_lost())?),
                 };
                 let Some(permit) = permit else {
                     tracing::info!(
@@ -553,16 +553,16 @@ impl PgSnapshotSession {
                     );
                     // Closing the session is the only way to abort a COPY.
                     self.connection = self.endpoint.connect(PgSessionMode::Sql).await?;
-                    return Ok((steps, false));
+                    return Ok((messages, false));
                 };
-                let full =
-                    std::mem::replace(&mut steps, PositionedMessages::with_capacity(CHUNK_ROWS));
-                permit.send(Ok(full));
+                let chunk =
+                    std::mem::replace(&mut messages, PositionedMessages::with_capacity(CHUNK_ROWS));
+                permit.send(Ok(chunk));
             }
         }
         self.connection.read_timeout = READ_TIMEOUT;
         self.connection.query("COMMIT").await?;
-        Ok((steps, true))
+        Ok((messages, true))
     }
 }
 

@@ -41,7 +41,7 @@ pub(crate) async fn watch(mut catalog: PgCatalog, blockers: Sender<Vec<u32>>) {
 }
 
 /// Waits until the given backend blocks another session. Returns false if the watcher has stopped.
-pub(crate) async fn until_blocking(blockers: &mut Receiver<Vec<u32>>, process: u32) -> bool {
-    let found = blockers.wait_for(|all| all.contains(&process)).await;
-    found.is_ok()
+pub(crate) async fn until_blocking(blockers: &mut Receiver<Vec<u32>>, pid: u32) -> bool {
+    let result = blockers.wait_for(|pids| pids.contains(&pid)).await;
+    result.is_ok()
 }

@@ -32,9 +32,9 @@ impl<'a> PgSnapshotTracker<'a> {
     ) -> Self {
         let mut pages = 0;
         let start_page = |unit: &PgSnapshotUnit| {
-            let before = pages;
+            let pages_before = pages;
             pages += u64::from(unit.pages);
-            (unit.leaf, before)
+            (unit.leaf, pages_before)
         };
         let start_pages: Vec<_> = units.iter().map(start_page).collect();
         let mut progress = SnapshotProgress::default();
@@ -49,30 +49,30 @@ impl<'a> PgSnapshotTracker<'a> {
             resumed_pages: 0,
             rows: 0,
         };
-        tracker.resumed_pages = tracker.read_up_to(state.table, state.page);
+        tracker.resumed_pages = tracker.advance_to(state.table, state.page);
         tracker.publish(tracker.resumed_pages);
         tracker
     }
 
     /// Counts emitted rows.
-    pub(crate) fn count(&mut self, steps: &PositionedMessages<PgCdcOffset>) {
-        self.rows += steps.len() as u64;
-        if let Some(PgCdcOffset::Snapshot(offset)) = steps.last_position() {
-            let pages_read = self.read_up_to(offset.table, offset.page);
+    pub(crate) fn count(&mut self, messages: &PositionedMessages<PgCdcOffset>) {
+        self.rows += messages.len() as u64;
+        if let Some(PgCdcOffset::Snapshot(offset)) = messages.last_position() {
+            let pages_read = self.advance_to(offset.table, offset.page);
             self.publish(pages_read);
         }
     }
 
     /// Returns the number of pages before the given one, and updates the number of completed
     /// tables.
-    fn read_up_to(&mut self, table: u32, page: u32) -> u64 {
-        let done = self.start_pages.partition_point(|(leaf, _)| *leaf < table);
-        self.progress.tables_done = done as u64;
-        let before = self
+    fn advance_to(&mut self, table: u32, page: u32) -> u64 {
+        let tables_done = self.start_pages.partition_point(|(leaf, _)| *leaf < table);
+        self.progress.tables_done = tables_done as u64;
+        let pages_before = self
             .start_pages
-            .get(done)
-            .map_or(self.pages, |(_, before)| *before);
-        (before + u64::from(page)).min(self.pages)
+            .get(tables_done)
+            .map_or(self.pages, |(_, pages_before)| *pages_before);
+        (pages_before + u64::from(page)).min(self.pages)
     }
 
     fn publish(&self, pages_read: u64) {

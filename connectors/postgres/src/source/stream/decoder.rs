@@ -37,7 +37,7 @@ use crate::source::{
 };
 use deferrable::AssignedKeys;
 
-/// In large transactions, every `PART`th message carries a position, so that a restart does not
+/// In large transactions, one in this many messages carries a position, so that a restart does not
 /// replay the whole transaction.
 const POSITION_INTERVAL: u64 = 10_000;
 /// Microseconds from the Unix epoch to the PostgreSQL epoch (2000-01-01).
@@ -54,7 +54,7 @@ struct DecodedTransaction {
     time_ms: i64,
     id: u32,
     /// Number of messages so far.
-    number: u64,
+    message_count: u64,
     /// Number of messages that were already stored before a restart.
     skip_count: u64,
     assigned_keys: AssignedKeys,
@@ -253,11 +253,13 @@ impl PgoutputDecoder {
                 new,
             } => self.handle_key_change(relation, old, new).await?,
             PgoutputEvent::Delete { relation, old } => self.release_key(relation, old).await?,
-            PgoutputEvent::Message(offset) => match self.watermarks.handle_message(offset) {
-                Some(WatermarkEvent::Opened) => self.open_window().await?,
-                Some(WatermarkEvent::Closed(window)) => self.close_window(window).await?,
-                None => {}
-            },
+            PgoutputEvent::Message(logical_message) => {
+                match self.watermarks.handle_message(logical_message) {
+                    Some(WatermarkEvent::Opened) => self.open_window().await?,
+                    Some(WatermarkEvent::Closed(window)) => self.close_window(window).await?,
+                    None => {}
+                }
+            }
             _ => {}
         }
         Ok(())
@@ -265,7 +267,7 @@ impl PgoutputDecoder {
 
     fn begin(&mut self, begin: BeginBody) -> Result<(), ConnectorError> {
         let skip_count = match self.resume_from.take() {
-            Some((lsn, done)) if lsn == begin.commit => done,
+            Some((lsn, stored_count)) if lsn == begin.commit => stored_count,
             // Continuing would skip the rest of that transaction.
             Some((lsn, _)) => {
                 return Err(gap(format!(
@@ -279,7 +281,7 @@ impl PgoutputDecoder {
             id_prefix: begin.commit.to_string(),
             time_ms: (begin.time.saturating_add(EPOCH_US)).div_euclid(1000),
             id: begin.transaction,
-            number: 0,
+            message_count: 0,
             skip_count,
             assigned_keys: AssignedKeys::default(),
         });
@@ -292,11 +294,11 @@ impl PgoutputDecoder {
             return Err(out_of_order());
         };
         self.watermarks.commit(transaction.id);
-        let last = PgCdcOffset::Stream(transaction.commit, transaction.number);
+        let last = PgCdcOffset::Stream(transaction.commit, transaction.message_count);
         // Use the commit's end LSN: resuming from its start would replay the transaction.
         let end = PgCdcOffset::Stream(commit.end, 0);
         self.last_idle_offset = end;
-        if transaction.number == 0 || !self.output.try_mark_boundary(last, end) {
+        if transaction.message_count == 0 || !self.output.try_mark_boundary(last, end) {
             self.mark_idle(commit.end);
         }
         Ok(())
@@ -311,8 +313,8 @@ impl PgoutputDecoder {
     #[inline]
     fn count_message(&mut self) -> Result<bool, ConnectorError> {
         let transaction = self.transaction.as_mut().ok_or_else(out_of_order)?;
-        transaction.number += 1;
-        Ok(transaction.number > transaction.skip_count)
+        transaction.message_count += 1;
+        Ok(transaction.message_count > transaction.skip_count)
     }
 
     #[inline]
@@ -321,9 +323,9 @@ impl PgoutputDecoder {
             return;
         };
         self.watermarks.touch(table.id, &message);
-        let offset = PgCdcOffset::Stream(transaction.commit, transaction.number);
+        let offset = PgCdcOffset::Stream(transaction.commit, transaction.message_count);
         self.output.push(message, offset);
-        if transaction.number.is_multiple_of(POSITION_INTERVAL) {
+        if transaction.message_count.is_multiple_of(POSITION_INTERVAL) {
             self.output.try_mark_boundary(offset, offset);
         }
     }
@@ -400,7 +402,9 @@ impl PgoutputDecoder {
             let Some(transaction) = &self.transaction else {
                 return Err(out_of_order());
             };
-            let id = self.encoder.id(&transaction.id_prefix, transaction.number);
+            let id = self
+                .encoder
+                .id(&transaction.id_prefix, transaction.message_count);
             self.push_event(&table, id, event);
         }
         Ok(())
@@ -415,12 +419,12 @@ impl PgoutputDecoder {
         self.push(table, message);
     }
 
-    /// Handles a `RelationBody` message, which precedes the first row with the new schema.
+    /// Handles a `Relation` message, which precedes the first row with the new schema.
     async fn handle_relation(&mut self, relation: RelationBody<'_>) -> Result<(), CdcStopReason> {
         let table = Arc::new(self.catalog.table(&relation).await?);
         let previous = self.tables.insert(relation.id, Arc::clone(&table));
         if let Some(previous) = previous
-            && previous.shape != table.shape
+            && previous.row_schema != table.row_schema
         {
             self.watermarks.invalidate(table.id);
             let Some(transaction) = &self.transaction else {
@@ -428,12 +432,16 @@ impl PgoutputDecoder {
             };
             // The event is not counted. After a restart the previous schema is unknown, so counting
             // it would change the numbering.
-            if transaction.number >= transaction.skip_count {
+            if transaction.message_count >= transaction.skip_count {
                 let id = format!(
                     "{}:{}/{}",
-                    transaction.id_prefix, transaction.number, table.id
+                    transaction.id_prefix, transaction.message_count, table.id
                 );
-                self.push_event(&table, id.into(), TableEvent::schema_change(&table.shape));
+                self.push_event(
+                    &table,
+                    id.into(),
+                    TableEvent::schema_change(&table.row_schema),
+                );
             }
         }
         Ok(())
@@ -447,7 +455,7 @@ fn change_context<'a>(
     RowChangeContext {
         table,
         id_prefix: &transaction.id_prefix,
-        number: transaction.number,
+        number: transaction.message_count,
         time_ms: Some(transaction.time_ms),
     }
 }

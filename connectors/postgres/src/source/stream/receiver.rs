@@ -49,9 +49,9 @@ async fn forward_frames(
 ) -> Result<(), PgWireError> {
     // Frames may have arrived together with the response that started the stream, and no more data
     // may follow.
-    let first = connection.take_frames();
-    let mut must_reply = scan_keepalives(&first, progress);
-    let mut pending = Some(first).filter(|first| !first.is_empty());
+    let initial_frames = connection.take_frames();
+    let mut must_reply = scan_keepalives(&initial_frames, progress);
+    let mut pending = Some(initial_frames).filter(|initial_frames| !initial_frames.is_empty());
     let mut ticker = interval(POLL_INTERVAL);
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut reported_lsn, mut reported_at, mut received_at) =
@@ -63,12 +63,12 @@ async fn forward_frames(
                 (Ok(permit), Some(bytes)) => permit.send(Ok(bytes)),
                 _ => return shut_down(connection, progress).await,
             },
-            filled = connection.fill(), if pending.is_none() => {
-                filled?;
+            result = connection.fill(), if pending.is_none() => {
+                result?;
                 (received_at, reply_requested) = (Instant::now(), false);
-                let complete = connection.take_frames();
-                must_reply |= scan_keepalives(&complete, progress);
-                pending = Some(complete).filter(|complete| !complete.is_empty());
+                let received = connection.take_frames();
+                must_reply |= scan_keepalives(&received, progress);
+                pending = Some(received).filter(|received| !received.is_empty());
             }
             _ = ticker.tick() => {}
             () = progress.changed.notified() => {}
@@ -147,9 +147,9 @@ async fn shut_down(
     connection: &mut PgWireConnection,
     progress: &ReplicationProgress,
 ) -> Result<(), PgWireError> {
-    let mut last = status_update(progress, false);
-    frontend::terminate(&mut last);
-    connection.send(&last).await?;
+    let mut final_messages = status_update(progress, false);
+    frontend::terminate(&mut final_messages);
+    connection.send(&final_messages).await?;
     // Closing a socket with unread data resets it, and a server that is still sending would exit
     // before reading the status update.
     while connection.fill().await.is_ok() {

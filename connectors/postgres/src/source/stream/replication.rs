@@ -114,9 +114,12 @@ impl PgReplicationTask {
             slot::check(Some(&existing), &server, &position)?;
             (position, None)
         } else {
-            let (since, snapshot) =
+            let (consistent_point, snapshot) =
                 slot::create(&mut connection, &self.slot, self.is_failover).await?;
-            (self.initial_position(&server, since), Some(snapshot))
+            (
+                self.initial_position(&server, consistent_point),
+                Some(snapshot),
+            )
         };
         Ok(AcquiredSlot {
             connection,
@@ -135,21 +138,21 @@ impl PgReplicationTask {
     ) -> Result<Option<ReplicationSlot>, ConnectorError> {
         let started_at = Instant::now();
         loop {
-            let found = slot::find(connection, &self.slot).await?;
-            let Some(pid) = found.as_ref().and_then(|found| found.active_pid) else {
-                return Ok(found);
+            let existing = slot::find(connection, &self.slot).await?;
+            let Some(pid) = existing.as_ref().and_then(|existing| existing.active_pid) else {
+                return Ok(existing);
             };
             if started_at.elapsed() >= RELEASE_GRACE {
-                let message = slot::in_use(&self.slot, pid);
+                let message = slot::in_use_message(&self.slot, pid);
                 return Err(ConnectorError::new(ErrorKind::Unavailable, message));
             }
             sleep(RETRY_DELAY).await;
         }
     }
 
-    fn initial_position(&self, server: &PgSystemInfo, since: Lsn) -> PostgresCdcPosition {
+    fn initial_position(&self, server: &PgSystemInfo, start_lsn: Lsn) -> PostgresCdcPosition {
         let takes_snapshot = self.replaces || self.snapshot != PostgresSnapshot::Never;
-        let copy = takes_snapshot.then(|| PostgresSnapshotState {
+        let snapshot_state = takes_snapshot.then(|| PostgresSnapshotState {
             replaces: self.replaces,
             ..PostgresSnapshotState::default()
         });
@@ -158,10 +161,10 @@ impl PgReplicationTask {
                 system: (&*server.system).into(),
                 timeline: server.timeline,
                 slot: (&*self.slot).into(),
-                since,
+                since: start_lsn,
             }),
-            lsn: since,
-            copy,
+            lsn: start_lsn,
+            copy: snapshot_state,
             ..PostgresCdcPosition::default()
         }
     }
@@ -229,20 +232,20 @@ impl PgReplicationTask {
         &self,
         snapshot: Option<String>,
         catalog: &mut PgCatalog,
-        (output, copying): (&mut PgCdcOutput, &SnapshotProgressChannel),
+        (output, progress): (&mut PgCdcOutput, &SnapshotProgressChannel),
     ) -> Result<(), CdcStopReason> {
         let mut snapshot_session = self.endpoint.connect(PgSessionMode::Sql).await?;
         let mut base = output.base().clone();
         let is_resumed = snapshot.is_none();
         let snapshot = if let Some(snapshot) = snapshot {
             let txid_snapshot = read_txid_snapshot(&mut snapshot_session, &snapshot).await?;
-            if let Some(copy) = &mut base.copy {
-                copy.seen = txid_snapshot.into();
+            if let Some(state) = &mut base.copy {
+                state.seen = txid_snapshot.into();
             }
             output.set_base(base.clone());
             snapshot
         } else {
-            let txid_snapshot = base.copy.as_ref().map(|copy| &*copy.seen);
+            let txid_snapshot = base.copy.as_ref().map(|state| &*state.seen);
             export_resume_snapshot(&mut snapshot_session, txid_snapshot.unwrap_or_default()).await?
         };
         let plan = InitialSnapshotPlan {
@@ -250,9 +253,9 @@ impl PgReplicationTask {
             publication: &self.publication,
             snapshot: &snapshot,
             sessions: self.sessions,
-            since: base.slot.since,
+            start_lsn: base.slot.since,
             is_resumed,
-            progress: copying,
+            progress,
         };
         initial::run(&plan, catalog, output).await
     }
@@ -271,23 +274,23 @@ impl PgReplicationTask {
             literal(&name(&self.publication))
         );
         let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
-        let (started_at, mut holder) = (Instant::now(), None);
+        let (started_at, mut owner) = (Instant::now(), None);
         loop {
-            let is_acquired = holder.is_none() && try_start_stream(connection, &command).await?;
+            let is_acquired = owner.is_none() && try_start_stream(connection, &command).await?;
             // I2: the server silently starts at the slot's confirmed LSN if that is later than
             // `from`. Only a check made while this session holds the slot is conclusive.
-            let found = slot::find_in(&mut catalog, &self.slot).await?;
-            let mut found = found.ok_or_else(receiver::stream_ended)?;
+            let current = slot::find_in(&mut catalog, &self.slot).await?;
+            let mut current = current.ok_or_else(receiver::stream_ended)?;
             // Do not report this session as the one that holds the slot.
-            found.active_pid = found.active_pid.filter(|_| !is_acquired);
-            slot::check_not_advanced(&found, &self.slot, from)?;
+            current.active_pid = current.active_pid.filter(|_| !is_acquired);
+            slot::check_not_advanced(&current, &self.slot, from)?;
             if is_acquired {
                 progress.slot_warning.send_replace(None);
                 return Ok(());
             }
-            holder = found.active_pid;
-            if let Some(pid) = holder.filter(|_| started_at.elapsed() >= RELEASE_GRACE) {
-                let warning = slot::in_use(&self.slot, pid);
+            owner = current.active_pid;
+            if let Some(pid) = owner.filter(|_| started_at.elapsed() >= RELEASE_GRACE) {
+                let warning = slot::in_use_message(&self.slot, pid);
                 let previous = progress.slot_warning.send_replace(Some(warning.clone()));
                 if previous.as_ref() != Some(&warning) {
                     tracing::warn!(slot = self.slot, pid, "{warning}");

@@ -69,27 +69,27 @@ impl SlotMonitor {
             let heartbeat = format!("SELECT pg_logical_emit_message(true, '{PREFIX}', 'beat')");
             self.catalog.query(&heartbeat).await?;
         }
-        let Some(found) = slot::find_in(&mut self.catalog, &self.slot).await? else {
+        let Some(current) = slot::find_in(&mut self.catalog, &self.slot).await? else {
             return Ok(true);
         };
         self.retained.send_replace(RetainedWal {
-            bytes: found.retained_bytes,
-            remaining_bytes: found.safe_wal_size,
+            bytes: current.retained_bytes,
+            remaining_bytes: current.safe_wal_size,
         });
-        if found.wal_status == "unreserved" {
+        if current.wal_status == "unreserved" {
             tracing::warn!(
                 slot = self.slot,
-                bytes = found.retained_bytes,
+                bytes = current.retained_bytes,
                 "PostgreSQL is about to invalidate the slot, because its retained WAL exceeds \
                  `max_slot_wal_keep_size`"
             );
         }
-        if self.bytes_max == 0 || found.retained_bytes <= self.bytes_max {
+        if self.bytes_max == 0 || current.retained_bytes <= self.bytes_max {
             return Ok(true);
         }
         tracing::error!(
             slot = self.slot,
-            bytes = found.retained_bytes,
+            bytes = current.retained_bytes,
             bytes_max = self.bytes_max,
             "retained WAL exceeds `retained_bytes_max`; dropping the slot to protect the \
              server's disk, so a new snapshot is required"
@@ -116,23 +116,23 @@ impl SlotMonitor {
 /// Drops a slot if it exists. An active slot is left alone, because another node may have taken it
 /// over.
 pub(crate) async fn remove(catalog: &mut PgCatalog, slot: &str) -> Result<(), ConnectorError> {
-    let (quoted, mut holder) = (literal(slot), None);
+    let (quoted, mut owner) = (literal(slot), None);
     for _ in 0..DROP_ATTEMPTS {
         let drop = format!(
             "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
              WHERE slot_name = {quoted} AND active_pid IS NULL"
         );
         catalog.query(&drop).await?;
-        let remaining =
+        let lookup =
             format!("SELECT active_pid FROM pg_replication_slots WHERE slot_name = {quoted}");
-        let Some(row) = catalog.query(&remaining).await?.pop() else {
+        let Some(row) = catalog.query(&lookup).await?.pop() else {
             return Ok(());
         };
-        holder = row.into_iter().flatten().find_map(|pid| pid.parse().ok());
+        owner = row.into_iter().flatten().find_map(|pid| pid.parse().ok());
         sleep(DROP_RETRY_DELAY).await;
     }
-    let message = match holder {
-        Some(pid) => format!("cannot drop the slot: {}", slot::in_use(slot, pid)),
+    let message = match owner {
+        Some(pid) => format!("cannot drop the slot: {}", slot::in_use_message(slot, pid)),
         None => format!("cannot drop the slot `{slot}`: it is in use"),
     };
     Err(ConnectorError::new(

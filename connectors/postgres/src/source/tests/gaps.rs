@@ -109,7 +109,7 @@ async fn promoted_standby_missing_read_changes_reports_gap_with_lsn() {
         .await
         .unwrap();
     CdcFixture::attach(&server, &name, &config).run("INSERT INTO t VALUES (1)");
-    let (_, early) = read(&mut source, 1).await;
+    let (_, replicated) = read(&mut source, 1).await;
     source.close().await.unwrap();
     // The standby has everything up to this point.
     server.kill();
@@ -120,11 +120,11 @@ async fn promoted_standby_missing_read_changes_reports_gap_with_lsn() {
     copy_dir(&data, &standby);
     server.restart();
     let mut source = CdcFixture::attach(&server, &name, &config)
-        .open(Some(early.clone()))
+        .open(Some(replicated.clone()))
         .await
         .unwrap();
     CdcFixture::attach(&server, &name, &config).run("INSERT INTO t VALUES (2)");
-    let (_, late) = read(&mut source, 1).await;
+    let (_, unreplicated) = read(&mut source, 1).await;
     source.close().await.unwrap();
     server.kill();
     std::fs::remove_dir_all(&data).unwrap();
@@ -133,17 +133,17 @@ async fn promoted_standby_missing_read_changes_reports_gap_with_lsn() {
     // Its WAL soon extends past the position read from the old primary.
     CdcFixture::attach(&server, &name, &config)
         .run("INSERT INTO t SELECT generate_series(3, 3000)");
-    let error = expect_gap(&CdcFixture::attach(&server, &name, &config), &late)
+    let error = expect_gap(&CdcFixture::attach(&server, &name, &config), &unreplicated)
         .await
         .to_string();
-    let read = format!(
+    let expected_text = format!(
         "but changes were captured up to `{}`",
-        decode_position(&late).lsn
+        decode_position(&unreplicated).lsn
     );
-    assert!(error.contains(&read), "{error}");
+    assert!(error.contains(&expected_text), "{error}");
     // The standby had this position, but not the slot: before PostgreSQL 17, standbys do not keep
     // slots.
-    let error = expect_gap(&CdcFixture::attach(&server, &name, &config), &early)
+    let error = expect_gap(&CdcFixture::attach(&server, &name, &config), &replicated)
         .await
         .to_string();
     assert!(error.contains("is not a failover slot"), "{error}");
@@ -174,9 +174,9 @@ async fn check_newer_publication(server: &PostgresTestServer) {
     let error = timeout(TIMEOUT, source.read(LIMIT)).await.unwrap();
     let error = error.unwrap_err();
     assert!(error.is_gap(), "{}", error.report());
-    let remedy = format!("SELECT pg_drop_replication_slot('{name}')");
+    let expected_hint = format!("SELECT pg_drop_replication_slot('{name}')");
     assert!(
-        error.remedy().unwrap().contains(&remedy),
+        error.remedy().unwrap().contains(&expected_hint),
         "{}",
         error.report()
     );
@@ -255,10 +255,10 @@ async fn queued_keyless_table_that_is_reloaded_is_a_recoverable_gap() {
     assert!(error.is_gap(), "{}", error.report());
     assert!(error.to_string().contains(r#""k""#), "{error}");
     // Follows the advice in the error.
-    let remedy = error.remedy().unwrap();
-    let drop = remedy.split('`').nth(1).unwrap();
-    assert!(remedy.contains("`when_needed`"), "{remedy}");
-    fixture.run(drop);
+    let hint = error.remedy().unwrap();
+    let drop_statement = hint.split('`').nth(1).unwrap();
+    assert!(hint.contains("`when_needed`"), "{hint}");
+    fixture.run(drop_statement);
     fixture.config.snapshot = PostgresSnapshot::WhenNeeded;
     let mut source = fixture.open(Some(position)).await.unwrap();
     let (rows, _) = read(&mut source, 53).await;

@@ -29,7 +29,7 @@ impl Drop for StopOnDrop<'_> {
 
 /// Returns a random transaction for the writer.
 fn random_transaction(rng: &mut XorshiftRng) -> String {
-    let (id, other) = (rng.below(3000), rng.below(3000));
+    let (id, other_id) = (rng.below(3000), rng.below(3000));
     match rng.below(8) {
         0 | 1 => format!(
             "INSERT INTO t SELECT i, 0, repeat(i::text, 800) FROM generate_series({id}, {id} + 40) i ON CONFLICT DO NOTHING"
@@ -37,7 +37,7 @@ fn random_transaction(rng: &mut XorshiftRng) -> String {
         2 | 3 => format!("UPDATE t SET n = n + 1 WHERE id BETWEEN {id} AND {id} + 60"),
         4 => format!("DELETE FROM t WHERE id BETWEEN {id} AND {id} + 20"),
         5 => format!(
-            "UPDATE t SET id = {other} WHERE id = {id} AND NOT EXISTS (SELECT 1 FROM t WHERE id = {other})"
+            "UPDATE t SET id = {other_id} WHERE id = {id} AND NOT EXISTS (SELECT 1 FROM t WHERE id = {other_id})"
         ),
         6 => format!("UPDATE t SET large = n::text, n = -n WHERE id = {id}"),
         _ => format!(
@@ -95,8 +95,8 @@ async fn sweep(seed: u64) {
     let fixture = CdcFixture::attach(&server, &name, &config);
     fixture.run("INSERT INTO t VALUES (-1, 0, 'last')");
     let mut source = open_with_retry(&fixture, position.as_ref()).await;
-    let mut is_last = false;
-    while !is_last
+    let mut saw_last_row = false;
+    while !saw_last_row
         || !position
             .as_ref()
             .is_some_and(|position| decode_position(position).again.is_empty())
@@ -106,7 +106,7 @@ async fn sweep(seed: u64) {
             .expect("timed out reading the rest")
         {
             Ok(ReadOutcome::Batch(batch)) => {
-                is_last |= batch.messages.iter().any(|row| is_insert_of(row, "-1"));
+                saw_last_row |= batch.messages.iter().any(|row| is_insert_of(row, "-1"));
                 replica.apply_all(&batch.messages);
                 position = Some(batch.position);
             }

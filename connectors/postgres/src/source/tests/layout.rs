@@ -100,7 +100,11 @@ async fn warns_about_ddl_that_is_not_replicated() {
     let warning = source.report().warning.unwrap();
     assert!(!warning.contains("produces no change events"), "{warning}");
     let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
-    assert!(findings.iter().any(|it| it.text.contains("UNLOGGED")));
+    assert!(
+        findings
+            .iter()
+            .any(|finding| finding.text.contains("UNLOGGED"))
+    );
     for (statement, warning) in [
         (
             "ALTER TABLE t ATTACH PARTITION c FOR VALUES IN (3)",

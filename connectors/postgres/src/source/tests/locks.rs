@@ -19,9 +19,9 @@ async fn i11_stalled_snapshot_yields_to_ddl_and_loses_no_rows() {
     );
     let mut source = fixture.open(None).await.unwrap();
     let (mut rows, _) = read(&mut source, 1).await;
-    let is_locked = "SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid) \
+    let lock_count_query = "SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid) \
         WHERE relation = 't'::regclass AND application_name = 'hermod'";
-    assert_eq!(fixture.run(is_locked), "1");
+    assert_eq!(fixture.run(lock_count_query), "1");
     fixture.run("SET lock_timeout = '1min'; ALTER TABLE t ADD more int");
     rows.extend(read(&mut source, ROWS - 1).await.0);
     let expected = (1..=ROWS).map(|id| id.to_string());
@@ -35,16 +35,21 @@ async fn i11_publication_setup_holds_no_lock_while_waiting_for_another() {
     let tables = "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY)";
     let mut fixture = CdcFixture::new(&server, &["a", "b"], tables);
     let name = &fixture.name;
-    let holder = server.freeze(&format!(
+    let lock_holder = server.freeze(&format!(
         "BEGIN; LOCK TABLE {name}.b IN SHARE MODE; CREATE TEMP TABLE x (n int); COPY x FROM STDIN;"
     ));
     let error = fixture.open(None).await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(error.to_string().contains("tries again"), "{error}");
     fixture.run("LOCK TABLE a NOWAIT");
-    drop(holder);
-    let open = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'frozen'";
-    wait_until(TIMEOUT, || fixture.run(open) == "0", String::new);
+    drop(lock_holder);
+    let frozen_count_query =
+        "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'frozen'";
+    wait_until(
+        TIMEOUT,
+        || fixture.run(frozen_count_query) == "0",
+        String::new,
+    );
     fixture.open_without_snapshot().await.close().await.unwrap();
 }
 

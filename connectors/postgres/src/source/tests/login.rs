@@ -153,7 +153,7 @@ fn check_rejects_only_settings_that_cannot_connect() {
         let problems = entry
             .configure(&config)
             .err()
-            .map(|found| found.to_string());
+            .map(|problem_list| problem_list.to_string());
         assert_eq!(problems.is_some(), expected.is_some(), "{problems:?}");
         let problems = problems.unwrap_or_default();
         assert!(

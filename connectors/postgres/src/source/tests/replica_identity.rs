@@ -111,7 +111,7 @@ async fn fixes(fixture: &CdcFixture<'_>) -> Vec<String> {
     let findings = findings.unwrap_or_else(|error| panic!("{}", error.report()));
     let faults = findings
         .into_iter()
-        .filter(|f| f.weight == FindingSeverity::Fault);
+        .filter(|finding| finding.weight == FindingSeverity::Fault);
     faults.map(|fault| fault.mend.unwrap()).collect()
 }
 
@@ -179,11 +179,14 @@ fn count_leftovers_sql(name: &str) -> String {
 async fn compare_with_server(server: &PostgresTestServer) {
     let major = server.psql("SELECT current_setting('server_version_num')::int / 10000");
     let major: u32 = major.parse().unwrap();
-    for (_, statements) in TABLES.iter().filter(|(oldest, _)| *oldest <= major) {
+    for (_, statements) in TABLES.iter().filter(|(min_major, _)| *min_major <= major) {
         let table = statements.join("; ");
         let mut fixture = CdcFixture::new(server, &["t"], &table);
         let tables = fixture.config.tables.clone();
-        for (_, clause) in PUBLICATIONS.iter().filter(|(oldest, _)| *oldest <= major) {
+        for (_, clause) in PUBLICATIONS
+            .iter()
+            .filter(|(min_major, _)| *min_major <= major)
+        {
             check_unmanaged(&mut fixture, clause, &format!("{major}: {table}; {clause}")).await;
         }
         // Discards the violations caused by the test's own publications.

@@ -50,11 +50,11 @@ async fn resnapshot_replaces_existing_rows() {
     // The table is done once the position no longer lists it.
     let mut done = false;
     while !(started && done) {
-        let read = timeout(TIMEOUT, source.read(LIMIT))
+        let outcome = timeout(TIMEOUT, source.read(LIMIT))
             .await
             .expect("read timed out")
             .unwrap();
-        let ReadOutcome::Batch(batch) = read else {
+        let ReadOutcome::Batch(batch) = outcome else {
             panic!("CDC ended unexpectedly");
         };
         replica.apply_all(&batch.messages);
@@ -115,19 +115,19 @@ async fn chunk_whose_last_rows_were_streamed_ends_at_last_emitted_row() {
         WHILE NOT EXISTS (SELECT 1 FROM pg_locks WHERE relation = 'low'::regclass AND NOT granted) \
         LOOP PERFORM pg_sleep(0.01); END LOOP; UPDATE t SET n = 1 WHERE id > 6; END $$";
     let (rows, position) = std::thread::scope(|scope| {
-        let changed = scope.spawn(|| fixture.run(change));
-        let locked = "SELECT count(*) FROM pg_locks WHERE relation = 'low'::regclass AND mode = 'AccessExclusiveLock'";
-        while fixture.run(locked) == "0" {
-            assert!(!changed.is_finished());
+        let change_thread = scope.spawn(|| fixture.run(change));
+        let lock_count_query = "SELECT count(*) FROM pg_locks WHERE relation = 'low'::regclass AND mode = 'AccessExclusiveLock'";
+        while fixture.run(lock_count_query) == "0" {
+            assert!(!change_thread.is_finished());
         }
         source.request_snapshot([(id, false)].into()).unwrap();
         let rows = read(&mut source, 10);
         tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(rows))
     });
     let actual: Vec<_> = rows.iter().map(|row| (row.operation, key(row))).collect();
-    let expected = (7..=10).map(|id| (Operation::Update, id.to_string()));
-    let read = (1..=6).map(|id| (Operation::Snapshot, id.to_string()));
-    assert_eq!(actual, expected.chain(read).collect::<Vec<_>>());
+    let updates = (7..=10).map(|id| (Operation::Update, id.to_string()));
+    let snapshot_rows = (1..=6).map(|id| (Operation::Snapshot, id.to_string()));
+    assert_eq!(actual, updates.chain(snapshot_rows).collect::<Vec<_>>());
     // The chunk must end on a position: its last row has one, which marks the table as done.
     assert_eq!(rows[9].position.as_ref(), Some(&position));
     assert!(decode_position(&position).again.is_empty());
@@ -148,12 +148,12 @@ async fn table_rewritten_during_resnapshot_is_read_in_its_new_state() {
         WHILE NOT EXISTS (SELECT 1 FROM pg_locks WHERE relation = 't'::regclass AND NOT granted) \
         LOOP PERFORM pg_sleep(0.01); END LOOP; END $$";
     std::thread::scope(|scope| {
-        let rewritten = scope.spawn(|| fixture.run(rewrite));
-        let locked = format!(
+        let rewrite_thread = scope.spawn(|| fixture.run(rewrite));
+        let lock_count_query = format!(
             "SELECT count(*) FROM pg_locks WHERE relation = {id} AND mode = 'AccessExclusiveLock'"
         );
-        while fixture.run(&locked) == "0" {
-            assert!(!rewritten.is_finished());
+        while fixture.run(&lock_count_query) == "0" {
+            assert!(!rewrite_thread.is_finished());
         }
         source.request_snapshot([(id, false)].into()).unwrap();
     });
@@ -291,8 +291,8 @@ async fn i9_chunk_of_large_rows_is_limited_by_size() {
         .unwrap();
     let (mut keys, mut chunk_ends) = (Vec::new(), Vec::new());
     while keys.len() < 50 {
-        let read = timeout(TIMEOUT, source.read(LIMIT)).await;
-        let ReadOutcome::Batch(batch) = read.expect("read timed out").unwrap() else {
+        let result = timeout(TIMEOUT, source.read(LIMIT)).await;
+        let ReadOutcome::Batch(batch) = result.expect("read timed out").unwrap() else {
             panic!("CDC ended unexpectedly");
         };
         keys.extend(batch.messages.iter().map(key));

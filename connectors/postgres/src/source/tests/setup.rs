@@ -12,25 +12,25 @@ async fn reports_each_partition_without_replica_identity_with_fix() {
         "CREATE TABLE t (id int, n int) PARTITION BY RANGE (id); ALTER TABLE t REPLICA IDENTITY FULL; \
          CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (10); CREATE TABLE bare (n int)",
     );
-    let found = PostgresCdcSource::check(&fixture.config).await.unwrap();
-    let fixes: Vec<_> = found
+    let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
+    let fixes: Vec<_> = findings
         .iter()
-        .filter(|found| found.weight == FindingSeverity::Fault)
-        .map(|found| found.mend.as_deref().unwrap())
+        .filter(|findings| findings.weight == FindingSeverity::Fault)
+        .map(|findings| findings.mend.as_deref().unwrap())
         .collect();
     for table in ["low", "bare"] {
         let fix = format!(
             r#"ALTER TABLE "{}"."{table}" REPLICA IDENTITY FULL"#,
             fixture.name
         );
-        assert!(fixes.contains(&&*fix), "{found:?}");
+        assert!(fixes.contains(&&*fix), "{findings:?}");
         fixture.run(&fix);
     }
     let remaining = PostgresCdcSource::check(&fixture.config).await.unwrap();
     assert!(
         remaining
             .iter()
-            .all(|found| !found.mend.as_deref().unwrap().contains("IDENTITY")),
+            .all(|findings| !findings.mend.as_deref().unwrap().contains("IDENTITY")),
         "{remaining:?}"
     );
 }
@@ -43,11 +43,11 @@ async fn unconfigured_server_reports_every_required_statement() {
     config.connection_string = Some(hermod_sdk::Secret::new(
         server.url().replace("postgres@", "guest@"),
     ));
-    let found = PostgresCdcSource::check(&config).await.unwrap();
-    let fixes: Vec<_> = found
+    let findings = PostgresCdcSource::check(&config).await.unwrap();
+    let fixes: Vec<_> = findings
         .iter()
-        .filter(|found| found.weight == FindingSeverity::Fault)
-        .map(|found| found.mend.as_deref().unwrap())
+        .filter(|findings| findings.weight == FindingSeverity::Fault)
+        .map(|findings| findings.mend.as_deref().unwrap())
         .collect();
     assert_eq!(
         fixes,
@@ -77,9 +77,9 @@ async fn missing_privileges_are_reported_with_statements_that_grant_them() {
         .url()
         .replace("postgres@", &format!("{user}@"));
     fixture.config.connection_string = Some(hermod_sdk::Secret::new(address));
-    let probed = PostgresCdcSource::probe(&fixture.config).await.unwrap_err();
-    let opened = fixture.open(None).await.err().unwrap();
-    for error in [probed, opened] {
+    let probe_error = PostgresCdcSource::probe(&fixture.config).await.unwrap_err();
+    let open_error = fixture.open(None).await.err().unwrap();
+    for error in [probe_error, open_error] {
         let fix = error.remedy().unwrap_or_default();
         assert!(
             fix.contains(&format!(r#"ALTER ROLE "{user}" REPLICATION"#)),
@@ -100,7 +100,7 @@ async fn missing_privileges_are_reported_with_statements_that_grant_them() {
     assert!(
         remaining
             .iter()
-            .all(|found| found.weight != FindingSeverity::Fault),
+            .all(|finding| finding.weight != FindingSeverity::Fault),
         "{remaining:?}"
     );
     let mut source = fixture.open(None).await.unwrap();
@@ -119,16 +119,16 @@ async fn slot_and_publication_are_removed_with_workflow() {
     read(&mut source, 1).await;
     source.close().await.unwrap();
     let name = &fixture.name;
-    let remaining = format!(
+    let count_query = format!(
         "SELECT (SELECT count(*) FROM pg_replication_slots WHERE slot_name = '{name}') \
          + (SELECT count(*) FROM pg_publication WHERE pubname = '{name}')"
     );
-    assert_eq!(fixture.run(&remaining), "2");
+    assert_eq!(fixture.run(&count_query), "2");
     for _ in 0..2 {
         PostgresCdcSource::remove(&fixture.config, &fixture.context())
             .await
             .unwrap();
-        assert_eq!(fixture.run(&remaining), "0");
+        assert_eq!(fixture.run(&count_query), "0");
     }
     let tables = PostgresCdcSource::discover(&fixture.config).await.unwrap();
     assert!(
@@ -188,35 +188,43 @@ async fn external_resources_are_identified_by_slot_not_publication() {
     let mut fixture = CdcFixture::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     fixture.config.snapshot = PostgresSnapshot::Never;
     let (name, cx) = (fixture.name.clone(), fixture.context());
-    let before = PostgresCdcSource::traces(&fixture.config, &cx);
-    let earlier = fixture.config.clone();
+    let original_resources = PostgresCdcSource::traces(&fixture.config, &cx);
+    let original_config = fixture.config.clone();
     fixture.open(None).await.unwrap().close().await.unwrap();
     fixture.config.publication_name = Some(format!("{name}_other"));
     // The slot is the same, so resources still in use are not treated as orphaned.
-    assert_eq!(PostgresCdcSource::traces(&fixture.config, &cx), before);
+    assert_eq!(
+        PostgresCdcSource::traces(&fixture.config, &cx),
+        original_resources
+    );
     fixture.open(None).await.unwrap().close().await.unwrap();
     // A second source that shares the publication.
     let mut neighbor = fixture.config.clone();
     neighbor.slot_name = Some(format!("{name}_next"));
-    assert_ne!(PostgresCdcSource::traces(&neighbor, &cx), before);
+    assert_ne!(
+        PostgresCdcSource::traces(&neighbor, &cx),
+        original_resources
+    );
     let opened = PostgresCdcSource::open(neighbor.clone(), None, cx.clone()).await;
     opened.unwrap().close().await.unwrap();
 
-    let remaining = format!(
+    let remaining_query = format!(
         "SELECT string_agg(name, ' ' ORDER BY name) FROM (SELECT slot_name::text AS name FROM pg_replication_slots UNION ALL \
          SELECT 'p:' || pubname FROM pg_publication) t WHERE name LIKE '%{name}' OR name LIKE '%{name}\\_%'"
     );
     assert_eq!(
-        fixture.run(&remaining),
+        fixture.run(&remaining_query),
         format!("{name} {name}_next p:{name} p:{name}_other")
     );
-    PostgresCdcSource::remove(&earlier, &cx).await.unwrap();
+    PostgresCdcSource::remove(&original_config, &cx)
+        .await
+        .unwrap();
     assert_eq!(
-        fixture.run(&remaining),
+        fixture.run(&remaining_query),
         format!("{name}_next p:{name}_other")
     );
     PostgresCdcSource::remove(&neighbor, &cx).await.unwrap();
-    assert_eq!(fixture.run(&remaining), "");
+    assert_eq!(fixture.run(&remaining_query), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -230,13 +238,13 @@ async fn removed_table_is_not_captured_and_is_resnapshotted_when_added_back() {
     fixture.run("INSERT INTO u VALUES (1); INSERT INTO t VALUES (1)");
     let (_, position) = read(&mut source, 2).await;
     source.close().await.unwrap();
-    let u = fixture.config.tables.pop().unwrap();
+    let removed_table = fixture.config.tables.pop().unwrap();
     let mut source = fixture.open(Some(position)).await.unwrap();
     fixture.run("DELETE FROM u; INSERT INTO u VALUES (2); INSERT INTO t VALUES (2)");
     let (rows, position) = read(&mut source, 1).await;
     assert_eq!((&*rows[0].table, &*key(&rows[0])), ("t", "2"));
     source.close().await.unwrap();
-    fixture.config.tables.push(u);
+    fixture.config.tables.push(removed_table);
     let mut source = fixture.open(Some(position)).await.unwrap();
     let (rows, _) = read(&mut source, 2).await;
     assert!(rows[0].table_event().is_some() && &*rows[0].table == "u");
@@ -290,7 +298,7 @@ async fn user_managed_publication_must_contain_configured_tables() {
         .open(None)
         .await
         .err()
-        .expect("it names another table");
+        .expect("the publication lists a different table");
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Auth);
     fixture.run(error.remedy().unwrap());
     fixture.open_without_snapshot().await.close().await.unwrap();
@@ -443,7 +451,7 @@ async fn concurrent_sources_are_all_recorded_in_publication_comment() {
     let mut fixture = CdcFixture::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     fixture.config.snapshot = PostgresSnapshot::Never;
     let name = fixture.name.clone();
-    let slots: Vec<_> = (0..8).map(|nth| format!("{name}_{nth}")).collect();
+    let slots: Vec<_> = (0..8).map(|index| format!("{name}_{index}")).collect();
     let mut sources = tokio::task::JoinSet::new();
     for slot in slots.clone() {
         let (mut config, cx) = (fixture.config.clone(), fixture.context());
@@ -456,26 +464,30 @@ async fn concurrent_sources_are_all_recorded_in_publication_comment() {
     }
     let opened = sources.join_all().await;
     let text = publication_comment(&fixture);
-    let note = crate::source::publication::metadata::PublicationMetadata::parse(&text).unwrap();
-    let mut found = note.slots;
-    found.sort();
-    assert_eq!(found, slots);
-    let mut removed = tokio::task::JoinSet::new();
+    let metadata = crate::source::publication::metadata::PublicationMetadata::parse(&text).unwrap();
+    let mut recorded_slots = metadata.slots;
+    recorded_slots.sort();
+    assert_eq!(recorded_slots, slots);
+    let mut removals = tokio::task::JoinSet::new();
     for (config, cx) in opened {
-        removed.spawn(async move { PostgresCdcSource::remove(&config, &cx).await.unwrap() });
+        removals.spawn(async move { PostgresCdcSource::remove(&config, &cx).await.unwrap() });
     }
-    removed.join_all().await;
-    assert_eq!(publication_comment(&fixture), "", "the last one removes it");
+    removals.join_all().await;
+    assert_eq!(
+        publication_comment(&fixture),
+        "",
+        "removing the last source drops the publication"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_tables_are_reported_along_with_other_findings() {
     let fixture = CdcFixture::new(shared(), &["a", "t", "b"], "CREATE TABLE t (id int)");
-    let found = PostgresCdcSource::check(&fixture.config).await.unwrap();
-    let mentions = |text: &str| found.iter().any(|found| found.text.contains(text));
+    let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
+    let mentions = |text: &str| findings.iter().any(|findings| findings.text.contains(text));
     let name = &fixture.name;
     assert!(mentions(&format!("`{name}.a`")) && mentions(&format!("`{name}.b`")));
-    assert!(mentions("neither a primary key"), "{found:?}");
+    assert!(mentions("neither a primary key"), "{findings:?}");
     let error = fixture.open(None).await.err().unwrap().to_string();
     assert!(
         error.contains(&format!("`{name}.a`, `{name}.b`")),

@@ -13,7 +13,9 @@ async fn wait_until(condition: impl Fn() -> bool) {
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(TIMEOUT, poll).await.expect("the condition is met");
+    timeout(TIMEOUT, poll)
+        .await
+        .expect("timed out waiting for the condition");
 }
 
 fn active_pid(fixture: &CdcFixture<'_>) -> String {
@@ -51,9 +53,9 @@ async fn expect_gap(source: &mut PostgresCdcSource) {
     };
     assert!(error.is_gap(), "{}", error.report());
     assert!(error.to_string().contains("was advanced"), "{error}");
-    let remedy = error.remedy().unwrap();
-    assert!(remedy.contains("its own slot"), "{remedy}");
-    assert!(!remedy.contains("pg_drop_replication_slot"), "{remedy}");
+    let hint = error.remedy().unwrap();
+    assert!(hint.contains("its own slot"), "{hint}");
+    assert!(!hint.contains("pg_drop_replication_slot"), "{hint}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

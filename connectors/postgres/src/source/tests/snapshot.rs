@@ -69,9 +69,9 @@ async fn snapshot_rows_use_snapshot_lsn_and_have_no_event_time() {
     );
     let mut source = fixture.open(None).await.unwrap();
     let (rows, position) = read(&mut source, 1).await;
-    let since = decode_position(&position).slot.since;
+    let snapshot_lsn = decode_position(&position).slot.since;
     assert!(
-        rows[0].id.starts_with(&format!("{since}/")),
+        rows[0].id.starts_with(&format!("{snapshot_lsn}/")),
         "{}",
         rows[0].id
     );
@@ -105,7 +105,7 @@ async fn partition_changes_use_root_table_name() {
     );
     let mut source = fixture.open(None).await.unwrap();
     read(&mut source, 1).await;
-    // PG17: this partition has a different column order.
+    // This partition has a different column order.
     fixture.run(
         "CREATE TABLE high (text text, id int NOT NULL); \
          ALTER TABLE t ATTACH PARTITION high FOR VALUES FROM (10) TO (20)",
@@ -138,13 +138,13 @@ async fn interrupted_snapshot_resumes_and_matches_table() {
          INSERT INTO t SELECT i, 0, CASE WHEN i % 10 = 0 THEN repeat(i::text, 3000) ELSE 'small' END \
          FROM generate_series(1, 4000) i",
     );
-    let (mut replica, mut position, mut seen) = (UpsertReplica::default(), None, 0);
+    let (mut replica, mut position, mut row_count) = (UpsertReplica::default(), None, 0);
     for round in 0..12 {
         let mut source = fixture.open(position.clone()).await.unwrap();
-        let (rows, end) = read(&mut source, 350).await;
+        let (rows, last_position) = read(&mut source, 350).await;
         replica.apply_all(&rows);
-        position = Some(end);
-        seen += rows.len();
+        position = Some(last_position);
+        row_count += rows.len();
         // Drops the source without closing it, like a crash.
         drop(source);
         // Rows that have not been read yet move to pages that have, while their TOAST values stay
@@ -155,7 +155,7 @@ async fn interrupted_snapshot_resumes_and_matches_table() {
         ));
         fixture.server.psql(&format!("VACUUM {}.t", fixture.name));
     }
-    assert!(seen >= 4000);
+    assert!(row_count >= 4000);
     fixture.run("INSERT INTO t VALUES (-1, 0, 'last')");
     let mut source = fixture.open(position).await.unwrap();
     loop {
@@ -227,14 +227,14 @@ async fn queued_table_that_is_rewritten_is_not_mistaken_for_empty() {
         });
         fixture.run("INSERT INTO u VALUES (-1)");
         let (mut keys, mut errors) = (std::collections::BTreeSet::new(), 0);
-        let mut is_last = false;
-        while !is_last {
+        let mut saw_last_row = false;
+        while !saw_last_row {
             match timeout(TIMEOUT, source.read(LIMIT)).await.unwrap() {
                 Ok(ReadOutcome::Batch(batch)) => {
                     let rows = batch.messages.iter().filter(|row| &*row.table == "u");
                     for row in rows {
                         keys.insert(key(row));
-                        is_last |= is_insert_of(row, "-1");
+                        saw_last_row |= is_insert_of(row, "-1");
                     }
                     position = batch.position;
                 }

@@ -17,20 +17,23 @@ async fn rows_sharing_an_lsn_survive_restart_at_any_row() {
         "INSERT INTO t SELECT i, 0 FROM generate_series(1, 8) i; UPDATE t SET n = 1 WHERE id = 3",
     );
     fixture.run("INSERT INTO t VALUES (9, 0)");
-    let (all, _) = read(&mut source, 10).await;
+    let (messages, _) = read(&mut source, 10).await;
     source.close().await.unwrap();
-    let all: Vec<_> = all
+    let messages: Vec<_> = messages
         .iter()
         .map(|message| (message.id.clone(), payload(message)))
         .collect();
     let mut position = None;
-    for expected in &all {
+    for expected in &messages {
         let mut source = fixture.open(position).await.unwrap();
-        let (one, end) = read(&mut source, 1).await;
-        assert_eq!((&one[0].id, &payload(&one[0])), (&expected.0, &expected.1));
-        source.acknowledge(&end).await.unwrap();
+        let (rows, last_position) = read(&mut source, 1).await;
+        assert_eq!(
+            (&rows[0].id, &payload(&rows[0])),
+            (&expected.0, &expected.1)
+        );
+        source.acknowledge(&last_position).await.unwrap();
         source.close().await.unwrap();
-        position = Some(end);
+        position = Some(last_position);
     }
 }
 
@@ -47,8 +50,8 @@ async fn unchanged_toast_value_is_omitted_and_flagged() {
     let (rows, _) = read(&mut source, 1).await;
     assert_eq!(payload(&rows[0]), r#"{"id":1,"n":2}"#);
     assert!(rows[0].row().unwrap().is_unchanged("large"));
-    // PG8: the old row's non-key columns are absent, not NULL. The TOAST value is included under
-    // the new key, because no sink has it there.
+    // The old row's non-key columns are absent, not NULL. The TOAST value is included under the new
+    // key, because no sink has it there.
     fixture.run("UPDATE t SET id = 2");
     let (rows, _) = read(&mut source, 2).await;
     assert_eq!(rows[0].before.as_deref(), Some(&br#"{"id":1}"#[..]));
@@ -68,10 +71,10 @@ async fn full_identity_supplies_toast_value_from_old_row() {
     let mut source = fixture.open_without_snapshot().await;
     fixture.run("UPDATE t SET n = 2");
     let (rows, _) = read(&mut source, 1).await;
-    let new: Value = serde_json::from_slice(&rows[0].payload.bytes()).unwrap();
-    let old: Value = serde_json::from_slice(rows[0].before.as_ref().unwrap()).unwrap();
-    assert_eq!(new["large"], old["large"]);
-    assert_eq!((&new["n"], &old["n"]), (&2.into(), &1.into()));
+    let new_row: Value = serde_json::from_slice(&rows[0].payload.bytes()).unwrap();
+    let old_row: Value = serde_json::from_slice(rows[0].before.as_ref().unwrap()).unwrap();
+    assert_eq!(new_row["large"], old_row["large"]);
+    assert_eq!((&new_row["n"], &old_row["n"]), (&2.into(), &1.into()));
     assert!(rows[0].row().unwrap().unchanged().is_empty());
     assert_eq!(key(&rows[0]), "1");
     source.close().await.unwrap();
@@ -119,11 +122,11 @@ async fn overlapping_transactions_arrive_in_commit_order() {
         LOOP PERFORM pg_sleep(0.01); END LOOP; END $$";
     std::thread::scope(|scope| {
         let first = scope.spawn(|| fixture.run(first));
-        let is_sleeping = format!(
+        let sleeping_query = format!(
             "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND query LIKE '% {},%'",
             fixture.name
         );
-        while fixture.server.psql(&is_sleeping) == "0" {
+        while fixture.server.psql(&sleeping_query) == "0" {
             std::thread::yield_now();
         }
         fixture.run("INSERT INTO t VALUES (2)");
@@ -151,7 +154,7 @@ async fn confirms_commit_end_lsn_and_nothing_unstored() {
     source.close().await.unwrap();
 }
 
-/// PG10, PG11, PG13: the captured table is idle while other tables are busy.
+/// The captured table is idle while other tables are busy.
 #[tokio::test(flavor = "multi_thread")]
 async fn slot_advances_with_writes_to_other_tables() {
     let mut fixture = CdcFixture::new(
@@ -166,10 +169,10 @@ async fn slot_advances_with_writes_to_other_tables() {
     let written: super::super::Lsn = fixture.run("SELECT pg_current_wal_lsn()").parse().unwrap();
     assert!(written > before);
     while fixture.confirmed_lsn() < written {
-        let read = timeout(TIMEOUT, source.read(LIMIT))
+        let result = timeout(TIMEOUT, source.read(LIMIT))
             .await
             .expect("no position before timeout");
-        let ReadOutcome::Batch(batch) = read.unwrap() else {
+        let ReadOutcome::Batch(batch) = result.unwrap() else {
             panic!("CDC ended unexpectedly");
         };
         assert!(batch.messages.is_empty());
@@ -193,8 +196,8 @@ async fn handles_column_changes_renames_and_truncate() {
     fixture.run("ALTER TABLE t ALTER c TYPE text; INSERT INTO t VALUES (3, 'b', 'c')");
     fixture.run("ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (4)");
     fixture.run("TRUNCATE u RESTART IDENTITY CASCADE");
-    let (all, _) = read(&mut source, 7).await;
-    let (events, rows): (Vec<_>, Vec<_>) = all
+    let (messages, _) = read(&mut source, 7).await;
+    let (events, rows): (Vec<_>, Vec<_>) = messages
         .iter()
         .partition(|message| message.table_event().is_some());
     let rows: Vec<_> = rows
@@ -239,7 +242,7 @@ async fn dropped_slot_is_reported_as_gap() {
         .expect("a gap");
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Corrupt);
     assert!(error.to_string().contains("no longer exists"), "{error}");
-    // PG14: a recreated slot starts later, so the changes in between are still missing.
+    // A recreated slot starts later, so the changes in between are still missing.
     fixture.run(&format!(
         "SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')"
     ));
@@ -333,9 +336,9 @@ async fn toast_value_follows_key_change_while_commit_waits_for_standby() {
     let rows = std::thread::scope(|scope| {
         // The commit is not visible yet, so the new key still belongs to another row.
         scope.spawn(|| fixture.run("DELETE FROM t WHERE id = 2; UPDATE t SET id = 2 WHERE id = 1"));
-        let is_waiting = "SELECT (SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep') * \
+        let waiting_query = "SELECT (SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep') * \
             (SELECT count(*) FROM pg_stat_activity WHERE application_name = 'hermod' AND query LIKE '%txid_current_snapshot() now%')";
-        while server.psql(is_waiting) == "0" {
+        while server.psql(waiting_query) == "0" {
             std::thread::yield_now();
         }
         set_standby_names("");

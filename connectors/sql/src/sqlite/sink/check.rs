@@ -22,8 +22,8 @@ pub(crate) async fn probe(options: &SqliteSinkOptions) -> Result<(), ConnectorEr
         return SqliteDatabaseFile::new(options).open(false).await.map(drop);
     };
     let mut connection = SqliteDatabaseFile::new(options).open(false).await?;
-    let found = describe::describe(&mut connection, &name).await;
-    if found.map_err(connector_error)?.is_none() && !options.create_table {
+    let described = describe::describe(&mut connection, &name).await;
+    if described.map_err(connector_error)?.is_none() && !options.create_table {
         let message = format!("table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
             .with_remedy("create it, or set `create_table`"));
@@ -38,16 +38,16 @@ pub(crate) async fn check(
     if let Err(error) = file::check_writable(&options.path, options.create_table) {
         return Ok(vec![finding(FindingSeverity::Fault, &error)]);
     }
-    let route = TableNameTemplate::parse(&options.table).ok();
-    let Some(name) = route.and_then(|route| route.fixed()) else {
+    let template = TableNameTemplate::parse(&options.table).ok();
+    let Some(name) = template.and_then(|template| template.fixed()) else {
         return Ok(Vec::new());
     };
     if !options.path.exists() {
         return Ok(Vec::new());
     }
     let mut connection = SqliteDatabaseFile::new(options).open(false).await?;
-    let found = describe::describe(&mut connection, &name).await;
-    Ok(match found.map_err(connector_error)? {
+    let described = describe::describe(&mut connection, &name).await;
+    Ok(match described.map_err(connector_error)? {
         Some(table) => table_findings(&table),
         None => Vec::new(),
     })
@@ -97,8 +97,8 @@ pub(crate) async fn discover(options: &SqliteSinkOptions) -> Result<Vec<Dataset>
             schema: None,
             table,
         };
-        let found = describe::describe(&mut connection, &name).await;
-        if let Some(table) = found.map_err(connector_error)? {
+        let described = describe::describe(&mut connection, &name).await;
+        if let Some(table) = described.map_err(connector_error)? {
             let mut dataset = table.dataset();
             dataset.findings = table_findings(&table);
             datasets.push(dataset);

@@ -29,15 +29,16 @@ pub(crate) async fn describe(
     name: &SqlTableName,
 ) -> sqlx::Result<Option<SqlTargetTable>> {
     // Table names are case-insensitive.
-    let found = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
-    let Some(found) = rows(connection, found, &name.table).await?.pop() else {
+    let table_name =
+        "SELECT name FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
+    let Some(table_name) = rows(connection, table_name, &name.table).await?.pop() else {
         return Ok(None);
     };
-    let found: String = found.try_get(0)?;
+    let table_name: String = table_name.try_get(0)?;
     let columns = rows(
         connection,
         "SELECT name, type, \"notnull\", dflt_value IS NOT NULL, pk, hidden FROM pragma_table_xinfo(?1) WHERE hidden <> 1",
-        &found,
+        &table_name,
     )
     .await?;
     let mut key: Vec<(i64, String)> = Vec::new();
@@ -64,7 +65,7 @@ pub(crate) async fn describe(
     let mut key: Vec<String> = key.into_iter().map(|(_, name)| name).collect();
     let mut unique_indexes = Vec::new();
     let indexes = "SELECT name FROM pragma_index_list(?1) WHERE \"unique\" AND origin <> 'pk' AND NOT partial ORDER BY seq DESC";
-    for row in rows(connection, indexes, &found).await? {
+    for row in rows(connection, indexes, &table_name).await? {
         let index: String = row.try_get(0)?;
         let columns = rows(connection, "SELECT name FROM pragma_index_info(?1)", &index).await?;
         let columns: Vec<Option<String>> = columns
@@ -83,16 +84,17 @@ pub(crate) async fn describe(
         }
     }
     let parents = "SELECT DISTINCT \"table\" FROM pragma_foreign_key_list(?1)";
-    let parents = rows(connection, parents, &found).await?;
+    let parents = rows(connection, parents, &table_name).await?;
     let parents = parents
         .iter()
         .map(|row| Ok(quote_identifier(&row.try_get::<String, _>(0)?)));
     let parents = parents.collect::<sqlx::Result<_>>()?;
     let name = SqlTableName {
         schema: None,
-        table: found.clone(),
+        table: table_name.clone(),
     };
-    let mut table = SqlTargetTable::new(name, quote_identifier(&found), described).with_key(&key);
+    let mut table =
+        SqlTargetTable::new(name, quote_identifier(&table_name), described).with_key(&key);
     (table.unique_indexes, table.parents) = (unique_indexes, parents);
     Ok(Some(table))
 }

@@ -12,23 +12,24 @@ use crate::{
 ///
 /// Source: SQLite, "PRAGMA Statements", `foreign_key_check`.
 pub(crate) async fn foreign_key_violations(
-    file: &mut impl SqlTextClient,
+    client: &mut impl SqlTextClient,
 ) -> Result<Vec<String>, ConnectorError> {
-    let text = |row: &SqlTextRow, at: usize| row.get(at).cloned().flatten().unwrap_or_default();
+    let text =
+        |row: &SqlTextRow, index: usize| row.get(index).cloned().flatten().unwrap_or_default();
     let tables = "SELECT DISTINCT \"table\" FROM pragma_foreign_key_check";
-    let mut found = Vec::new();
-    for table in file.query_as_text(tables).await? {
+    let mut violations = Vec::new();
+    for table in client.query_as_text(tables).await? {
         let table = text(&table, 0);
-        let (name, literal) = (quote_identifier(&table), file.literal(&table));
+        let (name, literal) = (quote_identifier(&table), client.literal(&table));
         let key = format!("SELECT name FROM pragma_table_info({literal}) WHERE pk > 0 ORDER BY pk");
-        let key = file.query_as_text(&key).await?;
+        let key = client.query_as_text(&key).await?;
         let parts = key
             .iter()
             .map(|row| format!("quote(t.{})", quote_identifier(&text(row, 0))));
         let key = parts.collect::<Vec<_>>().join(" || ',' || ");
         let key = if key.is_empty() { "t.rowid" } else { &key };
         let without_rowid = format!("SELECT 1 FROM pragma_table_list({literal}) WHERE wr");
-        let rows = if file.query_as_text(&without_rowid).await?.is_empty() {
+        let rows = if client.query_as_text(&without_rowid).await?.is_empty() {
             format!(
                 "SELECT CAST(f.fkid AS TEXT), CAST({key} AS TEXT) FROM pragma_foreign_key_check({literal}) f \
                  JOIN {name} t ON t.rowid = f.rowid"
@@ -40,9 +41,9 @@ pub(crate) async fn foreign_key_violations(
                  FROM pragma_foreign_key_check({literal})"
             )
         };
-        for row in file.query_as_text(&rows).await? {
-            found.push(format!("{name} {} {}", text(&row, 0), text(&row, 1)));
+        for row in client.query_as_text(&rows).await? {
+            violations.push(format!("{name} {} {}", text(&row, 0), text(&row, 1)));
         }
     }
-    Ok(found)
+    Ok(violations)
 }

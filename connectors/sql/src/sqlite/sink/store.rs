@@ -49,23 +49,23 @@ impl SqliteDatabaseFile {
     }
 
     /// Opens the file for writing, and creates it if requested.
-    pub(crate) async fn open(&self, creates: bool) -> Result<SqliteConnection, ConnectorError> {
+    pub(crate) async fn open(&self, may_create: bool) -> Result<SqliteConnection, ConnectorError> {
         let (path, is_new) = (self.path.clone(), !self.path.exists());
-        let checked =
-            tokio::task::spawn_blocking(move || file::check_writable(&path, creates)).await;
-        checked.map_err(|error| {
+        let check_result =
+            tokio::task::spawn_blocking(move || file::check_writable(&path, may_create)).await;
+        check_result.map_err(|error| {
             ConnectorError::new(ErrorKind::Internal, "cannot check the database file")
                 .with_source(error)
         })??;
         let mut options = SqliteConnectOptions::new()
             .filename(&self.path)
-            .create_if_missing(creates)
+            .create_if_missing(may_create)
             .busy_timeout(self.busy_timeout)
             // I3: at any lower level, a power failure can lose the latest commits.
             .synchronous(SqliteSynchronous::Full);
         // The journal mode is stored in the file. WAL is faster but requires a local disk.
         let directory = hermod_connectors_kit::disk::parent(&self.path);
-        if is_new && creates && file::network_file_system(directory).is_none() {
+        if is_new && may_create && file::network_file_system(directory).is_none() {
             options = options.journal_mode(SqliteJournalMode::Wal);
         }
         SqliteConnection::connect_with(&options)
@@ -87,8 +87,8 @@ impl SqlSinkDatabase for SqliteDatabaseFile {
 
     async fn connect(&self) -> Result<SqliteSinkConnection, ConnectorError> {
         let mut connection = SqliteSinkConnection(self.open(self.create_missing).await?);
-        let found = "SELECT name FROM sqlite_schema WHERE name = 'hermod_tokens'";
-        if connection.query_as_text(found).await?.is_empty() {
+        let lookup = "SELECT name FROM sqlite_schema WHERE name = 'hermod_tokens'";
+        if connection.query_as_text(lookup).await?.is_empty() {
             if !self.create_missing {
                 let message = "table `hermod_tokens` does not exist";
                 let hint = format!("set `create_table`, or run: {CREATE_OFFSET_TABLE}");
@@ -112,7 +112,9 @@ impl SqlTextClient for SqliteSinkConnection {
         let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
         let rows = self.0.fetch_all(statement).await.map_err(connector_error)?;
         let text = |row: &sqlx::sqlite::SqliteRow| {
-            (0..row.len()).map(|at| row.try_get_unchecked(at)).collect()
+            (0..row.len())
+                .map(|index| row.try_get_unchecked(index))
+                .collect()
         };
         let rows: Result<_, _> = rows.iter().map(text).collect();
         rows.map_err(connector_error)

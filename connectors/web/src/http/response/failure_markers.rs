@@ -108,7 +108,7 @@ pub(crate) fn failure_in(
         if is_auth {
             ErrorKind::Auth
         } else {
-            kind(transient)
+            failure_kind(transient)
         },
         None,
     ))
@@ -125,7 +125,7 @@ pub(crate) fn kind_by_error_code(body: &Value) -> Option<ErrorKind> {
     })
 }
 
-fn kind(transient: bool) -> ErrorKind {
+fn failure_kind(transient: bool) -> ErrorKind {
     if transient {
         ErrorKind::Unavailable
     } else {
@@ -161,7 +161,7 @@ fn error_names(error: &Value, depth: usize) -> Box<dyn Iterator<Item = String> +
             errors
                 .iter()
                 .take(1)
-                .flat_map(move |one| error_names(one, depth - 1)),
+                .flat_map(move |element| error_names(element, depth - 1)),
         ),
         Value::Object(fields) if depth > 0 => error_names_in_fields(fields, depth),
         _ => Box::new(std::iter::empty()),
@@ -172,10 +172,10 @@ fn error_names_in_fields(
     fields: &Map<String, Value>,
     depth: usize,
 ) -> Box<dyn Iterator<Item = String> + '_> {
-    let named = fields
+    let name_fields = fields
         .iter()
         .filter(|(name, _)| NAME_FIELDS.contains(&normalize_name(name).as_str()));
-    Box::new(named.flat_map(move |(_, value)| error_names(value, depth - 1)))
+    Box::new(name_fields.flat_map(move |(_, value)| error_names(value, depth - 1)))
 }
 
 fn is_transient_name(name: &str) -> bool {
@@ -190,7 +190,7 @@ pub(crate) fn failure_in_text(body: &[u8]) -> Option<ErrorKind> {
         let code = text.split_once("<Code>");
         let code = code.and_then(|(_, rest)| Some(rest.split_once('<')?.0));
         let transient = code.is_some_and(|code| is_transient_name(&normalize_name(code)));
-        return is_error_document(text).then(|| kind(transient));
+        return is_error_document(text).then(|| failure_kind(transient));
     }
     let line = text.lines().next().unwrap_or_default().to_lowercase();
     let is_failed = VERDICTS.contains(&line.as_str())
@@ -198,7 +198,7 @@ pub(crate) fn failure_in_text(body: &[u8]) -> Option<ErrorKind> {
             .iter()
             .any(|prefix| line.starts_with(prefix))
         || line.contains("db::exception");
-    is_failed.then(|| kind(line.starts_with("internal") || line.contains("deadlock")))
+    is_failed.then(|| failure_kind(line.starts_with("internal") || line.contains("deadlock")))
 }
 
 /// Returns whether the root element of an XML document is an error, or a SOAP envelope that
@@ -257,10 +257,10 @@ fn is_false(value: &Value) -> bool {
 /// Returns whether a field name is one that per-message results use to report an outcome.
 pub(crate) fn is_result_name(name: &str) -> bool {
     let normalized = normalize_name(name);
-    let is = |names: &[&str]| names.contains(&normalized.as_str());
+    let is_one_of = |names: &[&str]| names.contains(&normalized.as_str());
     STATUS_FIELDS.contains(&name)
-        || is(&ERROR_FIELDS)
-        || is(&SUCCESS_FIELDS)
+        || is_one_of(&ERROR_FIELDS)
+        || is_one_of(&SUCCESS_FIELDS)
         || normalized.ends_with("errors")
         || FAILURE_COUNT_PREFIXES
             .iter()

@@ -52,10 +52,10 @@ impl HttpSinkResponse {
                 return Ok(preserve_order(by_index.into_iter()));
             }
             let overall = detect_failure(&document, sent);
-            if let Some(failed) = overall.or_else(|| find_any_failure(&document, sent)) {
+            if let Some(failure) = overall.or_else(|| find_any_failure(&document, sent)) {
                 // Without a status, only an authentication error code yields `Auth`.
-                let is_denied = failed.status.is_none_or(super::is_denial);
-                let error = self.body_failure_error(failed.kind, &failed.reason);
+                let is_denied = failure.status.is_none_or(super::is_denial);
+                let error = self.body_failure_error(failure.kind, &failure.reason);
                 return Err(error.denied_if(is_denied));
             }
         } else if !self.truncated
@@ -105,11 +105,14 @@ impl HttpSinkResponse {
 }
 
 /// Converts a reported failure, if any, into a message outcome.
-fn outcome(failed: Option<BodyFailure>, after: Option<Duration>) -> RecordOutcome {
-    match failed {
+fn outcome(failure: Option<BodyFailure>, retry_after: Option<Duration>) -> RecordOutcome {
+    match failure {
         None => RecordOutcome::Written,
         Some(BodyFailure { kind, reason, .. }) => match kind {
-            ErrorKind::Unavailable | ErrorKind::Throttled => RecordOutcome::Retry { reason, after },
+            ErrorKind::Unavailable | ErrorKind::Throttled => RecordOutcome::Retry {
+                reason,
+                after: retry_after,
+            },
             // The request as a whole was accepted, so this concerns the message, even for 401, 403
             // and 404.
             _ => RecordOutcome::Rejected { reason },
@@ -120,7 +123,7 @@ fn outcome(failed: Option<BodyFailure>, after: Option<Duration>) -> RecordOutcom
 /// Returns the outcome of a single message from a reply that has no status code.
 pub(crate) fn outcome_from_reply(response: &[u8], message: &Message) -> RecordOutcome {
     let sent = [message];
-    let failed = match serde_json::from_slice(response) {
+    let failure = match serde_json::from_slice(response) {
         Ok(document) => {
             detect_failure(&document, &sent).or_else(|| find_any_failure(&document, &sent))
         }
@@ -131,7 +134,7 @@ pub(crate) fn outcome_from_reply(response: &[u8], message: &Message) -> RecordOu
                 .unwrap_or_else(|| "the reply is an error document".to_owned()),
         }),
     };
-    outcome(failed, None)
+    outcome(failure, None)
 }
 
 /// Returns whether the start of a truncated JSON response contains `"errors": true`, as bulk APIs
@@ -170,9 +173,9 @@ fn preserve_order(outcomes: impl Iterator<Item = RecordOutcome>) -> SinkWriteRes
 
 /// Finds the array with one result per message: the response itself, or one of its fields.
 fn find_results(document: &Value, count: usize) -> Option<&[Value]> {
-    let fits = |list: &&Vec<Value>| list.len() == count && list.iter().any(is_result);
+    let is_result_array = |list: &&Vec<Value>| list.len() == count && list.iter().any(is_result);
     if let Some(list) = document.as_array() {
-        return Some(list).filter(fits).map(Vec::as_slice);
+        return Some(list).filter(is_result_array).map(Vec::as_slice);
     }
     let fields = document.as_object()?;
     // An `errors` array lists only failures, even if it happens to be as long as the batch.
@@ -180,7 +183,7 @@ fn find_results(document: &Value, count: usize) -> Option<&[Value]> {
         .iter()
         .filter(|(name, _)| !name.to_ascii_lowercase().ends_with("errors"));
     let mut lists = lists.filter_map(|(_, value)| value.as_array());
-    lists.find(fits).map(Vec::as_slice)
+    lists.find(is_result_array).map(Vec::as_slice)
 }
 
 /// Returns whether an element looks like a per-message result.
@@ -204,8 +207,8 @@ fn find_any_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> 
 /// Returns the fields of a result: `{"status": 201}`, or `{"index": {"status": 201}}`.
 fn result_fields(item: &Value) -> Option<&Map<String, Value>> {
     let fields = item.as_object()?;
-    let mut only = fields.iter().filter(|_| fields.len() == 1);
-    let inner = only.find(|(name, _)| !is_result_name(name));
+    let mut single_field = fields.iter().filter(|_| fields.len() == 1);
+    let inner = single_field.find(|(name, _)| !is_result_name(name));
     Some(
         inner
             .and_then(|(_, value)| value.as_object())
@@ -278,9 +281,11 @@ fn detect_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
 /// Returns an error's message, or that of the first element in one of its arrays.
 fn error_message(error: &Value) -> Option<String> {
     let fields = error.as_object().into_iter().flat_map(Map::values);
-    let mut firsts = fields.filter_map(|value| value.get(0));
+    let mut first_elements = fields.filter_map(|value| value.get(0));
     server_message(error).or_else(|| {
-        firsts.find_map(|base| server_message(base).or_else(|| base.as_str().map(str::to_owned)))
+        first_elements.find_map(|element| {
+            server_message(element).or_else(|| element.as_str().map(str::to_owned))
+        })
     })
 }
 

@@ -108,7 +108,7 @@ fn honors_retry_delay_in_response_body() {
 }
 
 #[test]
-fn case_es2_reads_result_of_each_item() {
+fn reads_result_of_each_item() {
     let body = r#"{"errors": true, "items": [
         {"index": {"status": 201}}, {"index": {"status": 429}}, {"status": 503},
         {"create": {"status": 400, "error": {"reason": "no such field"}}}, {"odd": 1}]}"#;
@@ -191,7 +191,7 @@ fn conflict_with_in_flight_request_is_retryable() {
 }
 
 #[test]
-fn gone_endpoint_error_includes_remedy() {
+fn gone_endpoint_error_includes_hint() {
     let gone = response(410, "")
         .error("It", RequestTraits::default())
         .unwrap();
@@ -210,19 +210,19 @@ fn error_quotes_message_from_server() {
         error.to_string(),
         "POST `http://x/` returned 422 Unprocessable Entity: total is missing"
     );
-    let plain = |body: &'static str| {
+    let error_text = |body: &'static str| {
         response(422, body)
             .error("It", RequestTraits::default())
             .unwrap()
             .to_string()
     };
-    let bare = "It returned 422 Unprocessable Entity";
+    let base_message = "It returned 422 Unprocessable Entity";
     assert_eq!(
-        plain("total is missing\r\nat line 7"),
-        format!("{bare}: total is missing")
+        error_text("total is missing\r\nat line 7"),
+        format!("{base_message}: total is missing")
     );
-    assert_eq!(plain("<html><title>Oh no</title>"), bare);
-    assert_eq!(plain("\u{0}\u{1}"), bare);
+    assert_eq!(error_text("<html><title>Oh no</title>"), base_message);
+    assert_eq!(error_text("\u{0}\u{1}"), base_message);
 }
 
 #[test]

@@ -61,18 +61,18 @@ impl BatchBody {
     pub(crate) fn messages<'a>(&self, batch: &'a Batch) -> Vec<&'a Message> {
         let records = batch.records.iter().zip(&self.rejections);
         records
-            .filter(|(_, rejections)| rejections.is_none())
+            .filter(|(_, rejection)| rejection.is_none())
             .map(|(record, _)| &record.message)
             .collect()
     }
 
     /// Merges the outcomes of the messages in the body with those of the messages that were left
     /// out.
-    pub(crate) fn merge(self, written: SinkWriteResult) -> SinkWriteResult {
+    pub(crate) fn merge(self, result: SinkWriteResult) -> SinkWriteResult {
         if self.count == self.rejections.len() {
-            return written;
+            return result;
         }
-        let mut sent = match written {
+        let mut sent_outcomes = match result {
             SinkWriteResult::All => vec![RecordOutcome::Written; self.count],
             SinkWriteResult::Each(outcomes) => outcomes,
         }
@@ -80,9 +80,9 @@ impl BatchBody {
         let merged = self
             .rejections
             .into_iter()
-            .map(|rejections| match rejections {
+            .map(|rejection| match rejection {
                 Some(reason) => RecordOutcome::Rejected { reason },
-                None => sent.next().unwrap_or(RecordOutcome::Retry {
+                None => sent_outcomes.next().unwrap_or(RecordOutcome::Retry {
                     reason: "the sink has no result for this message".to_owned(),
                     after: None,
                 }),
@@ -115,14 +115,18 @@ pub(crate) fn content_type(message: &Message) -> Option<&str> {
     const FORM: &str = "application/x-www-form-urlencoded";
 
     let metadata = &message.metadata;
-    let label = metadata.get(MessageMetadata::CONTENT_TYPE);
+    let declared = metadata.get(MessageMetadata::CONTENT_TYPE);
     // Other sources may copy the header under its original name.
-    let label = label.or_else(|| metadata.get("content-type"))?;
+    let declared = declared.or_else(|| metadata.get("content-type"))?;
     let payload = message.payload.bytes();
-    let is_json = label.starts_with(FORM)
+    let is_json = declared.starts_with(FORM)
         && matches!(payload.trim_ascii_start().first(), Some(b'{' | b'['))
         && serde_json::from_slice::<&RawValue>(&payload).is_ok();
-    Some(if is_json { "application/json" } else { label })
+    Some(if is_json {
+        "application/json"
+    } else {
+        declared
+    })
 }
 
 /// Returns a message ID as a valid header value, percent-encoding everything but printable ASCII.

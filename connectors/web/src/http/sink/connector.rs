@@ -60,9 +60,16 @@ impl SinkConnector for HttpSinkConnector {
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
         let url = parse_url(&options)?;
         let access = options.access();
-        let SensitiveHeaders { all, credentials } = access.headers()?;
+        let SensitiveHeaders {
+            all: headers,
+            credentials,
+        } = access.headers()?;
         let config = options.requests;
-        let client = access.client(&url, all, Some(Duration::from_millis(config.timeout_ms)))?;
+        let client = access.client(
+            &url,
+            headers,
+            Some(Duration::from_millis(config.timeout_ms)),
+        )?;
         let content_type = config.content_type.as_deref();
         Ok(Self(HttpSink {
             client,
@@ -104,8 +111,8 @@ impl SinkConnector for HttpSink {
     type Config = HttpSinkConfig;
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let requests = HttpSinkConnector::open(config.into(), cx).await?;
-        Ok(requests.0)
+        let connector = HttpSinkConnector::open(config.into(), cx).await?;
+        Ok(connector.0)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

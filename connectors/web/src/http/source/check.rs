@@ -20,13 +20,14 @@ async fn first_page(
     config: &HttpSourceConfig,
 ) -> Result<(HttpPoller, PageResponse, RecordPage), ConnectorError> {
     let poller = HttpPoller::open(config, HttpPosition::default())?;
-    let first = HttpPaginator::new(config.pages.as_ref(), poller.first_request()?).first();
-    let response = poller.client.send(&first, None).await?;
-    let missing = || {
+    let request =
+        HttpPaginator::new(config.pages.as_ref(), poller.first_request()?).initial_request();
+    let response = poller.client.send(&request, None).await?;
+    let not_modified = || {
         let message = "the service returned 304 Not Modified for an unconditional request";
         ConnectorError::new(hermod_sdk::ErrorKind::Auth, message)
     };
-    let response = response.ok_or_else(missing)?;
+    let response = response.ok_or_else(not_modified)?;
     let page = records::parse_page(config, &response.body)?;
     Ok((poller, response, page))
 }
@@ -41,7 +42,7 @@ pub(crate) async fn check(
     config: &HttpSourceConfig,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let (poller, response, mut page) = match first_page(config).await {
-        Ok(found) => found,
+        Ok(opened) => opened,
         // An unreachable service is an error, not a finding.
         Err(error) if error.kind() != hermod_sdk::ErrorKind::Auth => return Err(error),
         Err(error) => return Ok(vec![finding(FindingSeverity::Fault, &error)]),
@@ -61,9 +62,9 @@ pub(crate) async fn check(
             format!("the first page has {count} records; the first is `{preview}`")
         }
     }));
-    let mut pager = HttpPaginator::new(config.pages.as_ref(), poller.first_request()?);
-    let request = pager.first();
-    match pager.next_request(&request, &response.headers, &mut page) {
+    let mut paginator = HttpPaginator::new(config.pages.as_ref(), poller.first_request()?);
+    let request = paginator.initial_request();
+    match paginator.next_request(&request, &response.headers, &mut page) {
         Err(error) => findings.push(finding(FindingSeverity::Fault, &error)),
         Ok(Some(next)) => {
             let mut text = poller.client.credentials.redact(next.url.to_string());
@@ -90,8 +91,8 @@ pub(crate) async fn check(
     if let Some(HttpPagination::Number { .. }) = &config.pages {
         let text = "pagination uses page numbers: if records are deleted or changed during a poll, others \
          can shift to a page that was already read and be skipped";
-        let remedy = "set `pages` to `cursor`, `next`, `link` or `offset` if the service supports one of them";
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy));
+        let hint = "set `pages` to `cursor`, `next`, `link` or `offset` if the service supports one of them";
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
     }
     if config.id.is_none() && config.changes.is_none() {
         let text = "every poll reads all records; set `id` to skip those returned by the previous poll, or \

@@ -352,7 +352,7 @@ impl ConnectorConfig for HttpSourceConfig {
         let changes_parameter = self
             .changes
             .as_ref()
-            .and_then(|one| one.parameter.as_deref());
+            .and_then(|tracking| tracking.parameter.as_deref());
         for (pointer, parameter) in [
             ("/pages/parameter", page_parameter),
             ("/changes/parameter", changes_parameter),

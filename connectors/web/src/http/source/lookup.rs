@@ -87,15 +87,15 @@ impl HttpLookup {
 
     /// Returns the client. Secrets are resolved on first use, and again after an `Auth` error.
     fn open(&self) -> Result<Arc<(PageClient, PageRequest)>, ConnectorError> {
-        let mut open = self
+        let mut cached = self
             .connection
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        if let Some(open) = &*open {
-            return Ok(Arc::clone(open));
+        if let Some(cached) = &*cached {
+            return Ok(Arc::clone(cached));
         }
         let opened = Arc::new(PageClient::open(&self.config)?);
-        *open = Some(Arc::clone(&opened));
+        *cached = Some(Arc::clone(&opened));
         Ok(opened)
     }
 
@@ -150,8 +150,8 @@ impl HttpLookup {
             .iter()
             .map(|text| utf8_percent_encode(text, RESERVED).to_string())
             .collect();
-        let output = render_template(path, &encoded);
-        let (path, query) = output.split_once('?').unwrap_or((&output, ""));
+        let rendered = render_template(path, &encoded);
+        let (path, query) = rendered.split_once('?').unwrap_or((&rendered, ""));
         let decoded = |name: &str| percent_decode_str(name).decode_utf8_lossy().into_owned();
         if path
             .split('/')
@@ -160,16 +160,16 @@ impl HttpLookup {
             return None;
         }
         let base_path = request.url.path().trim_end_matches('/');
-        let slash = if path.is_empty() || path.starts_with('/') {
+        let separator = if path.is_empty() || path.starts_with('/') {
             ""
         } else {
             "/"
         };
-        let path = format!("{base_path}{slash}{path}");
+        let path = format!("{base_path}{separator}{path}");
         request.url.set_path(&path);
         if !query.is_empty() {
-            let before = request.url.query().map(|before| format!("{before}&"));
-            let query = format!("{}{query}", before.unwrap_or_default());
+            let existing = request.url.query().map(|existing| format!("{existing}&"));
+            let query = format!("{}{query}", existing.unwrap_or_default());
             request.url.set_query(Some(&query));
         }
         Some(request)
@@ -177,8 +177,8 @@ impl HttpLookup {
 
     /// Parses a response body.
     fn parse_response(&self, body: &[u8]) -> Result<LookupResult, ConnectorError> {
-        let fail = |message: String, remedy: &str| {
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(remedy))
+        let fail = |message: String, hint: &str| {
+            Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
         };
         let Ok(document) = parse_json(body) else {
             return fail(
@@ -186,11 +186,11 @@ impl HttpLookup {
                 "check the source's `url`",
             );
         };
-        let found = match &self.config.data_path {
+        let data = match &self.config.data_path {
             None => Some(&document),
             Some(path) => get_path(&document, path),
         };
-        match found {
+        match data {
             None if !self.config.data_optional => {
                 let path = self.config.data_path.as_deref().unwrap_or_default();
                 let message = format!("the response has no value at `{path}`");
@@ -202,10 +202,10 @@ impl HttpLookup {
             None | Some(Value::Null) => Ok(LookupResult::Nothing),
             Some(Value::Array(records)) => Ok(match &records[..] {
                 [] => LookupResult::Nothing,
-                [one] => LookupResult::Found(one.clone()),
+                [only_record] => LookupResult::Found(only_record.clone()),
                 // Picking the first record could return data for a different key.
-                several => {
-                    let count = several.len();
+                multiple => {
+                    let count = multiple.len();
                     LookupResult::Refused(format!(
                         "the response has {count} records for the key, expected one"
                     ))
@@ -238,13 +238,13 @@ impl HttpLookup {
 #[async_trait]
 impl Lookup for HttpLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
-        let open = self.open()?;
-        let (client, base) = &*open;
+        let connection = self.open()?;
+        let (client, base) = &*connection;
         let requests = keys.iter().map(|key| self.find_one(client, base, key));
         let requests: Vec<_> = requests.collect();
-        let found = futures_util::stream::iter(requests).buffered(CONCURRENT_REQUESTS_MAX);
-        let found = found.try_collect().await;
-        if found
+        let results = futures_util::stream::iter(requests).buffered(CONCURRENT_REQUESTS_MAX);
+        let results = results.try_collect().await;
+        if results
             .as_ref()
             .is_err_and(|error: &ConnectorError| error.kind() == ErrorKind::Auth)
         {
@@ -253,7 +253,7 @@ impl Lookup for HttpLookup {
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner) = None;
         }
-        found
+        results
     }
 }
 
@@ -272,13 +272,14 @@ fn placeholder_for(number: usize) -> String {
 /// Substitutes the values in a single pass, so that placeholders inside values are not expanded.
 fn render_template(template: &str, values: &[impl AsRef<str>]) -> String {
     let (mut output, mut rest) = (String::new(), template);
-    while let Some(at) = rest.find('{') {
-        output.push_str(&rest[..at]);
-        rest = &rest[at..];
+    while let Some(index) = rest.find('{') {
+        output.push_str(&rest[..index]);
+        rest = &rest[index..];
         let mut indices = values.iter().enumerate();
-        let found = indices
-            .find_map(|(at, value)| Some((value, rest.strip_prefix(&placeholder_for(at + 1))?)));
-        let (text, remainder) = match found {
+        let matched = indices.find_map(|(index, value)| {
+            Some((value, rest.strip_prefix(&placeholder_for(index + 1))?))
+        });
+        let (text, remainder) = match matched {
             Some((value, remainder)) => (value.as_ref(), remainder),
             None => ("{", &rest[1..]),
         };

@@ -17,11 +17,11 @@ use super::{
 /// Iterates over the pages of one poll.
 pub(crate) struct HttpPaginator<'a> {
     pages: Option<&'a HttpPagination>,
-    first: PageRequest,
+    first_request: PageRequest,
     /// Fingerprints of this poll's requests. A repeated request would loop forever.
     requested: HashSet<u64>,
     /// The page number, or the offset of the page's first record.
-    at: u64,
+    cursor: u64,
     /// Fingerprints of the previous page's records.
     previous: Vec<u64>,
     /// Whether the last request stepped back because records had shifted.
@@ -30,31 +30,31 @@ pub(crate) struct HttpPaginator<'a> {
 
 impl<'a> HttpPaginator<'a> {
     /// Starts at the first page.
-    pub(crate) fn new(pages: Option<&'a HttpPagination>, mut first: PageRequest) -> Self {
-        let mut at = 0;
+    pub(crate) fn new(pages: Option<&'a HttpPagination>, mut first_request: PageRequest) -> Self {
+        let mut cursor = 0;
         if let Some(HttpPagination::Number {
             parameter,
             first: number,
         }) = pages
         {
-            at = *number;
-            first.set(parameter, &at.to_string());
+            cursor = *number;
+            first_request.set(parameter, &cursor.to_string());
         }
         if let Some(HttpPagination::Offset { parameter }) = pages {
-            first.set(parameter, "0");
+            first_request.set(parameter, "0");
         }
         Self {
             pages,
-            requested: HashSet::from([first.fingerprint()]),
-            first,
-            at,
+            requested: HashSet::from([first_request.fingerprint()]),
+            first_request,
+            cursor,
             previous: Vec::new(),
             is_backtracking: false,
         }
     }
 
-    pub(crate) fn first(&self) -> PageRequest {
-        self.first.clone()
+    pub(crate) fn initial_request(&self) -> PageRequest {
+        self.first_request.clone()
     }
 
     /// Drops records that the previous page already contained, and returns the next request.
@@ -74,7 +74,7 @@ impl<'a> HttpPaginator<'a> {
                 .transpose()?,
             Some(HttpPagination::Cursor { path, parameter }) => {
                 token(&page.document, path).map(|token| {
-                    let mut next = self.first.clone();
+                    let mut next = self.first_request.clone();
                     next.set(parameter, &token);
                     next
                 })
@@ -113,7 +113,7 @@ impl<'a> HttpPaginator<'a> {
             let Some(HttpPagination::Number { first, .. }) = self.pages else {
                 return Ok(None);
             };
-            if self.at == first + 1 {
+            if self.cursor == first + 1 {
                 return Err(repeated_page_error(parameter));
             }
             // Past the end, some services repeat the last page.
@@ -121,7 +121,7 @@ impl<'a> HttpPaginator<'a> {
             return Ok(None);
         }
         self.previous = records;
-        self.at += 1;
+        self.cursor += 1;
         Ok(Some(self.current_request(parameter)))
     }
 
@@ -140,7 +140,7 @@ impl<'a> HttpPaginator<'a> {
         }
         if is_first && count == 1 {
             // Single-record pages leave no room for an overlap.
-            self.at += 1;
+            self.cursor += 1;
             return Ok(Some(self.current_request(parameter)));
         }
         let overlaps = !records.is_empty() && records.first() == self.previous.last();
@@ -148,7 +148,7 @@ impl<'a> HttpPaginator<'a> {
             page.records.clear();
             return Ok(None);
         }
-        let is_second = self.at + 1 == count && !self.is_backtracking;
+        let is_second = self.cursor + 1 == count && !self.is_backtracking;
         if is_second && records == self.previous {
             return Err(repeated_page_error(parameter));
         }
@@ -156,10 +156,12 @@ impl<'a> HttpPaginator<'a> {
             page.records.remove(0);
         } else if !is_first {
             let has_overlap = remove_seen(&mut page.records, &self.previous);
-            if !has_overlap && self.at > 0 {
+            if !has_overlap && self.cursor > 0 {
                 page.records.clear();
                 self.is_backtracking = true;
-                self.at = self.at.saturating_sub(self.previous.len().max(1) as u64);
+                self.cursor = self
+                    .cursor
+                    .saturating_sub(self.previous.len().max(1) as u64);
                 return Ok(Some(self.current_request(parameter)));
             }
             if records.is_empty() {
@@ -168,13 +170,13 @@ impl<'a> HttpPaginator<'a> {
         }
         self.is_backtracking = false;
         self.previous = records;
-        self.at += count - 1;
+        self.cursor += count - 1;
         Ok(Some(self.current_request(parameter)))
     }
 
     fn current_request(&self, parameter: &str) -> PageRequest {
-        let mut next = self.first.clone();
-        next.set(parameter, &self.at.to_string());
+        let mut next = self.first_request.clone();
+        next.set(parameter, &self.cursor.to_string());
         next
     }
 }
@@ -187,12 +189,12 @@ fn fingerprints(page: &RecordPage) -> Vec<u64> {
 }
 
 /// Removes records that were already read, once per occurrence. Returns whether any were removed.
-fn remove_seen(records: &mut Vec<PolledRecord>, read: &[u64]) -> bool {
+fn remove_seen(records: &mut Vec<PolledRecord>, seen: &[u64]) -> bool {
     let mut counts: HashMap<u64, usize> = HashMap::new();
-    for number in read {
-        *counts.entry(*number).or_default() += 1;
+    for fingerprint in seen {
+        *counts.entry(*fingerprint).or_default() += 1;
     }
-    let before = records.len();
+    let previous_len = records.len();
     records.retain(|record| match counts.get_mut(&record.fingerprint) {
         Some(count) if *count > 0 => {
             *count -= 1;
@@ -200,7 +202,7 @@ fn remove_seen(records: &mut Vec<PolledRecord>, read: &[u64]) -> bool {
         }
         _ => true,
     });
-    records.len() < before
+    records.len() < previous_len
 }
 
 fn repeated_page_error(parameter: &str) -> ConnectorError {
@@ -321,14 +323,18 @@ mod tests {
             url: "https://api.example.com/list?a=1".parse().unwrap(),
             body: Value::Null,
         };
-        let to = |link_url: &str| follow(&request, link_url).map(|ask| ask.url.to_string());
-        assert_eq!(to("?a=2").unwrap(), "https://api.example.com/list?a=2");
+        let follow_link =
+            |link_url: &str| follow(&request, link_url).map(|next| next.url.to_string());
         assert_eq!(
-            to("http://api.example.com/l").unwrap(),
+            follow_link("?a=2").unwrap(),
+            "https://api.example.com/list?a=2"
+        );
+        assert_eq!(
+            follow_link("http://api.example.com/l").unwrap(),
             "https://api.example.com/l"
         );
         assert_eq!(
-            to("https://api.example.com:443/l").unwrap(),
+            follow_link("https://api.example.com:443/l").unwrap(),
             "https://api.example.com/l"
         );
         for link_url in [
@@ -340,7 +346,7 @@ mod tests {
             "https://",
         ] {
             assert_eq!(
-                to(link_url).unwrap_err().kind(),
+                follow_link(link_url).unwrap_err().kind(),
                 ErrorKind::Auth,
                 "{link_url}"
             );
@@ -355,8 +361,8 @@ mod tests {
             url: "http://a.example".parse().unwrap(),
             body: Value::Null,
         };
-        let mut pager = HttpPaginator::new(Some(&settings), request);
-        let mut next = Some(pager.first());
+        let mut paginator = HttpPaginator::new(Some(&settings), request);
+        let mut next = Some(paginator.initial_request());
         let (mut read, mut requests) = (Vec::new(), 0);
         while let Some(request) = next {
             requests += 1;
@@ -367,18 +373,18 @@ mod tests {
             } else {
                 lists[0].clone()
             };
-            let record = |number: &u64| PolledRecord {
+            let record = |id: &u64| PolledRecord {
                 unreadable: None,
                 payload: "".into(),
                 id: None,
                 watermark: None,
-                fingerprint: *number,
+                fingerprint: *id,
             };
             let mut page = RecordPage {
                 records: list.iter().skip(skip).take(size).map(record).collect(),
                 document: Value::Null,
             };
-            next = pager
+            next = paginator
                 .next_request(&request, &HeaderMap::new(), &mut page)
                 .unwrap();
             read.extend(fingerprints(&page));
@@ -388,17 +394,17 @@ mod tests {
 
     #[test]
     fn offset_pagination_skips_nothing_when_list_changes() {
-        let ten: Vec<u64> = (1..=10).collect();
-        assert_eq!(walk(5, vec![ten.clone()]), ten);
-        assert_eq!(walk(3, vec![ten.clone()]), ten);
-        assert_eq!(walk(1, vec![ten.clone()]), ten);
+        let list: Vec<u64> = (1..=10).collect();
+        assert_eq!(walk(5, vec![list.clone()]), list);
+        assert_eq!(walk(3, vec![list.clone()]), list);
+        assert_eq!(walk(1, vec![list.clone()]), list);
         assert_eq!(walk(5, vec![vec![7]]), [7]);
-        assert_eq!(walk(100, vec![ten.clone()]), ten);
+        assert_eq!(walk(100, vec![list.clone()]), list);
         assert!(walk(5, vec![Vec::new()]).is_empty());
         let without = |deleted: &[u64]| -> Vec<u64> {
-            ten.iter()
+            list.iter()
                 .copied()
-                .filter(|one| !deleted.contains(one))
+                .filter(|id| !deleted.contains(id))
                 .collect()
         };
         for deleted in [
@@ -410,17 +416,17 @@ mod tests {
             &[5, 6],
             &[10],
         ] {
-            let mut read = walk(5, vec![ten.clone(), without(deleted)]);
+            let mut read = walk(5, vec![list.clone(), without(deleted)]);
             read.sort_unstable();
             read.dedup();
             let missing: Vec<_> = without(deleted)
                 .into_iter()
-                .filter(|one| !read.contains(one))
+                .filter(|id| !read.contains(id))
                 .collect();
             assert!(missing.is_empty(), "{deleted:?}: {missing:?}");
         }
-        let more: Vec<u64> = [100, 101].into_iter().chain(1..=10).collect();
-        let read = walk(5, vec![ten.clone(), more]);
-        assert_eq!(read, ten);
+        let prepended: Vec<u64> = [100, 101].into_iter().chain(1..=10).collect();
+        let read = walk(5, vec![list.clone(), prepended]);
+        assert_eq!(read, list);
     }
 }

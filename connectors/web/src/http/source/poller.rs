@@ -62,15 +62,15 @@ impl HttpPoller {
         config: &HttpSourceConfig,
         position: HttpPosition,
     ) -> Result<Self, ConnectorError> {
-        let (client, first) = PageClient::open(config)?;
+        let (client, base_request) = PageClient::open(config)?;
         let schedule = config.schedule.as_ref();
         let schedule = schedule.map(|schedule| CronSchedule::new(schedule, &config.timezone));
         let invalid = |message| ConnectorError::new(ErrorKind::Invalid, message);
         let poller = Self {
-            table: config.table(&first.url).into(),
+            table: config.table(&base_request.url).into(),
             config: config.clone(),
             client,
-            base_request: first,
+            base_request,
             schedule: schedule.transpose().map_err(invalid)?,
             position,
         };
@@ -80,16 +80,16 @@ impl HttpPoller {
 
     /// Returns the request for the first page, including the lower bound for change tracking.
     pub(crate) fn first_request(&self) -> Result<PageRequest, ConnectorError> {
-        let mut first = self.base_request.clone();
+        let mut request = self.base_request.clone();
         if let Some(changes) = &self.config.changes
-            && let Some((watermark, lag)) = self.since()?
+            && let Some((watermark, lag)) = self.lower_bound()?
             && let Some(parameter) = &changes.parameter
         {
             let time = watermark.format_minus_lag(lag, changes.spelling);
             let template = changes.template.as_deref().unwrap_or("{}");
-            first.set(parameter, &template.replace("{}", &time));
+            request.set(parameter, &template.replace("{}", &time));
         }
-        Ok(first)
+        Ok(request)
     }
 
     /// Converts the records of a page to the messages the source would emit.
@@ -120,7 +120,7 @@ impl HttpPoller {
             .config
             .changes
             .as_ref()
-            .zip(self.position.mark.as_ref())
+            .zip(self.position.watermark.as_ref())
         else {
             return Ok(None);
         };
@@ -135,7 +135,7 @@ impl HttpPoller {
     }
 
     /// Returns the lower bound for records, as a value and a lookback.
-    fn since(&self) -> Result<Option<(ChangeWatermark, Duration)>, ConnectorError> {
+    fn lower_bound(&self) -> Result<Option<(ChangeWatermark, Duration)>, ConnectorError> {
         let Some(changes) = &self.config.changes else {
             return Ok(None);
         };
@@ -143,14 +143,14 @@ impl HttpPoller {
         let start = changes.start.as_ref();
         // `check` has verified that it parses.
         let start = start.and_then(|text| ChangeWatermark::parse(text, changes.unit));
-        let watermark_read = self.watermark()?;
-        Ok(match (watermark_read, start) {
+        let highest = self.watermark()?;
+        Ok(match (highest, start) {
             // Never go back before the configured start.
-            (Some(watermark_read), Some(start)) if watermark_read.minus_lag(lag) < start.at => {
+            (Some(highest), Some(start)) if highest.minus_lag(lag) < start.value => {
                 Some((start, Duration::ZERO))
             }
             (None, Some(start)) => Some((start, Duration::ZERO)),
-            (watermark_read, _) => watermark_read.map(|watermark_read| (watermark_read, lag)),
+            (highest, _) => highest.map(|highest| (highest, lag)),
         })
     }
 
@@ -165,7 +165,7 @@ impl HttpPoller {
         sender: &RelaySender<HttpPosition>,
     ) -> Result<(), ConnectorError> {
         self.wait_for_schedule().await;
-        let mut expired = None;
+        let mut last_expired_at = None;
         loop {
             sender.set_phase("reading");
             match self.poll_once(sender).await? {
@@ -175,8 +175,8 @@ impl HttpPoller {
                     continue;
                 }
                 HttpPollEnd::Expired => {
-                    let position = (self.position.look, self.position.given);
-                    if expired.replace(position) == Some(position) {
+                    let position = (self.position.poll_number, self.position.emitted);
+                    if last_expired_at.replace(position) == Some(position) {
                         let message = "the service rejected the request for the next page twice, even after \
                          the poll was restarted";
                         let error = ConnectorError::new(ErrorKind::Auth, message);
@@ -184,7 +184,7 @@ impl HttpPoller {
                     }
                     continue;
                 }
-                HttpPollEnd::Complete => expired = None,
+                HttpPollEnd::Complete => last_expired_at = None,
             }
             sender.set_phase("waiting for new records");
             if self.schedule.is_some() {
@@ -197,9 +197,9 @@ impl HttpPoller {
 
     /// Waits for the next scheduled time after the last poll. The first poll is due immediately.
     async fn wait_for_schedule(&self) {
-        let last_poll = Timestamp::from_millisecond(self.position.looked_ms).unwrap_or_default();
+        let last_poll = Timestamp::from_millisecond(self.position.last_poll_ms).unwrap_or_default();
         while let Some(schedule) = &self.schedule
-            && self.position.looked_ms > 0
+            && self.position.last_poll_ms > 0
             && let Some(due) = schedule.next(last_poll)
         {
             let delay = Duration::try_from(due.duration_since(Timestamp::now()));
@@ -236,18 +236,22 @@ impl HttpPoller {
         sender: &RelaySender<HttpPosition>,
     ) -> Result<HttpPollEnd, ConnectorError> {
         let started = Instant::now();
-        let settings = self.config.pages.clone();
-        let mut paginator = HttpPaginator::new(settings.as_ref(), self.first_request()?);
-        let mut request = paginator.first();
-        let mut pages = 0;
+        let pagination = self.config.pages.clone();
+        let mut paginator = HttpPaginator::new(pagination.as_ref(), self.first_request()?);
+        let mut request = paginator.initial_request();
+        let mut page_count = 0;
         loop {
-            pages += 1;
-            let (response, mut page) = if pages == 1 {
+            page_count += 1;
+            let (response, mut page) = if page_count == 1 {
                 // Cache validators apply to a single page: an unchanged page says nothing about the
                 // next one.
-                let state = self.position.state.clone().filter(|_| settings.is_none());
-                let Some(response) = self.client.send(&request, state.as_ref()).await? else {
-                    self.position.looked_ms = poll.started_ms;
+                let validators = self
+                    .position
+                    .validators
+                    .clone()
+                    .filter(|_| pagination.is_none());
+                let Some(response) = self.client.send(&request, validators.as_ref()).await? else {
+                    self.position.last_poll_ms = poll.started_ms;
                     return Ok(HttpPollEnd::Complete);
                 };
                 let page = records::parse_page(&self.config, &response.body)?;
@@ -270,10 +274,10 @@ impl HttpPoller {
                 if poll.is_catching_up() {
                     return Ok(HttpPollEnd::Changed);
                 }
-                let state = (settings.is_none())
+                let validators = (pagination.is_none())
                     .then(|| response.validators(&request))
                     .flatten();
-                let warning = poll.commit(service_time, state, next.is_none());
+                let warning = poll.commit(service_time, validators, next.is_none());
                 self.position = poll.position.clone();
                 sender.set_warning(warning);
             }
@@ -284,7 +288,7 @@ impl HttpPoller {
                 return Ok(HttpPollEnd::Complete);
             };
             request = next;
-            self.check_limits(pages, started)?;
+            self.check_limits(page_count, started)?;
         }
     }
 
@@ -299,14 +303,15 @@ impl HttpPoller {
         let (mut attempts, mut delay) = (1, RETRY_DELAY_INITIAL);
         loop {
             let result = self.client.send(request, None).await.and_then(|response| {
-                let missing = "the service returned 304 Not Modified for an unconditional request";
-                let missing = || ConnectorError::new(ErrorKind::Auth, missing);
-                let response = response.ok_or_else(missing)?;
+                let not_modified =
+                    "the service returned 304 Not Modified for an unconditional request";
+                let not_modified = || ConnectorError::new(ErrorKind::Auth, not_modified);
+                let response = response.ok_or_else(not_modified)?;
                 let page = records::parse_page(&self.config, &response.body)?;
                 Ok((response, page))
             });
             let error = match result {
-                Ok(found) => return Ok(Some(found)),
+                Ok(fetched) => return Ok(Some(fetched)),
                 Err(failure) if failure.is_rejection => return Ok(None),
                 Err(failure) => failure.error,
             };
@@ -383,13 +388,17 @@ impl HttpPollState {
     fn new(poller: &HttpPoller) -> Result<Self, ConnectorError> {
         let changes = poller.config.changes.clone();
         let highest = poller.watermark()?;
-        let since = poller.since()?;
-        let floor = since.map(|(watermark, lag)| watermark.minus_lag(lag));
-        let at = highest.as_ref().map_or(0, |watermark| watermark.at);
+        let lower_bound = poller.lower_bound()?;
+        let floor = lower_bound.map(|(watermark, lag)| watermark.minus_lag(lag));
+        let highest_value = highest.as_ref().map_or(0, |watermark| watermark.value);
         let position = &poller.position;
         Ok(Self {
             floor,
-            seen: position.known.iter().map(|record| (record, at)).collect(),
+            seen: position
+                .seen
+                .iter()
+                .map(|record| (record, highest_value))
+                .collect(),
             current_ids: HashMap::new(),
             prune_threshold: 2 * SeenRecords::CAPACITY,
             has_new: false,
@@ -397,10 +406,10 @@ impl HttpPollState {
             has_id: poller.config.id.is_some(),
             table: poller.table.clone(),
             started_ms: Timestamp::now().as_millisecond(),
-            resumed: (position.given, position.sum),
+            resumed: (position.emitted, position.emitted_fingerprint),
             position: HttpPosition {
-                given: 0,
-                sum: 0,
+                emitted: 0,
+                emitted_fingerprint: 0,
                 ..position.clone()
             },
             highest,
@@ -417,7 +426,7 @@ impl HttpPollState {
 
     /// Returns whether this poll has yet to catch up with the interrupted one.
     fn is_catching_up(&self) -> bool {
-        self.position.given < self.resumed.0
+        self.position.emitted < self.resumed.0
     }
 
     /// Processes a record. Returns `false` if the poll must restart because its records differ from
@@ -430,11 +439,14 @@ impl HttpPollState {
         if !self.is_new(&record)? {
             return Ok(true);
         }
-        let emitted = self.position.given;
+        let emitted = self.position.emitted;
         if emitted < self.resumed.0 {
-            self.position.given += 1;
-            self.position.sum = chain_fingerprint(self.position.sum, record.fingerprint);
-            return Ok(emitted + 1 < self.resumed.0 || self.position.sum == self.resumed.1);
+            self.position.emitted += 1;
+            self.position.emitted_fingerprint =
+                chain_fingerprint(self.position.emitted_fingerprint, record.fingerprint);
+            return Ok(
+                emitted + 1 < self.resumed.0 || self.position.emitted_fingerprint == self.resumed.1
+            );
         }
         self.position = self.position.after_record(record.fingerprint);
         let message = self.message(record, headers);
@@ -450,7 +462,7 @@ impl HttpPollState {
             let is_repeat = self.current_ids.insert(record.fingerprint, 0).is_some();
             return Ok(!is_repeat && !self.seen.contains_key(&record.fingerprint));
         };
-        if self.floor.is_some_and(|floor| watermark.at < floor) {
+        if self.floor.is_some_and(|floor| watermark.value < floor) {
             if self.is_ascending() && self.has_new {
                 let message = format!(
                     "records are out of order: the one with the value `{}` came after newer ones",
@@ -465,11 +477,14 @@ impl HttpPollState {
         if self
             .highest
             .as_ref()
-            .is_none_or(|highest| watermark.at > highest.at)
+            .is_none_or(|highest| watermark.value > highest.value)
         {
             self.highest = Some(watermark.clone());
         }
-        let is_new = self.seen.insert(record.fingerprint, watermark.at).is_none();
+        let is_new = self
+            .seen
+            .insert(record.fingerprint, watermark.value)
+            .is_none();
         self.has_new |= is_new;
         if self.seen.len() > self.prune_threshold {
             self.prune_seen();
@@ -488,7 +503,7 @@ impl HttpPollState {
 
     fn prune_seen(&mut self) {
         if let Some(floor) = self.next_floor(self.highest.as_ref()) {
-            self.seen.retain(|_, at| *at >= floor);
+            self.seen.retain(|_, value| *value >= floor);
         }
     }
 
@@ -496,22 +511,25 @@ impl HttpPollState {
         let PolledRecord {
             id,
             watermark,
-            fingerprint: number,
+            fingerprint,
             payload,
             unreadable,
         } = record;
         let table = &self.table;
-        let text = match (&id, &watermark) {
+        let message_id = match (&id, &watermark) {
             (Some(id), None) => format!("{table}:{id}"),
             (Some(id), Some(watermark)) => format!("{table}:{id}:{}", watermark.text),
-            (None, Some(_)) => format!("{table}:{number:016x}"),
+            (None, Some(_)) => format!("{table}:{fingerprint:016x}"),
             // The same content in a later poll is a new message.
             (None, None) => {
                 let position = &self.position;
-                format!("{table}:{}.{}:{number:016x}", position.look, position.given)
+                format!(
+                    "{table}:{}.{}:{fingerprint:016x}",
+                    position.poll_number, position.emitted
+                )
             }
         };
-        let mut message = Message::new(text, payload).with_table(table.clone());
+        let mut message = Message::new(message_id, payload).with_table(table.clone());
         if let Some(reason) = unreadable {
             message = message.with_unreadable(reason);
         }
@@ -523,7 +541,7 @@ impl HttpPollState {
         message.event_time_ms = watermark.and_then(|watermark| watermark.time_ms());
         let media_type = headers
             .get(CONTENT_TYPE)
-            .and_then(|text| text.to_str().ok());
+            .and_then(|message_id| message_id.to_str().ok());
         if let Some(media_type) = media_type.filter(|_| self.format == HttpFormat::Raw) {
             let name = hermod_sdk::MessageMetadata::CONTENT_TYPE;
             message.metadata.set(name, media_type.to_owned());
@@ -536,34 +554,34 @@ impl HttpPollState {
     fn commit(
         &mut self,
         service_time: Timestamp,
-        state: Option<CacheValidators>,
-        is_end: bool,
+        validators: Option<CacheValidators>,
+        is_last_page: bool,
     ) -> Option<String> {
         let highest = self
             .highest
             .clone()
             .map(|watermark| watermark.at_most(service_time));
         if let Some(floor) = self.next_floor(highest.as_ref()) {
-            self.seen.retain(|_, at| *at >= floor);
+            self.seen.retain(|_, value| *value >= floor);
             self.floor = Some(floor);
         } else if self.has_id && self.changes.is_none() {
             self.seen = std::mem::take(&mut self.current_ids);
         }
-        let (known, is_truncated) = SeenRecords::from_latest(&self.seen);
+        let (seen, is_truncated) = SeenRecords::from_latest(&self.seen);
         self.position = HttpPosition {
-            look: self.position.look + 1,
-            given: 0,
-            sum: 0,
-            looked_ms: if is_end {
+            poll_number: self.position.poll_number + 1,
+            emitted: 0,
+            emitted_fingerprint: 0,
+            last_poll_ms: if is_last_page {
                 self.started_ms
             } else {
-                self.position.looked_ms
+                self.position.last_poll_ms
             },
-            mark: highest
+            watermark: highest
                 .map(|watermark| watermark.text)
-                .or(self.position.mark.take()),
-            known: Arc::new(known),
-            state,
+                .or(self.position.watermark.take()),
+            seen: Arc::new(seen),
+            validators,
         };
         self.resumed = (0, 0);
         if let Some((_, position)) = self.ready.last_mut() {
@@ -578,14 +596,16 @@ impl HttpPollState {
         })
     }
 
-    /// Emits the ready messages. Unless `all` is set, the last one is held back, because its
+    /// Emits the ready messages. Unless `flush` is set, the last one is held back, because its
     /// position changes if it ends the poll. Returns `false` if the receiver was dropped.
-    async fn emit_ready(&mut self, sender: &RelaySender<HttpPosition>, all: bool) -> bool {
-        let last = if all {
+    async fn emit_ready(&mut self, sender: &RelaySender<HttpPosition>, flush: bool) -> bool {
+        let held_back = if flush {
             PendingMessages::default()
         } else {
             self.ready.split_last()
         };
-        sender.send(std::mem::replace(&mut self.ready, last)).await
+        sender
+            .send(std::mem::replace(&mut self.ready, held_back))
+            .await
     }
 }

@@ -15,25 +15,32 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 #[serde(deny_unknown_fields)]
 pub struct HttpPosition {
     /// The poll counter.
-    pub(crate) look: u64,
+    #[serde(rename = "look")]
+    pub(crate) poll_number: u64,
     /// Number of records that this poll has emitted.
     #[serde(default, skip_serializing_if = "is_zero")]
-    pub(crate) given: u64,
+    #[serde(rename = "given")]
+    pub(crate) emitted: u64,
     /// An order-sensitive fingerprint of those records.
     #[serde(default, skip_serializing_if = "is_zero")]
-    pub(crate) sum: u64,
+    #[serde(rename = "sum")]
+    pub(crate) emitted_fingerprint: u64,
     /// Start time of the last committed poll, in milliseconds since the Unix epoch.
     #[serde(default)]
-    pub(crate) looked_ms: i64,
+    #[serde(rename = "looked_ms")]
+    pub(crate) last_poll_ms: i64,
     /// The highest value of the change-tracking field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) mark: Option<String>,
+    #[serde(rename = "mark")]
+    pub(crate) watermark: Option<String>,
     /// Records that were read and may be returned again.
     #[serde(default, skip_serializing_if = "is_empty")]
-    pub(crate) known: Arc<SeenRecords>,
+    #[serde(rename = "known")]
+    pub(crate) seen: Arc<SeenRecords>,
     /// The cache validators of the last response that was read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) state: Option<CacheValidators>,
+    #[serde(rename = "state")]
+    pub(crate) validators: Option<CacheValidators>,
 }
 
 #[expect(
@@ -64,8 +71,8 @@ impl HttpPosition {
     /// Returns the position after one more record of this poll.
     pub(crate) fn after_record(&self, record: u64) -> Self {
         Self {
-            given: self.given + 1,
-            sum: chain_fingerprint(self.sum, record),
+            emitted: self.emitted + 1,
+            emitted_fingerprint: chain_fingerprint(self.emitted_fingerprint, record),
             ..self.clone()
         }
     }
@@ -73,25 +80,25 @@ impl HttpPosition {
     /// Returns the start position of a poll that emits all of this poll's records again.
     pub(crate) fn restarted(&self) -> Self {
         Self {
-            look: self.look + 1,
-            given: 0,
-            sum: 0,
+            poll_number: self.poll_number + 1,
+            emitted: 0,
+            emitted_fingerprint: 0,
             ..self.clone()
         }
     }
 }
 
 /// Folds a record into an order-sensitive fingerprint.
-pub(crate) fn chain_fingerprint(sum: u64, record: u64) -> u64 {
-    let both = [sum.to_le_bytes(), record.to_le_bytes()].concat();
-    fingerprint(&both)
+pub(crate) fn chain_fingerprint(previous: u64, record: u64) -> u64 {
+    let bytes = [previous.to_le_bytes(), record.to_le_bytes()].concat();
+    fingerprint(&bytes)
 }
 
 impl TypedPosition for HttpPosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
-        (self.look, self.given) >= (other.look, other.given)
+        (self.poll_number, self.emitted) >= (other.poll_number, other.emitted)
     }
 }
 
@@ -106,16 +113,19 @@ impl SeenRecords {
     /// Keeps the records with the highest values. Also returns whether any were dropped.
     pub(crate) fn from_latest(records: &HashMap<u64, i128>) -> (Self, bool) {
         let is_truncated = records.len() > Self::CAPACITY;
-        let mut numbers: Vec<u64> = if is_truncated {
-            let mut all: Vec<_> = records.iter().map(|(record, at)| (*at, *record)).collect();
-            all.sort_unstable_by(|one, other| other.cmp(one));
-            all.truncate(Self::CAPACITY);
-            all.into_iter().map(|(_, record)| record).collect()
+        let mut fingerprints: Vec<u64> = if is_truncated {
+            let mut by_value: Vec<_> = records
+                .iter()
+                .map(|(record, value)| (*value, *record))
+                .collect();
+            by_value.sort_unstable_by(|a, b| b.cmp(a));
+            by_value.truncate(Self::CAPACITY);
+            by_value.into_iter().map(|(_, record)| record).collect()
         } else {
             records.keys().copied().collect()
         };
-        numbers.sort_unstable();
-        (Self(numbers), is_truncated)
+        fingerprints.sort_unstable();
+        (Self(fingerprints), is_truncated)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = u64> {
@@ -129,7 +139,11 @@ impl SeenRecords {
 
 impl Serialize for SeenRecords {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let bytes: Vec<u8> = self.0.iter().flat_map(|one| one.to_le_bytes()).collect();
+        let bytes: Vec<u8> = self
+            .0
+            .iter()
+            .flat_map(|fingerprint| fingerprint.to_le_bytes())
+            .collect();
         serializer.serialize_str(&BASE64_STANDARD.encode(bytes))
     }
 }
@@ -138,12 +152,15 @@ impl<'de> Deserialize<'de> for SeenRecords {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         let bytes = BASE64_STANDARD.decode(text).map_err(D::Error::custom)?;
-        let (numbers, rest) = bytes.as_chunks::<8>();
+        let (chunks, rest) = bytes.as_chunks::<8>();
         if !rest.is_empty() {
             return Err(D::Error::custom("the list of seen records is truncated"));
         }
         Ok(Self(
-            numbers.iter().map(|one| u64::from_le_bytes(*one)).collect(),
+            chunks
+                .iter()
+                .map(|chunk| u64::from_le_bytes(*chunk))
+                .collect(),
         ))
     }
 }
@@ -158,9 +175,9 @@ mod tests {
         let (seen, is_truncated) = SeenRecords::from_latest(&records);
         assert!(!is_truncated);
         let position = HttpPosition {
-            look: 3,
-            mark: Some("2026-12-20T10:00:00Z".to_owned()),
-            known: Arc::new(seen),
+            poll_number: 3,
+            watermark: Some("2026-12-20T10:00:00Z".to_owned()),
+            seen: Arc::new(seen),
             ..HttpPosition::default()
         };
         let advanced = position.after_record(5).after_record(6);
@@ -179,7 +196,7 @@ mod tests {
 
     #[test]
     fn i9_keeps_latest_seen_records_over_capacity() {
-        let records = (0..SeenRecords::CAPACITY as u64 + 5).map(|one| (one, i128::from(one)));
+        let records = (0..SeenRecords::CAPACITY as u64 + 5).map(|index| (index, i128::from(index)));
         let (seen, is_truncated) = SeenRecords::from_latest(&records.collect());
         assert!(is_truncated);
         assert_eq!(

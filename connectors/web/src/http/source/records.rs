@@ -63,17 +63,17 @@ pub(crate) fn parse_page(
                     value.and_then(|value| parse_record(config, &value, text)),
                 )
             });
-            Ok(page_of(isolate(records.collect())?))
+            Ok(page_of(isolate_unparsable(records.collect())?))
         }
         HttpFormat::Json => {
             let document = parse_json(body).map_err(|error| invalid_json_error(body, &error))?;
             let records = match record_array(config, &document)? {
                 Some(items) => {
-                    let each = items.iter().map(|item| {
+                    let results = items.iter().map(|item| {
                         let text = Bytes::from(item.to_string());
                         (text.clone(), parse_record(config, item, text))
                     });
-                    isolate(each.collect())?
+                    isolate_unparsable(results.collect())?
                 }
                 None => vec![parse_record(config, &document, body.clone())?],
             };
@@ -96,19 +96,20 @@ fn record_array<'a>(
         Some(Value::Null) => Ok(Some(&[])),
         None if config.data_optional => Ok(Some(&[])),
         found => {
-            let mut lists = Vec::new();
-            find_arrays(document, "", &mut lists);
-            let what = if found.is_some() {
+            let mut arrays = Vec::new();
+            find_arrays(document, "", &mut arrays);
+            let problem = if found.is_some() {
                 "is not an array"
             } else {
                 "is missing"
             };
-            let found = if lists.is_empty() {
+            let found = if arrays.is_empty() {
                 "the response contains no arrays".to_owned()
             } else {
-                format!("arrays found: {}", lists.join(", "))
+                format!("arrays found: {}", arrays.join(", "))
             };
-            let message = format!("expected an array at `{path}`, but the value {what}; {found}");
+            let message =
+                format!("expected an array at `{path}`, but the value {problem}; {found}");
             Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
                 "set `data_path` to the array of records, or set `data_optional: true` if the \
                  service omits empty arrays",
@@ -118,25 +119,25 @@ fn record_array<'a>(
 }
 
 /// Collects the path and length of each array.
-fn find_arrays(value: &Value, at: &str, found: &mut Vec<String>) {
-    let depth = at.split('.').count();
+fn find_arrays(value: &Value, path: &str, arrays: &mut Vec<String>) {
+    let depth = path.split('.').count();
     match value {
-        Value::Array(items) if found.len() < SUGGESTIONS_MAX => {
-            let at = if at.is_empty() {
+        Value::Array(items) if arrays.len() < SUGGESTIONS_MAX => {
+            let path = if path.is_empty() {
                 "the document itself"
             } else {
-                at
+                path
             };
-            found.push(format!("{at} ({})", items.len()));
+            arrays.push(format!("{path} ({})", items.len()));
         }
         Value::Object(fields) if depth <= SUGGESTION_DEPTH_MAX => {
             for (name, field) in fields {
-                let inner = if at.is_empty() {
+                let child_path = if path.is_empty() {
                     name.clone()
                 } else {
-                    format!("{at}.{name}")
+                    format!("{path}.{name}")
                 };
-                find_arrays(field, &inner, found);
+                find_arrays(field, &child_path, arrays);
             }
         }
         _ => {}
@@ -148,9 +149,9 @@ fn parse_record(
     value: &Value,
     text: Bytes,
 ) -> Result<PolledRecord, ConnectorError> {
-    let missing = |path: &str, what: &str| {
+    let missing = |path: &str, expected: &str| {
         let message =
-            format!("a record has no {what} at `{path}`, which is required to identify it");
+            format!("a record has no {expected} at `{path}`, which is required to identify it");
         ConnectorError::new(ErrorKind::Auth, message)
     };
     let id = match &config.id {
@@ -169,7 +170,7 @@ fn parse_record(
             Some(watermark.ok_or_else(|| missing(&changes.field, "timestamp or number"))?)
         }
     };
-    let number = match (&id, &watermark) {
+    let record_fingerprint = match (&id, &watermark) {
         (None, _) => fingerprint(&text),
         (Some(id), None) => fingerprint(id.as_bytes()),
         (Some(id), Some(watermark)) => fingerprint(format!("{id}\n{}", watermark.text).as_bytes()),
@@ -178,7 +179,7 @@ fn parse_record(
         payload: text.into(),
         id,
         watermark,
-        fingerprint: number,
+        fingerprint: record_fingerprint,
         unreadable: None,
     })
 }
@@ -188,28 +189,27 @@ fn parse_record(
 /// # Errors
 /// Fails if no record can be parsed, which suggests a configuration error, or if the last one is
 /// truncated.
-fn isolate(
+fn isolate_unparsable(
     results: Vec<(Bytes, Result<PolledRecord, ConnectorError>)>,
 ) -> Result<Vec<PolledRecord>, ConnectorError> {
     let is_truncated =
         matches!(results.last(), Some((_, Err(error))) if error.kind() == ErrorKind::Unavailable);
     let can_isolate = !is_truncated && results.iter().any(|(_, result)| result.is_ok());
-    let records =
-        results
-            .into_iter()
-            .zip(1..)
-            .map(|((text, result), nth): (_, usize)| match result {
-                Err(error) if can_isolate => Ok(PolledRecord {
-                    fingerprint: fingerprint(&text),
-                    payload: text.into(),
-                    id: None,
-                    watermark: None,
-                    unreadable: Some(format!(
-                        "cannot parse record {nth} of the response: {error}"
-                    )),
-                }),
-                result => result,
-            });
+    let records = results
+        .into_iter()
+        .zip(1..)
+        .map(|((text, result), ordinal): (_, usize)| match result {
+            Err(error) if can_isolate => Ok(PolledRecord {
+                fingerprint: fingerprint(&text),
+                payload: text.into(),
+                id: None,
+                watermark: None,
+                unreadable: Some(format!(
+                    "cannot parse record {ordinal} of the response: {error}"
+                )),
+            }),
+            result => result,
+        });
     records.collect()
 }
 
@@ -236,12 +236,12 @@ mod tests {
     use super::*;
 
     fn page(config: &Value, body: &str) -> Result<Vec<String>, ConnectorError> {
-        let mut page_of = json!({"url": "http://a"});
-        page_of
+        let mut merged = json!({"url": "http://a"});
+        merged
             .as_object_mut()
             .unwrap()
             .extend(config.as_object().unwrap().clone());
-        let config = serde_json::from_value(page_of).unwrap();
+        let config = serde_json::from_value(merged).unwrap();
         let page = parse_page(&config, &Bytes::from(body.to_owned()))?;
         let text =
             |record: &PolledRecord| String::from_utf8_lossy(&record.payload.bytes()).into_owned();
@@ -251,12 +251,12 @@ mod tests {
     #[test]
     fn extracts_records_and_preserves_number_precision() {
         let items = r#"[{"id":1,"n":1.50},{"id":9007199254740993}]"#;
-        let both = [r#"{"id":1,"n":1.50}"#, r#"{"id":9007199254740993}"#];
-        assert_eq!(page(&json!({}), items).unwrap(), both);
+        let expected = [r#"{"id":1,"n":1.50}"#, r#"{"id":9007199254740993}"#];
+        assert_eq!(page(&json!({}), items).unwrap(), expected);
         let nested = format!(r#"{{"data":{{"items":{items}}}}}"#);
         assert_eq!(
             page(&json!({"data_path": "data.items"}), &nested).unwrap(),
-            both
+            expected
         );
         assert_eq!(
             page(&json!({}), r#"{ "t": 1.0 }"#).unwrap(),
@@ -302,8 +302,8 @@ mod tests {
             text.contains("found: data.results (2), items (0)"),
             "{text}"
         );
-        let none = r#"{"data":{"items":null},"next":null}"#;
-        assert!(page(&config, none).unwrap().is_empty());
+        let null_items = r#"{"data":{"items":null},"next":null}"#;
+        assert!(page(&config, null_items).unwrap().is_empty());
         let optional = json!({"data_path": "data.items", "data_optional": true});
         assert!(page(&optional, "{}").unwrap().is_empty());
     }
@@ -313,8 +313,8 @@ mod tests {
         let html = page(&json!({}), "\n<!doctype html><title>Log in</title>").unwrap_err();
         assert_eq!(html.kind(), ErrorKind::Auth);
         assert!(html.to_string().contains("HTML or XML"));
-        let cut = page(&json!({}), r#"[{"id":1},{"#).unwrap_err();
-        assert_eq!(cut.kind(), ErrorKind::Unavailable);
+        let truncated = page(&json!({}), r#"[{"id":1},{"#).unwrap_err();
+        assert_eq!(truncated.kind(), ErrorKind::Unavailable);
         let text = page(&json!({}), "id,name").unwrap_err();
         assert_eq!(text.kind(), ErrorKind::Auth);
     }

@@ -155,20 +155,22 @@ impl PageClient {
         ))
     }
 
-    /// Sends one request. Returns `None` if the service reports no change since `state`.
+    /// Sends one request. Returns `None` if the service reports no change since `validators`.
     pub(crate) async fn send(
         &self,
         page_request: &PageRequest,
-        state: Option<&CacheValidators>,
+        validators: Option<&CacheValidators>,
     ) -> Result<Option<PageResponse>, PageRequestError> {
         let mut request = self
             .client
             .request(self.method.clone(), page_request.url.clone());
-        if let Some(state) = state.filter(|state| state.request == page_request.fingerprint()) {
-            if let Some(etag) = &state.etag {
+        if let Some(validators) =
+            validators.filter(|validators| validators.request == page_request.fingerprint())
+        {
+            if let Some(etag) = &validators.etag {
                 request = request.header(IF_NONE_MATCH, etag);
             }
-            if let Some(date) = &state.last_modified {
+            if let Some(date) = &validators.last_modified {
                 request = request.header(IF_MODIFIED_SINCE, date);
             }
         }
@@ -177,7 +179,7 @@ impl PageClient {
             Value::String(text) => request.body(text.clone()),
             document => request.body(document.to_string()),
         };
-        let failed = |error: reqwest::Error| {
+        let to_error = |error: reqwest::Error| {
             let message = format!("cannot reach `{}`", display_url(&page_request.url));
             ConnectorError::new(
                 hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
@@ -186,13 +188,13 @@ impl PageClient {
             .denied()
             .with_source(describe_request_error(error))
         };
-        let mut response = request.send().await.map_err(failed)?;
+        let mut response = request.send().await.map_err(to_error)?;
         let status = response.status();
         if status == StatusCode::NOT_MODIFIED {
             return Ok(None);
         }
         let body = LimitedBody::read(&mut response, self.body_bytes_max).await;
-        let body = body.map_err(failed)?;
+        let body = body.map_err(to_error)?;
         let headers = response.headers().clone();
         if classify_status(status).is_some() {
             let request = format!("`{} {}`", self.method, display_url(&page_request.url));

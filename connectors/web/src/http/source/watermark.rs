@@ -16,7 +16,7 @@ const NANOS_PER_MILLI: i128 = 1_000_000;
 pub(crate) struct ChangeWatermark {
     /// Nanoseconds since the Unix epoch, or a sequence number in fixed point with nine decimal
     /// places.
-    pub(crate) at: i128,
+    pub(crate) value: i128,
     /// Whether the value is a timestamp.
     pub(crate) is_time: bool,
     /// The value as the service formats it.
@@ -33,8 +33,8 @@ impl ChangeWatermark {
     }
 
     pub(crate) fn parse(text: &str, unit: Option<HttpTimeUnit>) -> Option<Self> {
-        let build = |at, is_time| Self {
-            at,
+        let build = |value, is_time| Self {
+            value,
             is_time,
             text: text.to_owned(),
         };
@@ -56,21 +56,25 @@ impl ChangeWatermark {
     /// Returns the comparable value `lag` earlier. The lag does not apply to sequence numbers.
     pub(crate) fn minus_lag(&self, lag: Duration) -> i128 {
         if self.is_time {
-            self.at - lag.as_nanos() as i128
+            self.value - lag.as_nanos() as i128
         } else {
-            self.at
+            self.value
         }
     }
 
     /// Clamps a timestamp to `limit`, because a future-dated record would hide all records before
     /// it.
     pub(crate) fn at_most(self, limit: Timestamp) -> Self {
-        if !self.is_time || self.at <= limit.as_nanosecond() {
+        if !self.is_time || self.value <= limit.as_nanosecond() {
             return self;
         }
-        let at = limit.as_nanosecond();
-        let text = format_timestamp(at, &self.text, HttpTimeFormat::Same);
-        Self { at, text, ..self }
+        let value = limit.as_nanosecond();
+        let text = format_timestamp(value, &self.text, HttpTimeFormat::Same);
+        Self {
+            value,
+            text,
+            ..self
+        }
     }
 
     /// Formats the value `lag` earlier, rounded down.
@@ -84,7 +88,7 @@ impl ChangeWatermark {
 
     /// Returns the value in milliseconds since the Unix epoch, if it is a timestamp.
     pub(crate) fn time_ms(&self) -> Option<i64> {
-        let ms = self.at.div_euclid(NANOS_PER_MILLI);
+        let ms = self.value.div_euclid(NANOS_PER_MILLI);
         self.is_time.then(|| i64::try_from(ms).ok())?
     }
 }
@@ -110,9 +114,9 @@ fn parse_fixed_point(text: &str) -> Option<i128> {
 }
 
 /// Formats a timestamp, rounded down. `example` is an example of the format that the records use.
-fn format_timestamp(at: i128, example: &str, time_format: HttpTimeFormat) -> String {
-    let seconds = at.div_euclid(NANOS_PER_SECOND);
-    let millis = at.div_euclid(NANOS_PER_MILLI);
+fn format_timestamp(nanos: i128, example: &str, time_format: HttpTimeFormat) -> String {
+    let seconds = nanos.div_euclid(NANOS_PER_SECOND);
+    let millis = nanos.div_euclid(NANOS_PER_MILLI);
     let pattern = match time_format {
         HttpTimeFormat::Seconds => return seconds.to_string(),
         HttpTimeFormat::Milliseconds => return millis.to_string(),
@@ -150,17 +154,17 @@ fn format_timestamp(at: i128, example: &str, time_format: HttpTimeFormat) -> Str
 mod tests {
     use super::*;
 
-    fn mark(text: &str) -> ChangeWatermark {
+    fn watermark(text: &str) -> ChangeWatermark {
         ChangeWatermark::parse(text, None).unwrap()
     }
 
     #[test]
     fn compares_timestamps_and_numbers_by_value() {
         let unit = Some(HttpTimeUnit::Milliseconds);
-        let same = [
-            mark("2026-12-20T10:00:00Z"),
-            mark("2026-12-20T11:00:00.000+01:00"),
-            mark("2026-12-20 10:00:00"),
+        let equivalent = [
+            watermark("2026-12-20T10:00:00Z"),
+            watermark("2026-12-20T11:00:00.000+01:00"),
+            watermark("2026-12-20 10:00:00"),
             ChangeWatermark::parse("1797760800000", unit).unwrap(),
             ChangeWatermark::from_json(
                 &serde_json::json!(1_797_760_800),
@@ -168,13 +172,20 @@ mod tests {
             )
             .unwrap(),
         ];
-        for one in &same {
-            assert_eq!((one.at, one.is_time), (same[0].at, true), "{one:?}");
+        for parsed in &equivalent {
+            assert_eq!(
+                (parsed.value, parsed.is_time),
+                (equivalent[0].value, true),
+                "{parsed:?}"
+            );
         }
-        assert!(mark("2026-12-20").at < same[0].at);
-        assert!(mark("9").at < mark("10").at && mark("10").at < mark("10.000000001").at);
-        assert!(mark("9007199254740992").at < mark("9007199254740993").at);
-        assert!(mark("-2").at < mark("-1.5").at);
+        assert!(watermark("2026-12-20").value < equivalent[0].value);
+        assert!(
+            watermark("9").value < watermark("10").value
+                && watermark("10").value < watermark("10.000000001").value
+        );
+        assert!(watermark("9007199254740992").value < watermark("9007199254740993").value);
+        assert!(watermark("-2").value < watermark("-1.5").value);
         for text in ["", "soon", "1e5", "-", ".5"] {
             assert_eq!(ChangeWatermark::parse(text, None), None, "{text}");
         }
@@ -192,16 +203,16 @@ mod tests {
             ("17", "17"),
         ] {
             assert_eq!(
-                mark(text).format_minus_lag(lag, HttpTimeFormat::Same),
+                watermark(text).format_minus_lag(lag, HttpTimeFormat::Same),
                 earlier
             );
         }
         let seconds = ChangeWatermark::parse("1797760800.5", Some(HttpTimeUnit::Seconds)).unwrap();
-        let spelled = |time_format| seconds.format_minus_lag(lag, time_format);
-        assert_eq!(spelled(HttpTimeFormat::Same), "1797760740");
-        assert_eq!(spelled(HttpTimeFormat::Rfc3339), "2026-12-20T09:59:00Z");
-        assert_eq!(spelled(HttpTimeFormat::Date), "2026-12-20");
-        assert_eq!(spelled(HttpTimeFormat::Milliseconds), "1797760740500");
+        let format = |time_format| seconds.format_minus_lag(lag, time_format);
+        assert_eq!(format(HttpTimeFormat::Same), "1797760740");
+        assert_eq!(format(HttpTimeFormat::Rfc3339), "2026-12-20T09:59:00Z");
+        assert_eq!(format(HttpTimeFormat::Date), "2026-12-20");
+        assert_eq!(format(HttpTimeFormat::Milliseconds), "1797760740500");
         let millis =
             ChangeWatermark::parse("1797760800000", Some(HttpTimeUnit::Milliseconds)).unwrap();
         assert_eq!(
@@ -214,13 +225,16 @@ mod tests {
     fn clamps_future_timestamp_to_now() {
         let now: Timestamp = "2026-12-20T10:00:00Z".parse().unwrap();
         assert_eq!(
-            mark("2099-01-01T00:00:00Z").at_most(now).text,
+            watermark("2099-01-01T00:00:00Z").at_most(now).text,
             "2026-12-20T10:00:00Z"
         );
         assert_eq!(
-            mark("2026-12-20T09:59:59.5Z").at_most(now).text,
+            watermark("2026-12-20T09:59:59.5Z").at_most(now).text,
             "2026-12-20T09:59:59.5Z"
         );
-        assert_eq!(mark("99999999999999").at_most(now).text, "99999999999999");
+        assert_eq!(
+            watermark("99999999999999").at_most(now).text,
+            "99999999999999"
+        );
     }
 }

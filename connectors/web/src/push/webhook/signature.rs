@@ -103,12 +103,12 @@ impl WebhookSignatureVerifier {
             let is_valid = signature
                 .digest
                 .is_some_and(|digest| mac.verify_slice(&digest).is_ok());
-            let found = match &signature.timestamp {
+            let failure = match &signature.timestamp {
                 _ if !is_valid => WebhookSignatureError::Mismatch,
-                Some(time) if !is_recent(time, now) => WebhookSignatureError::Stale,
+                Some(timestamp) if !is_recent(timestamp, now) => WebhookSignatureError::Stale,
                 _ => return Ok(()),
             };
-            error = error.max(found);
+            error = error.max(failure);
         }
         Err(error)
     }
@@ -116,7 +116,7 @@ impl WebhookSignatureVerifier {
 
 /// Extracts all signatures from a request's headers.
 fn extract_signatures(headers: &HeaderMap) -> Vec<RequestSignature> {
-    let text = |name: &str| headers.get(name)?.to_str().ok();
+    let header = |name: &str| headers.get(name)?.to_str().ok();
     let values = |name: &'static str| headers.get_all(name).into_iter();
     let body_only = BODY_SIGNATURE_HEADERS
         .into_iter()
@@ -128,36 +128,37 @@ fn extract_signatures(headers: &HeaderMap) -> Vec<RequestSignature> {
             is_standard: false,
         });
     let mut signatures: Vec<_> = body_only.collect();
-    if let Some(value) = text(STRIPE) {
+    if let Some(value) = header(STRIPE) {
         let parts = value
             .split(',')
             .filter_map(|part| part.trim().split_once('='));
-        let time = parts.clone().find(|(name, _)| *name == "t");
-        let time = time.map_or("", |(_, time)| time);
+        let timestamp = parts.clone().find(|(name, _)| *name == "t");
+        let timestamp = timestamp.map_or("", |(_, timestamp)| timestamp);
         let encoded = parts.filter(|(name, _)| *name == "v1");
-        signatures.extend(
-            encoded.map(|(_, encoded)| {
-                RequestSignature::timestamped(time, format!("{time}."), encoded)
-            }),
-        );
+        signatures.extend(encoded.map(|(_, encoded)| {
+            RequestSignature::timestamped(timestamp, format!("{timestamp}."), encoded)
+        }));
     }
-    if let Some(encoded) = text(SLACK[1]) {
-        let time = text(SLACK[0]).unwrap_or_default();
+    if let Some(encoded) = header(SLACK[1]) {
+        let timestamp = header(SLACK[0]).unwrap_or_default();
         let encoded = encoded.trim().strip_prefix("v0=").unwrap_or_default();
         signatures.push(RequestSignature::timestamped(
-            time,
-            format!("v0:{time}:"),
+            timestamp,
+            format!("v0:{timestamp}:"),
             encoded,
         ));
     }
-    for [id, time, encoded] in STANDARD_WEBHOOKS {
-        let (id, time) = (text(id).unwrap_or_default(), text(time).unwrap_or_default());
+    for [id, timestamp, encoded] in STANDARD_WEBHOOKS {
+        let (id, timestamp) = (
+            header(id).unwrap_or_default(),
+            header(timestamp).unwrap_or_default(),
+        );
         // There are several during secret rotation.
-        for encoded in text(encoded).unwrap_or_default().split_ascii_whitespace() {
+        for encoded in header(encoded).unwrap_or_default().split_ascii_whitespace() {
             let encoded = encoded.strip_prefix("v1,").unwrap_or_default();
             signatures.push(RequestSignature {
                 is_standard: true,
-                ..RequestSignature::timestamped(time, format!("{id}.{time}."), encoded)
+                ..RequestSignature::timestamped(timestamp, format!("{id}.{timestamp}."), encoded)
             });
         }
     }
@@ -259,7 +260,7 @@ mod tests {
                 ),
             ],
         ] {
-            let is_timed = !pairs
+            let has_timestamp = !pairs
                 .iter()
                 .any(|(name, _)| BODY_SIGNATURE_HEADERS.contains(name));
             assert_eq!(verify("hunter2", &pairs, 1300), Ok(()), "{pairs:?}");
@@ -267,7 +268,7 @@ mod tests {
                 verify("other", &pairs, 1300),
                 Err(WebhookSignatureError::Mismatch)
             );
-            let expired = if is_timed {
+            let expired = if has_timestamp {
                 Err(WebhookSignatureError::Stale)
             } else {
                 Ok(())

@@ -139,11 +139,14 @@ fn multipart_body_is_verified_like_any_other() {
 #[test]
 fn idempotency_key_becomes_message_id() {
     let source = open(&json!({"path": "/api/webhooks/orders/"}));
-    let with = |value: &str| post(&source, &[("idempotency-key", value)], b"x");
-    assert_eq!(with("order-1").unwrap().id, "order-1");
-    assert_eq!(with(" \"order-1\" ").unwrap().id, "order-1");
+    let post_with_key = |value: &str| post(&source, &[("idempotency-key", value)], b"x");
+    assert_eq!(post_with_key("order-1").unwrap().id, "order-1");
+    assert_eq!(post_with_key(" \"order-1\" ").unwrap().id, "order-1");
     for bad in ["", "\"\"", &"x".repeat(256)] {
-        assert_eq!(with(bad).unwrap_err().kind, PushRejectionKind::Malformed);
+        assert_eq!(
+            post_with_key(bad).unwrap_err().kind,
+            PushRejectionKind::Malformed
+        );
     }
     assert_eq!(post(&source, &[], b"x").unwrap().id, "");
 }
@@ -200,11 +203,12 @@ fn validates_config_across_fields() {
     let schema = SourceEntry::push::<WebhookSource>().schema();
     let problems = |config: &Value| validate::<WebhookConfig>(&schema, config).unwrap_err();
     for path in ["", "a//b", "a/../b", "a b", "a?b", "/"] {
-        let found = problems(&json!({ "path": path }));
-        assert_eq!(found.iter().next().unwrap().pointer, "/path", "{path}");
+        let reported = problems(&json!({ "path": path }));
+        assert_eq!(reported.iter().next().unwrap().pointer, "/path", "{path}");
     }
-    let found = problems(&json!({"path": "x", "secret": "", "key_field": "a", "key_header": "é"}));
-    assert_eq!(found.len(), 3, "{found}");
+    let reported =
+        problems(&json!({"path": "x", "secret": "", "key_field": "a", "key_header": "é"}));
+    assert_eq!(reported.len(), 3, "{reported}");
 }
 
 #[test]

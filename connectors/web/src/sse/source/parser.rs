@@ -115,7 +115,7 @@ impl SseEventParser {
             return self.finish_event();
         }
         let (field, value) = match memchr::memchr(b':', line) {
-            Some(at) => (&line[..at], &line[at + 1..]),
+            Some(colon) => (&line[..colon], &line[colon + 1..]),
             None => (line, &b""[..]),
         };
         let value = value.strip_prefix(b" ").unwrap_or(value);
@@ -238,19 +238,19 @@ mod tests {
             format!("data: {}\n", "x".repeat(2000)),
         ] {
             let stream = format!("data: a\n\n{data}id: 2\n\ndata: c\n\n");
-            for chunk in [1, 7, 5000] {
+            for chunk_size in [1, 7, 5000] {
                 let (mut parser, mut events) =
                     (SseEventParser::new(String::new(), 100), Vec::new());
-                for bytes in stream.as_bytes().chunks(chunk) {
+                for bytes in stream.as_bytes().chunks(chunk_size) {
                     events.extend(parser.feed(bytes));
                     assert!(parser.line.len() + parser.data.len() <= 100);
                 }
-                let read: Vec<_> = events
+                let actual: Vec<_> = events
                     .iter()
                     .map(|event| (&event.data[..], &*event.last_id, event.is_too_long))
                     .collect();
                 assert_eq!(
-                    read,
+                    actual,
                     [(&b"a"[..], "", false), (b"", "2", true), (b"c", "2", false)]
                 );
             }

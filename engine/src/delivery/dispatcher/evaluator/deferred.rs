@@ -24,15 +24,15 @@ impl DeferredObserver {
         self.events.clear();
     }
 
-    /// Replays all events to an observer. `entered` substitutes for messages that were not
+    /// Replays all events to an observer. `original` substitutes for messages that were not
     /// recorded.
-    pub(super) fn replay(&mut self, entered: &Message, observer: &mut impl GraphObserver) {
+    pub(super) fn replay(&mut self, original: &Message, observer: &mut impl GraphObserver) {
         for event in self.events.drain(..) {
             match event {
-                DeferredEvent::Entered(node) => observer.on_input(node, entered),
-                DeferredEvent::Failed(node, reason) => observer.on_error(node, &reason),
+                DeferredEvent::Entered(step) => observer.on_input(step, original),
+                DeferredEvent::Failed(step, reason) => observer.on_error(step, &reason),
                 DeferredEvent::Traversed(edge, to, message) => {
-                    observer.on_edge(edge, to, message.as_deref().unwrap_or(entered));
+                    observer.on_edge(edge, to, message.as_deref().unwrap_or(original));
                 }
             }
         }
@@ -40,13 +40,13 @@ impl DeferredObserver {
 }
 
 impl GraphObserver for DeferredObserver {
-    fn on_input(&mut self, node: usize, _: &Message) {
-        self.events.push(DeferredEvent::Entered(node));
+    fn on_input(&mut self, step: usize, _: &Message) {
+        self.events.push(DeferredEvent::Entered(step));
     }
 
-    fn on_error(&mut self, node: usize, reason: &str) {
+    fn on_error(&mut self, step: usize, reason: &str) {
         self.events
-            .push(DeferredEvent::Failed(node, reason.to_owned()));
+            .push(DeferredEvent::Failed(step, reason.to_owned()));
     }
 
     fn on_edge(&mut self, edge: usize, to: usize, message: &Message) {

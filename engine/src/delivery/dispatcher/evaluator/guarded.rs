@@ -41,11 +41,11 @@ impl GraphEvaluator {
                 is_raw,
             };
             let (crashes, reason) = (evidence.crashes(), evidence.reason());
-            let (out, counting) = (&mut self.out, &mut self.counting);
-            counting.seq = entry.seq;
+            let (out, counters) = (&mut self.out, &mut self.counters);
+            counters.seq = entry.seq;
             version
                 .graph
-                .quarantine(input, crashes, reason, sinks, out, counting);
+                .quarantine(input, crashes, reason, sinks, out, counters);
             self.take_failures(
                 entry.seq,
                 entry.replay.and_then(|replay| replay.origin),

@@ -43,11 +43,11 @@ impl GraphEvaluator {
             self.evaluate_one(entry.clone(), version, enabled_sinks, output)
         }) {
             self.look_ahead(following, version, enabled_sinks).await;
-            let reporting = OutageReporter {
+            let reporter = OutageReporter {
                 status: &self.status,
                 workflow: &self.workflow,
             };
-            fetch_missing(&version.graph, &mut self.out.lookups, reporting).await?;
+            fetch_missing(&version.graph, &mut self.out.lookups, reporter).await?;
         }
         Ok(())
     }
@@ -62,9 +62,9 @@ impl GraphEvaluator {
         let (filtered, mut slice_start) = (self.out.filtered, Instant::now());
         for entry in following {
             let entry_version = self.versions.for_seq(entry.seq);
-            let is_same = entry_version
+            let is_same_version = entry_version
                 .is_some_and(|entry_version| std::ptr::eq(&raw const **entry_version, version));
-            if !is_same || self.out.lookups.missing_count() >= KEYS_MAX {
+            if !is_same_version || self.out.lookups.missing_count() >= KEYS_MAX {
                 break;
             }
             if let Some((is_raw, enabled_sinks)) = self.route(entry, enabled_sinks) {
@@ -102,30 +102,33 @@ fn execute<T>(attempt: Option<&GuardedAttempt>, work: impl FnOnce() -> T) -> T {
 /// Fetches all missing results, retrying indefinitely so that an outage creates no dead letters.
 async fn fetch_missing(
     graph: &CompiledGraph,
-    facts: &mut LookupResults,
-    reporting: OutageReporter<'_>,
+    cache: &mut LookupResults,
+    reporter: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
-    for (node, request) in facts.take_missing() {
-        let Some(lookup) = graph.lookup(node) else {
+    for (step, request) in cache.take_missing() {
+        let Some(lookup) = graph.lookup(step) else {
             continue;
         };
-        let (id, source) = (&graph.steps()[node].id, lookup.source());
+        let (id, source) = (&graph.steps()[step].id, lookup.source());
         let client = lookup.client().map_err(|reason| {
             StopReason::failed(format!(
                 "step `{id}` cannot query source `{source}`: {reason}"
             ))
         })?;
-        let keys: Vec<Vec<Value>> = request.iter().map(|one| one.values.clone()).collect();
+        let keys: Vec<Vec<Value>> = request
+            .iter()
+            .map(|missing| missing.values.clone())
+            .collect();
         let context = format!("step `{id}` cannot get a response from source `{source}`");
-        let querying = find_with_retry(&**client, &keys, &context, reporting);
-        let results = panics::supervise(&format!("the lookup in step `{id}`"), querying).await?;
+        let query = find_with_retry(&**client, &keys, &context, reporter);
+        let results = panics::supervise(&format!("the lookup in step `{id}`"), query).await?;
         if results.len() != keys.len() {
             let (responses, keys) = (results.len(), keys.len());
             let message = format!("source `{source}` returned {responses} results for {keys} keys");
             return Err(StopReason::failed(message));
         }
         for (request, result) in request.into_iter().zip(results) {
-            lookup.store_result(node, request, result, facts);
+            lookup.store_result(step, request, result, cache);
         }
     }
     Ok(())
@@ -135,9 +138,9 @@ async fn find_with_retry(
     client: &dyn Lookup,
     keys: &[Vec<Value>],
     context: &str,
-    reporting: OutageReporter<'_>,
+    reporter: OutageReporter<'_>,
 ) -> Result<Vec<LookupResult>, StopReason> {
-    let mut outage = DependencyOutage::new(context, reporting);
+    let mut outage = DependencyOutage::new(context, reporter);
     loop {
         let error: ConnectorError = match client.find(keys).await {
             Ok(results) => {

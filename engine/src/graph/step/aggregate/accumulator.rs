@@ -67,8 +67,11 @@ impl AggregateAccumulator {
         let sum = ExactDecimal::new(reader.amount(), reader.byte());
         let has_value = reader.byte() != 0;
         let value = has_value.then(|| {
-            let at_ms = reader.time();
-            (at_ms, parse_stored_json(reader.text()).unwrap_or_default())
+            let time_ms = reader.time();
+            (
+                time_ms,
+                parse_stored_json(reader.text()).unwrap_or_default(),
+            )
         });
         Self { count, sum, value }
     }
@@ -78,9 +81,9 @@ impl AggregateAccumulator {
         let writer = writer.time(self.count as i64).amount(units).byte(scale);
         match &self.value {
             None => writer.byte(0),
-            Some((at_ms, value)) => {
+            Some((time_ms, value)) => {
                 let text = value.to_string();
-                writer.byte(1).time(*at_ms).text(text.as_bytes())
+                writer.byte(1).time(*time_ms).text(text.as_bytes())
             }
         }
     }
@@ -89,39 +92,39 @@ impl AggregateAccumulator {
     pub(super) fn merge(
         &mut self,
         other: Self,
-        measure: &AggregationSpec,
+        aggregation: &AggregationSpec,
     ) -> Result<(), TransformError> {
         self.count += other.count;
         self.sum = self.sum.checked_add(other.sum).ok_or_else(|| {
-            TransformError::new(format!("`{}` would exceed 38 digits", measure.to))
+            TransformError::new(format!("`{}` would exceed 38 digits", aggregation.to))
         })?;
-        let Some((at_ms, value)) = other.value else {
+        let Some((time_ms, value)) = other.value else {
             return Ok(());
         };
         let replaces = match &self.value {
             None => true,
-            Some((current_ms, current)) => match measure.function {
+            Some((current_ms, current)) => match aggregation.function {
                 AggregateFunction::Min => compare(&value, current) == Ordering::Less,
                 AggregateFunction::Max => compare(&value, current) == Ordering::Greater,
-                AggregateFunction::First => at_ms < *current_ms,
-                _ => at_ms >= *current_ms,
+                AggregateFunction::First => time_ms < *current_ms,
+                _ => time_ms >= *current_ms,
             },
         };
         if replaces {
-            self.value = Some((at_ms, value));
+            self.value = Some((time_ms, value));
         }
         Ok(())
     }
 }
 
 /// Orders numbers by value, followed by strings in lexicographic order.
-fn compare(one: &Value, other: &Value) -> Ordering {
-    let amount = |value: &Value| ExactDecimal::parse(value.as_number()?.as_str());
-    match (amount(one), amount(other)) {
-        (Some(one), Some(other)) => one.compare(other),
+fn compare(a: &Value, b: &Value) -> Ordering {
+    let to_decimal = |value: &Value| ExactDecimal::parse(value.as_number()?.as_str());
+    match (to_decimal(a), to_decimal(b)) {
+        (Some(a), Some(b)) => a.compare(b),
         (Some(_), None) => Ordering::Less,
         (None, Some(_)) => Ordering::Greater,
-        (None, None) => one.as_str().cmp(&other.as_str()),
+        (None, None) => a.as_str().cmp(&b.as_str()),
     }
 }
 
@@ -137,10 +140,10 @@ impl AggregationSpec {
     pub(super) fn accumulate(
         &self,
         root: &Value,
-        at_ms: i64,
+        time_ms: i64,
     ) -> Result<AggregateAccumulator, TransformError> {
-        let found = self.field.as_deref().map(|path| get_path(root, path));
-        let value = match found {
+        let field_value = self.field.as_deref().map(|path| get_path(root, path));
+        let value = match field_value {
             None if self.function == AggregateFunction::Count => {
                 return Ok(AggregateAccumulator {
                     count: 1,
@@ -179,7 +182,7 @@ impl AggregationSpec {
             | AggregateFunction::Max
             | AggregateFunction::First
             | AggregateFunction::Last => {
-                accumulator.value = Some((at_ms, value.clone()));
+                accumulator.value = Some((time_ms, value.clone()));
             }
         }
         Ok(accumulator)

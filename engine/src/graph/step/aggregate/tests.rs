@@ -8,13 +8,13 @@ use crate::graph::operator::OperatorSimulator;
 const NOON: i64 = 1_767_268_800_000;
 
 fn order(id: u32, second: i64, country: &str, total: &str) -> Message {
-    let at = NOON + second * 1000;
-    let payload = format!(r#"{{"at":{at},"country":"{country}","total":{total}}}"#);
+    let time_ms = NOON + second * 1000;
+    let payload = format!(r#"{{"at":{time_ms},"country":"{country}","total":{total}}}"#);
     message(&id.to_string(), &payload)
 }
 
 fn config(overrides: &Value) -> Value {
-    let mut all = json!({
+    let mut config = json!({
         "by": ["country"], "time": "at", "wait": "10s", "idle": "30s",
         "compute": [
             {"function": "count", "to": "orders"},
@@ -24,9 +24,9 @@ fn config(overrides: &Value) -> Value {
             {"function": "first", "field": "total", "to": "first"}]
     });
     for (key, value) in overrides.as_object().unwrap() {
-        all[key] = value.clone();
+        config[key] = value.clone();
     }
-    all
+    config
 }
 
 fn results(messages: &[Message]) -> Vec<String> {
@@ -35,10 +35,10 @@ fn results(messages: &[Message]) -> Vec<String> {
         let value = payload.value().unwrap();
         let field = |name: &str| value[name].to_string().replace('"', "");
         let time = |name: &str| field(name)[11..19].to_owned();
-        let names = ["country", "orders", "total", "mean", "most", "first"]
+        let columns = ["country", "orders", "total", "mean", "most", "first"]
             .map(field)
             .join(" ");
-        format!("{} {} {names}", time("window_start"), time("window_end"))
+        format!("{} {} {columns}", time("window_start"), time("window_end"))
     };
     messages.iter().map(text).collect()
 }
@@ -105,7 +105,7 @@ fn event_with_future_timestamp_does_not_make_others_late() {
     let out = step.finish();
     let counts: Vec<_> = out
         .iter()
-        .map(|one| one.payload.clone().value().unwrap()["orders"].to_string())
+        .map(|message| message.payload.clone().value().unwrap()["orders"].to_string())
         .collect();
     assert_eq!(counts, ["10", "1"]);
 }
@@ -116,8 +116,8 @@ fn last_window_is_emitted_when_input_is_idle() {
     let mut step = fixture.start(NOON);
     step.process(order(1, 5, "DE", "1")).unwrap();
     let wait = |step: &mut OperatorSimulator<'_>, seconds: i64| {
-        step.timing.now = NOON + seconds * 1000;
-        step.timing.idle = Some(seconds * 1000);
+        step.timing.now_ms = NOON + seconds * 1000;
+        step.timing.idle_ms = Some(seconds * 1000);
         step.advance_time().len()
     };
     // The window closes after its end plus `wait` plus `idle`.
@@ -133,13 +133,13 @@ fn sliding_windows_overlap_and_sessions_merge() {
     let mut step = fixture.start(NOON);
     step.process(order(1, 40, "DE", "1")).unwrap();
     let out = results(&step.finish());
-    let times: Vec<_> = out.iter().map(|one| &one[..17]).collect();
+    let times: Vec<_> = out.iter().map(|line| &line[..17]).collect();
     assert_eq!(times, ["12:00:00 12:01:00", "12:00:30 12:01:30"]);
 
     let fixture = OperatorFixture::new("aggregate", &config(&json!({"gap": "10s"})), &[]);
     let mut step = fixture.start(NOON);
-    for (id, at) in [(1, 0), (2, 15), (3, 8), (4, 40)] {
-        assert!(step.process(order(id, at, "DE", "1")).unwrap().len() <= 1);
+    for (id, second) in [(1, 0), (2, 15), (3, 8), (4, 40)] {
+        assert!(step.process(order(id, second, "DE", "1")).unwrap().len() <= 1);
     }
     // The first three form one session, although the second arrived before the event that links it
     // to the first.
@@ -152,8 +152,8 @@ fn merged_session_is_emitted_as_one_result() {
     let fixture = OperatorFixture::new("aggregate", &config(&json!({"gap": "10s"})), &[]);
     let mut step = fixture.start(NOON);
     let mut out = Vec::new();
-    for (id, at) in [(1, 0), (2, 15), (3, 8), (4, 40)] {
-        out.extend(step.process(order(id, at, "DE", "2")).unwrap());
+    for (id, second) in [(1, 0), (2, 15), (3, 8), (4, 40)] {
+        out.extend(step.process(order(id, second, "DE", "2")).unwrap());
     }
     assert_eq!(results(&out), ["12:00:00 12:00:25 DE 3 6 2 2 2"]);
 }
@@ -188,12 +188,12 @@ fn changed_settings_apply_only_to_new_windows() {
     let out = step.finish();
     let payloads: Vec<Value> = out
         .iter()
-        .map(|one| one.payload.clone().value().unwrap().clone())
+        .map(|message| message.payload.clone().value().unwrap().clone())
         .collect();
     let field_text = |index: usize, name: &str| payloads[index][name].to_string();
-    let all = [0, 1]
+    let rows = [0, 1]
         .map(|index| ["country", "at", "orders", "least"].map(|name| field_text(index, name)));
     let noon = NOON.to_string();
     let (country, time) = (["\"DE\"", "null", "1", "null"], ["null", &noon, "1", "7"]);
-    assert_eq!(all, [country, time]);
+    assert_eq!(rows, [country, time]);
 }

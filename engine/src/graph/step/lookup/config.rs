@@ -98,19 +98,19 @@ impl LookupStepConfig {
     }
 
     pub(super) fn to_query(&self) -> LookupQuery {
-        let last = |path: &String| {
+        let last_segment = |path: &String| {
             let names = path.rsplit(['.', '/']);
             names.into_iter().next().unwrap_or_default().to_owned()
         };
         let by = if self.by.is_empty() {
-            self.keys.iter().map(last).collect()
+            self.keys.iter().map(last_segment).collect()
         } else {
             self.by.clone()
         };
-        let mut request = LookupQuery::by(by);
-        request.query.clone_from(&self.query);
-        request.path.clone_from(&self.path);
-        request
+        let mut query = LookupQuery::by(by);
+        query.query.clone_from(&self.query);
+        query.path.clone_from(&self.path);
+        query
     }
 }
 

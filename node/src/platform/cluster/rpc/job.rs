@@ -14,8 +14,10 @@ pub(crate) struct JobSliceRequest {
     pub(crate) workflow: String,
     /// The action to apply. Without one, dead letters are only counted.
     pub(crate) action: Option<JobAction>,
-    pub(crate) which: DeadLetterSelection,
-    pub(crate) span: SliceBounds,
+    #[serde(rename = "which")]
+    pub(crate) selection: DeadLetterSelection,
+    #[serde(rename = "span")]
+    pub(crate) bounds: SliceBounds,
 }
 
 /// A job request to a node.
@@ -27,8 +29,10 @@ pub(crate) enum NodeJobRequest {
     /// Like `JobSliceRequest`, with extended job options. A separate variant, so that older nodes
     /// reject the slice instead of ignoring the options.
     StepWith {
-        step: Box<JobSliceRequest>,
-        more: DeadLetterJobOptions,
+        #[serde(rename = "step")]
+        slice: Box<JobSliceRequest>,
+        #[serde(rename = "more")]
+        options: DeadLetterJobOptions,
     },
     /// Cancels a job that this node coordinates.
     Cancel { job: String },

@@ -6,45 +6,48 @@ use hermod_api::platform::DocumentDiagnostic;
 use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::Value;
 
-use super::index::{EndpointIndex, IndexedPart, IndexedWorkflow, WorkflowEndpoint};
+use super::index::{EndpointIndex, IndexedConnector, IndexedWorkflow, WorkflowEndpoint};
 
 /// The documents that are about to be saved.
 pub(super) struct ProposedChange {
     workflow: Option<(String, IndexedWorkflow)>,
     /// The sources and sinks, each with its JSON pointer in the bundle.
-    parts: HashMap<ObjectKey, (String, IndexedPart)>,
+    connectors: HashMap<ObjectKey, (String, IndexedConnector)>,
 }
 
 impl ProposedChange {
     pub(super) fn from_bundle(bundle: &Value) -> Self {
         let id = |document: &Value| document["id"].as_str().unwrap_or_default().to_owned();
-        let mut parts = HashMap::new();
-        for (list, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
-            for (index, part) in bundle[list].as_array().into_iter().flatten().enumerate() {
-                if let Some(document) = part.as_object() {
+        let mut connectors = HashMap::new();
+        for (section, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
+            for (index, connector) in bundle[section].as_array().into_iter().flatten().enumerate() {
+                if let Some(document) = connector.as_object() {
                     let entry = (
-                        format!("/{list}/{index}"),
-                        IndexedPart::from_document(kind, document),
+                        format!("/{section}/{index}"),
+                        IndexedConnector::from_document(kind, document),
                     );
-                    parts.insert(ObjectKey::new(kind, id(part)), entry);
+                    connectors.insert(ObjectKey::new(kind, id(connector)), entry);
                 }
             }
         }
         let workflow = bundle["workflow"].as_object();
         let workflow =
             workflow.map(|doc| (id(&bundle["workflow"]), IndexedWorkflow::from_document(doc)));
-        Self { workflow, parts }
+        Self {
+            workflow,
+            connectors,
+        }
     }
 
     /// Returns `false` if the bundle alone proves that it claims no endpoint.
     pub(super) fn may_have_endpoints(&self) -> bool {
-        let mut parts = self.parts.values().map(|(_, part)| part);
+        let mut connectors = self.connectors.values().map(|(_, connector)| connector);
         let mut referenced = self
             .workflow
             .iter()
             .flat_map(|(_, workflow)| &workflow.keys);
-        parts.any(|part| part.endpoint.is_some() || !part.members.is_empty())
-            || referenced.any(|key| !self.parts.contains_key(key))
+        connectors.any(|connector| connector.endpoint.is_some() || !connector.members.is_empty())
+            || referenced.any(|key| !self.connectors.contains_key(key))
     }
 
     /// Returns the new claims on endpoints that another workflow holds, whether or not it is
@@ -58,19 +61,21 @@ impl ProposedChange {
         let others =
             stored.filter(|(id, _)| proposed.is_none_or(|(proposed_id, _)| proposed_id != *id));
         let part = |key: &ObjectKey| {
-            let proposed = self.parts.get(key).map(|(_, part)| part);
-            proposed.or_else(|| index.part(key))
+            let proposed = self.connectors.get(key).map(|(_, part)| part);
+            proposed.or_else(|| index.connector(key))
         };
         let mut owners = HashMap::<&WorkflowEndpoint, Vec<(&String, bool)>>::new();
         let mut claims = Vec::new();
         for (id, workflow) in others.chain(proposed) {
-            let before = index.workflows.get(id);
-            let previous_endpoints =
-                before.map_or_else(Vec::new, |one| one.endpoints(|key| index.part(key)));
-            let is_starting = workflow.is_active && before.is_none_or(|one| !one.is_active);
+            let previous = index.workflows.get(id);
+            let previous_endpoints = previous.map_or_else(Vec::new, |stored_workflow| {
+                stored_workflow.endpoints(|key| index.connector(key))
+            });
+            let is_starting = workflow.is_active
+                && previous.is_none_or(|stored_workflow| !stored_workflow.is_active);
             for (key, endpoint) in workflow.endpoints(part) {
-                let holder = (id, workflow.is_active);
-                owners.entry(endpoint).or_default().push(holder);
+                let owner = (id, workflow.is_active);
+                owners.entry(endpoint).or_default().push(owner);
                 let is_new = previous_endpoints
                     .iter()
                     .all(|(_, previous_endpoints)| *previous_endpoints != endpoint);
@@ -82,12 +87,12 @@ impl ProposedChange {
         let mut conflicts = Vec::new();
         for (id, key, endpoint, is_new) in claims {
             let competitors = owners[endpoint].iter();
-            let competitors =
-                competitors.filter(|(other, is_active)| *other != id && (is_new || *is_active));
-            let Some((holder, _)) = competitors.min() else {
+            let competitors = competitors
+                .filter(|(other_id, is_active)| *other_id != id && (is_new || *is_active));
+            let Some((owner, _)) = competitors.min() else {
                 continue;
             };
-            let conflict = self.conflict(key, endpoint, holder);
+            let conflict = self.conflict(key, endpoint, owner);
             if !conflicts.contains(&conflict) {
                 conflicts.push(conflict);
             }
@@ -99,19 +104,19 @@ impl ProposedChange {
         &self,
         key: &ObjectKey,
         endpoint: &WorkflowEndpoint,
-        holder: &str,
+        owner: &str,
     ) -> DocumentDiagnostic {
-        let name = match endpoint {
+        let config_key = match endpoint {
             WorkflowEndpoint::Path(..) => "path",
             WorkflowEndpoint::Stream(_) => "stream",
         };
-        let location = self.parts.get(key);
+        let location = self.connectors.get(key);
         DocumentDiagnostic {
             pointer: location.map_or_else(String::new, |(pointer, _)| {
-                format!("{pointer}/config/{name}")
+                format!("{pointer}/config/{config_key}")
             }),
             message: format!(
-                "the {endpoint} belongs to workflow `{holder}`; choose another {name}, or change or delete that workflow first"
+                "the {endpoint} belongs to workflow `{owner}`; choose another {config_key}, or change or delete that workflow first"
             ),
             warning: false,
         }

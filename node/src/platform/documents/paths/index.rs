@@ -33,13 +33,13 @@ impl fmt::Display for WorkflowEndpoint {
 }
 
 /// The index entry of a source or sink.
-pub(super) struct IndexedPart {
+pub(super) struct IndexedConnector {
     pub(super) endpoint: Option<WorkflowEndpoint>,
     /// The member sinks that a sink writes through.
     pub(super) members: BTreeSet<ObjectKey>,
 }
 
-impl IndexedPart {
+impl IndexedConnector {
     pub(super) fn from_document(kind: ObjectKind, document: &Map<String, Value>) -> Self {
         if kind == ObjectKind::Sink {
             return Self {
@@ -72,10 +72,13 @@ impl IndexedWorkflow {
     /// Returns the workflow's endpoints, each with the key of its source or sink.
     pub(super) fn endpoints<'a>(
         &'a self,
-        part: impl Fn(&ObjectKey) -> Option<&'a IndexedPart>,
+        part: impl Fn(&ObjectKey) -> Option<&'a IndexedConnector>,
     ) -> Vec<(&'a ObjectKey, &'a WorkflowEndpoint)> {
-        let parts = self.keys.iter().filter_map(&part);
-        let keys = self.keys.iter().chain(parts.flat_map(|part| &part.members));
+        let connectors = self.keys.iter().filter_map(&part);
+        let keys = self
+            .keys
+            .iter()
+            .chain(connectors.flat_map(|part| &part.members));
         keys.filter_map(|key| Some((key, part(key)?.endpoint.as_ref()?)))
             .collect()
     }
@@ -85,13 +88,13 @@ impl IndexedWorkflow {
 #[derive(Default)]
 pub(super) struct EndpointIndex {
     revisions: HashMap<ObjectKey, Revision>,
-    parts: HashMap<ObjectKey, IndexedPart>,
+    connectors: HashMap<ObjectKey, IndexedConnector>,
     pub(super) workflows: HashMap<String, IndexedWorkflow>,
 }
 
 impl EndpointIndex {
-    pub(super) fn part(&self, key: &ObjectKey) -> Option<&IndexedPart> {
-        self.parts.get(key)
+    pub(super) fn connector(&self, key: &ObjectKey) -> Option<&IndexedConnector> {
+        self.connectors.get(key)
     }
 
     /// Updates the index from this node's replica of the store.
@@ -121,7 +124,7 @@ impl EndpointIndex {
             if key.kind == ObjectKind::Workflow {
                 self.workflows.remove(&*key.id);
             } else {
-                self.parts.remove(&key);
+                self.connectors.remove(&key);
             }
         }
         Ok(())
@@ -132,8 +135,8 @@ impl EndpointIndex {
             let workflow = IndexedWorkflow::from_document(document);
             self.workflows.insert(key.id.to_string(), workflow);
         } else {
-            let part = IndexedPart::from_document(key.kind, document);
-            self.parts.insert(key.clone(), part);
+            let connector = IndexedConnector::from_document(key.kind, document);
+            self.connectors.insert(key.clone(), connector);
         }
     }
 }

@@ -31,13 +31,16 @@ pub(super) struct PlatformDialer {
     servers: Vec<ServerAddress>,
     /// Index of the server that last responded.
     current: AtomicUsize,
-    calls: CallDirection,
+    direction: CallDirection,
     tls: Arc<ClientConfig>,
 }
 
 impl PlatformDialer {
     /// Parses the URLs of a platform's nodes, or of a load balancer in front of them.
-    pub(super) fn new(addresses: &[String], calls: CallDirection) -> Result<Self, CommandError> {
+    pub(super) fn new(
+        addresses: &[String],
+        direction: CallDirection,
+    ) -> Result<Self, CommandError> {
         let servers = addresses
             .iter()
             .map(|address| ServerAddress::parse(address));
@@ -51,7 +54,7 @@ impl PlatformDialer {
         Ok(Self {
             servers,
             current: AtomicUsize::new(0),
-            calls,
+            direction,
             tls: Arc::new(tls),
         })
     }
@@ -113,17 +116,17 @@ impl fmt::Display for PlatformDialer {
 impl PeerDialer for PlatformDialer {
     async fn dial(&self, _: &str) -> io::Result<BoxedIo> {
         let server = self.server();
-        let dialled = async {
+        let dialed = async {
             let stream = self.connect(server).await?;
             let (host, path) = request_target(server);
-            begin_worker_connection(stream, (&host, &path), self.calls).await
+            begin_worker_connection(stream, (&host, &path), self.direction).await
         };
-        let dialled = dialled.await;
-        if dialled.is_err() {
+        let dialed = dialed.await;
+        if dialed.is_err() {
             // Try another platform node next.
             self.current.fetch_add(1, Ordering::Relaxed);
         }
-        dialled
+        dialed
     }
 
     fn patience(&self) -> Duration {

@@ -12,7 +12,7 @@ use crate::{
     platform::{
         base::{
             duration::CoarseDuration,
-            worker_record::{SEEN, SINCE},
+            worker_record::{LAST_SEEN, UP_SINCE},
         },
         context::PlatformContext,
         metadata::leases::AcquiredLease,
@@ -30,7 +30,7 @@ const HINT: &str = "start this node with a unique `--worker-guid`, or stop the o
 pub(crate) struct WorkerIdClaim {
     lease: AcquiredLease,
     /// Whether another node has taken the ID, which has already been logged.
-    lost: bool,
+    is_lost: bool,
 }
 
 /// The node that uses a worker ID, according to the store.
@@ -69,17 +69,22 @@ impl WorkerIdClaim {
     /// # Errors
     /// Fails if another live node uses the ID.
     pub(crate) async fn acquire(core: &PlatformContext) -> Result<Self, CommandError> {
-        let mut first: Option<WorkerIdHolder> = None;
+        let mut first_observed: Option<WorkerIdHolder> = None;
         loop {
             match find_holder(core).await {
                 Ok(None) => match core.leases.acquire(&worker_lease(&core.guid)).await {
-                    Ok(Some(lease)) => return Ok(Self { lease, lost: false }),
+                    Ok(Some(lease)) => {
+                        return Ok(Self {
+                            lease,
+                            is_lost: false,
+                        });
+                    }
                     // Another node won the race; the next iteration sees it.
                     Ok(None) => {}
                     Err(error) => ignore_unavailable(error)?,
                 },
                 Ok(Some(holder)) => {
-                    let first = first.get_or_insert_with(|| {
+                    let first_observed = first_observed.get_or_insert_with(|| {
                         let (worker, node) = (&core.guid, &holder.name);
                         tracing::info!(
                             worker,
@@ -89,7 +94,7 @@ impl WorkerIdClaim {
                         );
                         holder.clone()
                     });
-                    if holder.has_advanced_since(first) {
+                    if holder.has_advanced_since(first_observed) {
                         return Err(id_in_use_error(core, &holder));
                     }
                 }
@@ -107,10 +112,15 @@ impl WorkerIdClaim {
             return Ok(true);
         }
         match core.leases.acquire(&worker_lease(&core.guid)).await? {
-            Some(lease) => *self = Self { lease, lost: false },
-            None if self.lost => return Ok(false),
+            Some(lease) => {
+                *self = Self {
+                    lease,
+                    is_lost: false,
+                }
+            }
+            None if self.is_lost => return Ok(false),
             None => {
-                self.lost = true;
+                self.is_lost = true;
                 tracing::error!(
                     worker = core.guid,
                     "another node is using this worker ID, so this node runs no workflows until \
@@ -148,25 +158,25 @@ async fn find_holder(
     let other = worker.as_ref().and_then(|worker| worker.text("node"));
     let is_other = other.is_some_and(|node| node != core.node_hex());
     let seen_ms =
-        number(SEEN).filter(|seen| is_other && now_ms < seen + core.ttl.as_millis() as u64);
+        number(LAST_SEEN).filter(|seen| is_other && now_ms < seen + core.ttl.as_millis() as u64);
     if owner.is_none() && seen_ms.is_none() {
         return Ok(None);
     }
     let name = worker.as_ref().and_then(|worker| worker.text("name"));
     Ok(Some(WorkerIdHolder {
         name: name.filter(|_| is_other).unwrap_or("?").to_owned(),
-        since_ms: number(SINCE).filter(|_| is_other),
+        since_ms: number(UP_SINCE).filter(|_| is_other),
         liveness: [seen_ms.unwrap_or(0), until_ms],
     }))
 }
 
 fn id_in_use_error(core: &PlatformContext, holder: &WorkerIdHolder) -> CommandError {
-    let since = holder
+    let uptime = holder
         .since_ms
-        .map(|since| CoarseDuration::between(since, core.store().now_ms()));
-    let since = since.map_or_else(String::new, |span| format!(" for {span}"));
+        .map(|uptime| CoarseDuration::between(uptime, core.store().now_ms()));
+    let uptime = uptime.map_or_else(String::new, |duration| format!(" for {duration}"));
     let message = format!(
-        "worker ID `{}` is in use: node `{}` is alive and has been using it{since}",
+        "worker ID `{}` is in use: node `{}` is alive and has been using it{uptime}",
         core.guid, holder.name
     );
     CommandError::new(ErrorCode::Configuration, message).with_hint(HINT)

@@ -28,7 +28,7 @@ use crate::platform::{
 };
 
 /// The revision of a missing object.
-const NONE: Revision = Revision(0);
+const MISSING_REVISION: Revision = Revision(0);
 
 /// A workflow that should run on this node.
 #[derive(Clone, Debug)]
@@ -36,12 +36,12 @@ pub(super) struct DesiredWorkflow {
     /// The revision of the workflow.
     pub(super) revision: WorkflowRevision,
     /// The revisions of its sources and sinks.
-    parts: BTreeMap<ObjectKey, Revision>,
+    dependencies: BTreeMap<ObjectKey, Revision>,
     /// The document, without fields that do not affect the engine.
     document: Arc<Map<String, Value>>,
     lease: Option<Lease>,
     /// Whether it should stop ingesting, and end once everything is delivered.
-    pub(super) drains: bool,
+    pub(super) should_drain: bool,
     /// The reason it cannot run, if any.
     pub(super) problem: Option<String>,
 }
@@ -49,7 +49,7 @@ pub(super) struct DesiredWorkflow {
 impl DesiredWorkflow {
     /// Returns whether both are functionally identical to the engine.
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.parts == other.parts
+        self.dependencies == other.dependencies
             && (self.revision == other.revision || self.document == other.document)
             && self.problem == other.problem
     }
@@ -79,7 +79,7 @@ struct CachedWorkflowObject {
     document: Arc<Map<String, Value>>,
     references: ConnectorReferences,
     active: bool,
-    drains: bool,
+    should_drain: bool,
     /// Whether its stateful operators keep state on the owner's disk.
     has_local_state: bool,
 }
@@ -88,7 +88,7 @@ struct CachedWorkflowObject {
 struct CachedDependency {
     revision: Revision,
     /// The revision of its last functional change.
-    since: Revision,
+    last_changed: Revision,
     document: Arc<Map<String, Value>>,
 }
 
@@ -142,7 +142,7 @@ pub(super) struct DesiredStateReader {
     core: Arc<PlatformContext>,
     paths: Arc<EndpointDirectory>,
     workflows: HashMap<String, CachedWorkflowObject>,
-    connections: HashMap<ObjectKey, CachedDependency>,
+    dependencies: HashMap<ObjectKey, CachedDependency>,
     /// By workflow: the revision of its status, and the workflow revision that completed, if any.
     statuses: HashMap<String, (Revision, Option<Revision>)>,
     /// Workflow revisions that completed on this node, until the store reflects that.
@@ -159,7 +159,7 @@ impl DesiredStateReader {
             core,
             paths,
             workflows: HashMap::new(),
-            connections: HashMap::new(),
+            dependencies: HashMap::new(),
             statuses: HashMap::new(),
             completed: HashMap::new(),
             has_started: false,
@@ -173,9 +173,10 @@ impl DesiredStateReader {
     }
 
     /// Remembers how a workflow ended, until the store reflects it.
-    pub(super) fn record_end(&mut self, id: &str, note: &InactiveStatus) {
-        if note.state == WorkflowState::Completed {
-            self.completed.insert(id.to_owned(), note.revision.revision);
+    pub(super) fn record_end(&mut self, id: &str, status: &InactiveStatus) {
+        if status.state == WorkflowState::Completed {
+            self.completed
+                .insert(id.to_owned(), status.revision.revision);
         }
     }
 
@@ -189,7 +190,7 @@ impl DesiredStateReader {
         &mut self,
     ) -> Result<HashMap<String, DesiredWorkflow>, registry::RegistryError> {
         self.read_workflows().await?;
-        self.read_connections().await?;
+        self.read_dependencies().await?;
         self.read_completed().await?;
         let now_ms = self.core.store().now_ms();
         let workers = self.core.registry().workers().await?;
@@ -206,14 +207,15 @@ impl DesiredStateReader {
             .into_iter()
             .map(|lease| (lease.name.to_string(), lease))
             .collect();
-        let saved = self.resumable_workflows(&leases, now_ms).await;
+        let resumable = self.resumable_workflows(&leases, now_ms).await;
         let mut desired = HashMap::new();
         for (id, cached) in &self.workflows {
             if !cached.active || self.is_completed(id, cached.revision.revision) {
                 continue;
             }
             let lease = leases.get(&workflow_lease_name(id));
-            if let Some(mut entry) = self.desired_workflow(id, cached, &live, &saved, lease, now_ms)
+            if let Some(mut entry) =
+                self.desired_workflow(id, cached, &live, &resumable, lease, now_ms)
             {
                 entry.lease = lease.cloned();
                 desired.insert(id.clone(), entry);
@@ -247,7 +249,7 @@ impl DesiredStateReader {
         leases: &HashMap<String, Lease>,
         now_ms: u64,
     ) -> HashSet<String> {
-        let mut saved = HashSet::new();
+        let mut resumable = HashSet::new();
         let workflows = self.workflows.iter();
         for (id, cached) in workflows.filter(|(_, cached)| cached.active && cached.has_local_state)
         {
@@ -255,10 +257,10 @@ impl DesiredStateReader {
                 lease.node != self.core.owner.node && lease.live_owner(now_ms).is_none()
             });
             if is_unowned && has_saved_state(&self.core, id, &cached.document).await {
-                saved.insert(id.clone());
+                resumable.insert(id.clone());
             }
         }
-        saved
+        resumable
     }
 
     fn desired_workflow(
@@ -266,28 +268,34 @@ impl DesiredStateReader {
         id: &str,
         cached: &CachedWorkflowObject,
         live: &LiveWorkers,
-        saved: &HashSet<String>,
+        resumable: &HashSet<String>,
         lease: Option<&Lease>,
         now_ms: u64,
     ) -> Option<DesiredWorkflow> {
-        let mut parts = BTreeMap::new();
+        let mut dependencies = BTreeMap::new();
         let mut documents = vec![&*cached.document];
         let mut keys = cached.references.keys();
-        let sinks = keys.iter().filter_map(|key| self.connections.get(key));
+        let sinks = keys.iter().filter_map(|key| self.dependencies.get(key));
         let members: BTreeSet<_> = sinks
             .flat_map(|sink| registry::members_of(&sink.document))
             .collect();
         keys.extend(members);
         for key in keys {
-            let part = self.connections.get(&key);
-            parts.insert(key, part.map_or(NONE, |part| part.since));
-            documents.extend(part.map(|part| &*part.document));
+            let dependency = self.dependencies.get(&key);
+            dependencies.insert(
+                key,
+                dependency.map_or(MISSING_REVISION, |dependency| dependency.last_changed),
+            );
+            documents.extend(dependency.map(|dependency| &*dependency.document));
         }
         // A new schema version takes effect immediately if the workflow references the latest.
         if let Some((name, None)) = registry::referenced_schema(&cached.document) {
             let key = ObjectKey::new(ObjectKind::Schema, name);
-            let since = self.connections.get(&key).map_or(NONE, |part| part.since);
-            parts.insert(key, since);
+            let last_changed = self
+                .dependencies
+                .get(&key)
+                .map_or(MISSING_REVISION, |dependency| dependency.last_changed);
+            dependencies.insert(key, last_changed);
         }
         let pin = assignment::pin(documents);
         let problem = match &pin {
@@ -299,10 +307,10 @@ impl DesiredStateReader {
             None => match (self.core.sharding, lease) {
                 // The last owner has the operator state, so the workflow stays there unless the
                 // store has a copy.
-                (_, Some(lease)) if cached.has_local_state && !saved.contains(id) => {
+                (_, Some(lease)) if cached.has_local_state && !resumable.contains(id) => {
                     lease.node == self.core.owner.node
                 }
-                (ShardingStrategy::Static(share), _) => share.contains(id),
+                (ShardingStrategy::Static(shard), _) => shard.contains(id),
                 (ShardingStrategy::Live, _) => {
                     let owner = lease.and_then(|lease| lease.live_owner(now_ms));
                     live.assign(id, owner) == Some(self.core.guid.as_str())
@@ -311,10 +319,10 @@ impl DesiredStateReader {
         };
         is_assigned_here.then(|| DesiredWorkflow {
             revision: cached.revision,
-            parts,
+            dependencies,
             document: cached.document.clone(),
             lease: None,
-            drains: cached.drains,
+            should_drain: cached.should_drain,
             problem,
         })
     }
@@ -332,9 +340,9 @@ impl DesiredStateReader {
             }
             // A corrupt object must not block the others. It reads as empty, and therefore as
             // inactive.
-            let mut document = read(object);
+            let mut document = read_document(object);
             let active = document.get("active") == Some(&Value::Bool(true));
-            let drains = document.get(registry::DRAINING) == Some(&Value::Bool(true));
+            let should_drain = document.get(registry::DRAINING) == Some(&Value::Bool(true));
             document.remove("active");
             let version = document.get("version").and_then(Value::as_u64);
             for name in registry::MANAGED_FIELDS {
@@ -349,32 +357,33 @@ impl DesiredStateReader {
                 has_local_state: hermod_engine::has_local_state(&document),
                 document: Arc::new(strip_presentation(document)),
                 active,
-                drains,
+                should_drain,
             };
             self.workflows.insert(object.key.id.to_string(), cached);
         }
         Ok(())
     }
 
-    async fn read_connections(&mut self) -> Result<(), registry::RegistryError> {
+    async fn read_dependencies(&mut self) -> Result<(), registry::RegistryError> {
         let mut seen = HashSet::new();
         for kind in [ObjectKind::Source, ObjectKind::Sink, ObjectKind::Schema] {
             for object in self.core.registry().all(kind).await? {
-                let cached = self.connections.get(&object.key);
-                if cached.is_none_or(|part| part.revision != object.version) {
-                    let document = strip_presentation(read(&object));
-                    let unchanged = cached.filter(|part| *part.document == document);
-                    let part = CachedDependency {
+                let cached = self.dependencies.get(&object.key);
+                if cached.is_none_or(|dependency| dependency.revision != object.version) {
+                    let document = strip_presentation(read_document(&object));
+                    let unchanged = cached.filter(|dependency| *dependency.document == document);
+                    let dependency = CachedDependency {
                         revision: object.version,
-                        since: unchanged.map_or(object.version, |part| part.since),
+                        last_changed: unchanged
+                            .map_or(object.version, |dependency| dependency.last_changed),
                         document: Arc::new(document),
                     };
-                    self.connections.insert(object.key.clone(), part);
+                    self.dependencies.insert(object.key.clone(), dependency);
                 }
                 seen.insert(object.key);
             }
         }
-        self.connections.retain(|key, _| seen.contains(key));
+        self.dependencies.retain(|key, _| seen.contains(key));
         Ok(())
     }
 
@@ -383,7 +392,7 @@ impl DesiredStateReader {
         for object in self.core.registry().all(ObjectKind::Status).await? {
             let cached = self.statuses.get(&*object.key.id);
             if cached.is_none_or(|(revision, _)| *revision != object.version) {
-                let completed = completed_at(&read(&object));
+                let completed = completed_revision(&read_document(&object));
                 self.statuses
                     .insert(object.key.id.to_string(), (object.version, completed));
             }
@@ -393,7 +402,7 @@ impl DesiredStateReader {
 }
 
 /// Returns an object's document. A corrupt one is logged and reads as empty.
-fn read(object: &StoreObject) -> Map<String, Value> {
+fn read_document(object: &StoreObject) -> Map<String, Value> {
     RegistryEntity::read(object).map_or_else(
         |error| {
             tracing::error!(key = %object.key, %error, "skipping corrupt object in the metadata store");
@@ -403,7 +412,7 @@ fn read(object: &StoreObject) -> Map<String, Value> {
     )
 }
 
-fn completed_at(status: &Map<String, Value>) -> Option<Revision> {
+fn completed_revision(status: &Map<String, Value>) -> Option<Revision> {
     (status.get("state")?.as_str()? == "completed").then_some(())?;
     status.get("revision")?.as_u64().map(Revision)
 }

@@ -42,7 +42,7 @@ pub(super) struct OrphanDrainer {
     last_check: Option<Instant>,
     drains: HashMap<String, Workflow>,
     retry_at: HashMap<String, Instant>,
-    work: JoinSet<(String, WorkflowOutcome)>,
+    tasks: JoinSet<(String, WorkflowOutcome)>,
 }
 
 /// Returns the name of the lease under which a stream is drained.
@@ -62,15 +62,15 @@ impl OrphanDrainer {
             last_check: None,
             drains: HashMap::new(),
             retry_at: HashMap::new(),
-            work: JoinSet::new(),
+            tasks: JoinSet::new(),
         }
     }
 
     /// Orphans superseded buffers and drains the orphaned ones. `active` are the workflows that are
     /// running or starting on this node.
     pub(super) async fn tick(&mut self, active: &HashSet<String>) {
-        while let Some(ended) = self.work.try_join_next() {
-            self.on_drain_ended(ended).await;
+        while let Some(outcome) = self.tasks.try_join_next() {
+            self.on_drain_ended(outcome).await;
         }
         let now = Instant::now();
         if self
@@ -166,11 +166,11 @@ impl OrphanDrainer {
                 "it was declared lost, and is kept until it is discarded or released".to_owned(),
             );
         }
-        let found = core
+        let lookup = core
             .registry()
             .find(ObjectKind::Workflow, &backlog.workflow)
             .await;
-        let Some(entity) = found.map_err(|error| error.to_string())? else {
+        let Some(entity) = lookup.map_err(|error| error.to_string())? else {
             return Err("its workflow no longer exists".to_owned());
         };
         if !RegistryEntity::is(&entity, "active") {
@@ -178,7 +178,8 @@ impl OrphanDrainer {
         }
         let bundle = core.registry().bundle_of(&entity.document).await;
         let bundle = core.decrypt_bundle(bundle.map_err(|error| error.to_string())?)?;
-        let checked = catalog::check(&bundle).map_err(|_| "its workflow is invalid".to_owned())?;
+        let validated =
+            catalog::check(&bundle).map_err(|_| "its workflow is invalid".to_owned())?;
         let lease = drain_lease(&backlog.stream);
         let acquired = core
             .leases
@@ -188,7 +189,7 @@ impl OrphanDrainer {
         let acquired = acquired.ok_or("another process is draining it")?;
         let drain = core
             .engine
-            .drain_orphaned(checked.plan, &backlog.scope, acquired.grant.epoch)
+            .drain_orphaned(validated.plan, &backlog.scope, acquired.grant.epoch)
             .await;
         let workflow = match drain {
             Ok(workflow) => workflow,
@@ -205,16 +206,16 @@ impl OrphanDrainer {
         );
         self.drains.insert(backlog.scope.clone(), workflow.clone());
         let scope = backlog.scope.clone();
-        self.work.spawn(async move {
-            let ended = tokio::select! {
-                ended = workflow.ended() => ended,
+        self.tasks.spawn(async move {
+            let outcome = tokio::select! {
+                outcome = workflow.ended() => outcome,
                 () = acquired.lost.cancelled() => {
                     // I5: the lease was lost.
                     workflow.abort();
                     workflow.ended().await
                 }
             };
-            (scope, ended)
+            (scope, outcome)
         });
         Ok(())
     }
@@ -264,14 +265,14 @@ impl OrphanDrainer {
         for workflow in self.drains.values() {
             workflow.drain(STOP_TIMEOUT).await;
         }
-        while let Some(ended) = self.work.join_next().await {
-            self.on_drain_ended(ended).await;
+        while let Some(outcome) = self.tasks.join_next().await {
+            self.on_drain_ended(outcome).await;
         }
     }
 }
 
-fn describe_end(ended: &WorkflowOutcome) -> String {
-    match ended {
+fn describe_end(outcome: &WorkflowOutcome) -> String {
+    match outcome {
         WorkflowOutcome::Completed => "completed".to_owned(),
         WorkflowOutcome::Stopped => "stopped".to_owned(),
         WorkflowOutcome::Failed { error } => error.clone(),

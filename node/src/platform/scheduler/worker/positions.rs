@@ -45,18 +45,18 @@ impl PendingCheckpoints {
         operations: &mut Vec<StoreOperation>,
     ) -> Vec<(ObjectKey, StoredSourceCheckpoint)> {
         let pending = self.lock();
-        let (mut keys, mut bytes) = (Vec::new(), 0);
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         for (key, pending) in pending.iter().take(limit) {
-            let state = pending
+            let state_bytes = pending
                 .checkpoint
-                .remembered
+                .operator_state
                 .as_ref()
                 .map_or(0, String::len);
-            if bytes > 0 && bytes + state > STATE_BYTES_MAX {
+            if bytes > 0 && bytes + state_bytes > STATE_BYTES_MAX {
                 // Sent with the next batch.
                 continue;
             }
-            bytes += state;
+            bytes += state_bytes;
             let workflow = key.id.split('/').next().unwrap_or_default();
             // I5: a position carries the epoch under which it was reached, and the store rejects
             // older epochs.
@@ -68,9 +68,9 @@ impl PendingCheckpoints {
                     json!(pending.checkpoint).to_string(),
                 );
             operations.push(StoreOperation::Commit(transaction));
-            keys.push((key.clone(), pending.checkpoint.clone()));
+            batch.push((key.clone(), pending.checkpoint.clone()));
         }
-        keys
+        batch
     }
 
     /// Handles the store's response for one checkpoint.
@@ -141,8 +141,8 @@ impl StoreReplica {
         StoredSourceCheckpoint {
             generation: self.generation,
             position,
-            newest,
-            remembered: None,
+            newest_position: newest,
+            operator_state: None,
             epoch: self.epoch,
         }
     }
@@ -187,7 +187,7 @@ impl PositionReplica for StoreReplica {
 
     async fn keep_with(&self, position: &Position, state: &Bytes) -> Result<(), OwnerFenced> {
         let checkpoint = StoredSourceCheckpoint {
-            remembered: Some(BASE64.encode(state)),
+            operator_state: Some(BASE64.encode(state)),
             ..self.checkpoint(position)
         };
         self.save_checkpoint(checkpoint).await

@@ -33,13 +33,13 @@ mod tests {
 
     #[test]
     fn ignores_tags_notes_and_layout() {
-        let essence = |value: Value| strip_presentation(value.as_object().unwrap().clone());
+        let stripped = |value: Value| strip_presentation(value.as_object().unwrap().clone());
         let config = json!({"x": 1, "tags": ["a"]});
         let annotated = json!({
             "id": "w", "tags": ["billing"], "notes": [{"text": "ask Ann"}],
             "nodes": [{"id": "in", "x": 10, "y": 20.5, "config": config}],
         });
-        let plain = json!({"id": "w", "nodes": [{"id": "in", "config": config}]});
-        assert_eq!(Value::Object(essence(annotated)), plain);
+        let expected = json!({"id": "w", "nodes": [{"id": "in", "config": config}]});
+        assert_eq!(Value::Object(stripped(annotated)), expected);
     }
 }

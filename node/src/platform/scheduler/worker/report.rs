@@ -56,7 +56,8 @@ pub(crate) struct ReportedBacklog {
     pub(crate) cursor: u64,
     pub(crate) end: u64,
     /// Whether it was orphaned by a newer owner, as far as its node knows.
-    pub(crate) set_aside: bool,
+    #[serde(rename = "set_aside")]
+    pub(crate) is_orphaned: bool,
 }
 
 /// The backlogs that a node last reported.
@@ -77,7 +78,7 @@ pub(super) struct InactiveStatus {
     /// The epoch under which it ran; 0 if it could not be started.
     pub(super) epoch: u64,
     /// Its status when it ended; absent if it could not be started.
-    pub(super) last: Option<Box<ExtendedWorkflowStatus>>,
+    pub(super) last_status: Option<Box<ExtendedWorkflowStatus>>,
 }
 
 /// The revision of a workflow that a status refers to.
@@ -116,7 +117,7 @@ pub(super) struct WorkerReporter {
 #[derive(Default)]
 struct LastReport {
     heartbeat: Option<Instant>,
-    left: bool,
+    was_leaving: bool,
     statuses: HashMap<String, (Instant, ExtendedWorkflowStatus)>,
     streams: Option<Vec<ReportedBacklog>>,
     /// Whether the last report failed, which has already been logged.
@@ -156,7 +157,7 @@ impl WorkerReporter {
         self: &Arc<Self>,
         workflow: &str,
         source: &SourcePlan,
-        remembered: Option<Bytes>,
+        operator_state: Option<Bytes>,
         generation: u64,
         epoch: u64,
     ) -> Arc<dyn PositionReplica> {
@@ -166,7 +167,7 @@ impl WorkerReporter {
             generation,
             epoch,
             source: source.opener.clone(),
-            operator_state: remembered,
+            operator_state,
             core: self.core.clone(),
         })
     }
@@ -183,10 +184,10 @@ impl WorkerReporter {
         lock(&self.inactive).remove(workflow);
         let now_ms = self.core.store().now_ms();
         let mut running = lock(&self.running);
-        let same = running
+        let same_version = running
             .get(workflow)
-            .filter(|before| before.revision.version == revision.version);
-        let since_ms = same.map_or(now_ms, |before| before.since_ms);
+            .filter(|previous| previous.revision.version == revision.version);
+        let since_ms = same_version.map_or(now_ms, |previous| previous.since_ms);
         running.insert(workflow.to_owned(), RunningRevision { revision, since_ms });
         drop(running);
         self.urgent.notify_one();
@@ -242,14 +243,14 @@ impl WorkerReporter {
             let running = running.get(&**workflow.id())?;
             Some(self.running_status(&workflow, *running))
         });
-        let mut all: Vec<_> = live.collect();
+        let mut statuses: Vec<_> = live.collect();
         let inactive_workflows = lock(&self.inactive).clone();
-        all.extend(
+        statuses.extend(
             inactive_workflows
                 .iter()
                 .map(|(workflow, inactive)| self.inactive_status(workflow, inactive)),
         );
-        all
+        statuses
     }
 
     /// Returns the workflows that cannot run on this node, with the reasons.
@@ -304,11 +305,11 @@ impl WorkerReporter {
 
     fn inactive_status(&self, workflow: &str, inactive: &InactiveStatus) -> ExtendedWorkflowStatus {
         let now_ms = self.core.store().now_ms();
-        let mut status = match &inactive.last {
-            Some(last) => ExtendedWorkflowStatus {
+        let mut status = match &inactive.last_status {
+            Some(last_status) => ExtendedWorkflowStatus {
                 state: inactive.state,
                 at_ms: now_ms,
-                ..(**last).clone()
+                ..(**last_status).clone()
             },
             None => status::new(workflow, inactive.state, now_ms),
         };
@@ -322,10 +323,10 @@ impl WorkerReporter {
 
     /// Sends reports until `stop` is cancelled, then a final one.
     pub(super) async fn run(self: Arc<Self>, stop: CancellationToken) {
-        let mut sent = LastReport::default();
+        let mut last_report = LastReport::default();
         loop {
             let started = Instant::now();
-            self.send(&mut sent).await;
+            self.send(&mut last_report).await;
             if stop.is_cancelled() {
                 return;
             }
@@ -338,59 +339,61 @@ impl WorkerReporter {
         }
     }
 
-    async fn send(&self, sent: &mut LastReport) {
+    async fn send(&self, last_report: &mut LastReport) {
         let now = Instant::now();
         let mut operations = Vec::new();
-        let keys = self.positions.operations(OPERATIONS_MAX, &mut operations);
-        let mut heartbeat = None;
+        let checkpoints = self.positions.operations(OPERATIONS_MAX, &mut operations);
+        let mut heartbeat_index = None;
         let is_leaving = self.is_leaving.load(Ordering::SeqCst);
-        if (sent
+        if (last_report
             .heartbeat
-            .is_none_or(|last| now - last >= HEARTBEAT_INTERVAL)
-            || is_leaving != sent.left)
+            .is_none_or(|sent_at| now - sent_at >= HEARTBEAT_INTERVAL)
+            || is_leaving != last_report.was_leaving)
             && let Some(operation) = heartbeat::heartbeat_operation(&self.core, is_leaving).await
         {
-            heartbeat = Some(operations.len());
+            heartbeat_index = Some(operations.len());
             operations.push(operation);
         }
-        let first = operations.len();
-        let statuses = self.status_operations(sent, now, &mut operations);
-        let streams = self.disk_operation(sent, &mut operations);
+        let first_status_index = operations.len();
+        let statuses = self.status_operations(last_report, now, &mut operations);
+        let streams = self.disk_operation(last_report, &mut operations);
         if operations.is_empty() {
             return;
         }
         let submitted = self.core.store().submit(operations);
         let results = match tokio::time::timeout(TIMEOUT, submitted).await {
             Ok(Ok(results)) => results,
-            Ok(Err(error)) => return sent.log_outcome(Err(error.to_string())),
-            Err(_) => return sent.log_outcome(Err("timed out".to_owned())),
+            Ok(Err(error)) => return last_report.log_outcome(Err(error.to_string())),
+            Err(_) => return last_report.log_outcome(Err("timed out".to_owned())),
         };
-        sent.log_outcome(Ok(()));
-        for ((key, checkpoint), result) in keys.iter().zip(&results) {
+        last_report.log_outcome(Ok(()));
+        for ((key, checkpoint), result) in checkpoints.iter().zip(&results) {
             self.positions.complete(key, checkpoint, result);
         }
         // A heartbeat that conflicted with a user's change is resent immediately.
-        if let Some(result) = heartbeat.and_then(|at| results.get(at))
+        if let Some(result) = heartbeat_index.and_then(|index| results.get(index))
             && !is_rejected(result, "worker heartbeat")
         {
-            sent.heartbeat = Some(now);
-            sent.left = is_leaving;
+            last_report.heartbeat = Some(now);
+            last_report.was_leaving = is_leaving;
         }
-        let mut results = results.iter().skip(first);
+        let mut results = results.iter().skip(first_status_index);
         for (status, result) in statuses.into_iter().zip(results.by_ref()) {
             is_rejected(result, "workflow status");
-            sent.statuses.insert(status.workflow.clone(), (now, status));
+            last_report
+                .statuses
+                .insert(status.workflow.clone(), (now, status));
         }
         if let (Some(streams), Some(result)) = (streams, results.next())
             && !is_rejected(result, "disk backlogs")
         {
-            sent.streams = Some(streams);
+            last_report.streams = Some(streams);
         }
     }
 
     fn status_operations(
         &self,
-        sent: &mut LastReport,
+        last_report: &mut LastReport,
         now: Instant,
         operations: &mut Vec<StoreOperation>,
     ) -> Vec<ExtendedWorkflowStatus> {
@@ -402,22 +405,24 @@ impl WorkerReporter {
             revision.insert(workflow.clone(), inactive.revision);
         }
         let statuses = self.statuses();
-        sent.statuses
+        last_report
+            .statuses
             .retain(|workflow, _| revision.contains_key(workflow));
         let mut written = Vec::new();
         for status in statuses {
             if operations.len() >= OPERATIONS_MAX {
                 break;
             }
-            let due = sent
-                .statuses
-                .get(&status.workflow)
-                .is_none_or(|(when, last)| {
-                    status::differs(last, &status)
-                        || (now - *when >= METRICS_INTERVAL
-                            && status::metrics_differ(last, &status))
-                });
-            if !due {
+            let is_due =
+                last_report
+                    .statuses
+                    .get(&status.workflow)
+                    .is_none_or(|(sent_at, last_status)| {
+                        status::differs(last_status, &status)
+                            || (now - *sent_at >= METRICS_INTERVAL
+                                && status::metrics_differ(last_status, &status))
+                    });
+            if !is_due {
                 continue;
             }
             let Some(revision) = revision.get(&status.workflow) else {
@@ -431,7 +436,7 @@ impl WorkerReporter {
 
     fn disk_operation(
         &self,
-        sent: &LastReport,
+        last_report: &LastReport,
         operations: &mut Vec<StoreOperation>,
     ) -> Option<Vec<ReportedBacklog>> {
         let streams: Vec<_> = self
@@ -442,7 +447,7 @@ impl WorkerReporter {
             .filter(|backlog| backlog.messages() > 0 || backlog.is_orphaned())
             .take(STREAMS_MAX)
             .map(|backlog| ReportedBacklog {
-                set_aside: backlog.is_orphaned(),
+                is_orphaned: backlog.is_orphaned(),
                 workflow: backlog.workflow,
                 stream: backlog.stream,
                 epoch: backlog.epoch,
@@ -450,8 +455,8 @@ impl WorkerReporter {
                 end: backlog.end,
             })
             .collect();
-        let empty_before = sent.streams.as_ref().is_some_and(Vec::is_empty);
-        if sent.streams.as_ref() == Some(&streams) || (empty_before && streams.is_empty()) {
+        let was_empty = last_report.streams.as_ref().is_some_and(Vec::is_empty);
+        if last_report.streams.as_ref() == Some(&streams) || (was_empty && streams.is_empty()) {
             return None;
         }
         let disk = ReportedDisk {

@@ -37,8 +37,8 @@ use crate::{
 pub(super) struct WorkflowStarter {
     pub(super) core: Arc<PlatformContext>,
     pub(super) reporter: Arc<WorkerReporter>,
-    pub(super) view: Arc<ServerBackend>,
-    pub(super) ended: mpsc::Sender<WorkflowExit>,
+    pub(super) backend: Arc<ServerBackend>,
+    pub(super) exits: mpsc::Sender<WorkflowExit>,
     pub(super) limiter: LifecycleLimiter,
 }
 
@@ -81,8 +81,8 @@ impl WorkflowStarter {
         let bundle = core.registry().bundle_of(desired.document()).await;
         let encrypted = bundle.map_err(|error| error.to_string())?;
         let bundle = core.decrypt_bundle(encrypted.clone())?;
-        let (checked, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
-        let plan = checked.map_err(|problems| format_errors(&problems))?.plan;
+        let (validated, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
+        let plan = validated.map_err(|problems| format_errors(&problems))?.plan;
         let epoch = acquired.grant.epoch;
         let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
         source_resources::record(core, &plan, &encrypted, checkpoint.generation).await?;
@@ -107,14 +107,14 @@ impl WorkflowStarter {
         };
         let started = core.engine.start_owned(plan, ownership).await;
         let workflow = started.map_err(|error| error.to_string())?;
-        self.view.add(&workflow);
+        self.backend.add(&workflow);
         self.warn_of_unknown_keys(id, &unknown_keys);
-        let (handle, ended, name) = (workflow.clone(), self.ended.clone(), id.to_owned());
+        let (handle, exits, workflow_id) = (workflow.clone(), self.exits.clone(), id.to_owned());
         let lost = acquired.lost.clone();
         core.tasks.spawn("workflow exit watcher", async move {
-            let end = handle.ended().await;
+            let outcome = handle.ended().await;
             // The receiver is only gone at shutdown.
-            drop(ended.send((name, epoch, end)).await);
+            drop(exits.send((workflow_id, epoch, outcome)).await);
         });
         // I5: aborting a workflow that lost its lease does not depend on the worker loop.
         let handle = workflow.clone();
@@ -126,8 +126,8 @@ impl WorkflowStarter {
         });
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
-        let arrival = self.start_event(id, desired, acquired).await;
-        core.history.record_start(arrival, &workflow);
+        let start_record = self.start_event(id, desired, acquired).await;
+        core.history.record_start(start_record, &workflow);
         let mut running = OwnedWorkflow {
             workflow,
             desired: desired.clone(),
@@ -136,7 +136,7 @@ impl WorkflowStarter {
             is_draining: false,
         };
         // A workflow that was draining before a restart resumes draining.
-        if desired.drains {
+        if desired.should_drain {
             running.drain(core);
         }
         Ok(running)
@@ -174,10 +174,10 @@ impl WorkflowStarter {
     ) -> WorkflowStartRecord {
         let core = &self.core;
         let is_other = |node: &u64| *node != core.owner.node;
-        let stolen = acquired.grant.stolen_from.filter(is_other);
-        let previous_owner = stolen.or(desired.last_owner().filter(is_other));
+        let stolen_from = acquired.grant.stolen_from.filter(is_other);
+        let previous_owner = stolen_from.or(desired.last_owner().filter(is_other));
         let from = match previous_owner {
-            Some(node) => Some((peers::node_name(core, node).await, stolen.is_none())),
+            Some(node) => Some((peers::node_name(core, node).await, stolen_from.is_none())),
             None => None,
         };
         WorkflowStartRecord {
@@ -204,26 +204,26 @@ impl WorkflowStarter {
                 format!("cannot read the position of source `{source}`: {error}")
             });
         }
-        let first = StoredSourceCheckpoint {
+        let initial = StoredSourceCheckpoint {
             generation: epoch,
             position: None,
-            newest: None,
-            remembered: None,
+            newest_position: None,
+            operator_state: None,
             epoch,
         };
-        self.save_initial(id, key, &first).await?;
-        Ok(first)
+        self.save_initial(id, key, &initial).await?;
+        Ok(initial)
     }
 
     async fn save_initial(
         &self,
         id: &str,
         key: ObjectKey,
-        first: &StoredSourceCheckpoint,
+        initial: &StoredSourceCheckpoint,
     ) -> Result<(), String> {
         let transaction = StoreTransaction::new()
-            .guard(workflow_lease_name(id), first.epoch)
-            .put(key, ObjectPrecondition::Absent, json!(first).to_string());
+            .guard(workflow_lease_name(id), initial.epoch)
+            .put(key, ObjectPrecondition::Absent, json!(initial).to_string());
         let results = self
             .core
             .store()

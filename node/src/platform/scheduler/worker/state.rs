@@ -11,7 +11,7 @@ use super::desired::DesiredWorkflow;
 use crate::platform::{context::PlatformContext, scheduler::status};
 
 /// Timeout for a workflow that stops once everything is delivered. Effectively unlimited.
-const DRAIN_MAX: Duration = Duration::from_hours(24 * 365);
+const DRAIN_TIMEOUT: Duration = Duration::from_hours(24 * 365);
 
 /// A workflow running on this node.
 pub(super) struct OwnedWorkflow {
@@ -35,7 +35,7 @@ impl OwnedWorkflow {
             "draining workflow; it stops once all messages are delivered"
         );
         core.tasks.spawn("workflow drain", async move {
-            workflow.drain(DRAIN_MAX).await;
+            workflow.drain(DRAIN_TIMEOUT).await;
         });
     }
 }

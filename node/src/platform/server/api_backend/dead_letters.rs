@@ -36,9 +36,9 @@ impl DeadLetterService for ApiBackend {
             nodes,
             ..extended::ExtendedDeadLetterPage::default()
         };
-        for (_, part) in responses {
-            page.total += part.total;
-            page.data.extend(part.data);
+        for (_, node_page) in responses {
+            page.total += node_page.total;
+            page.data.extend(node_page.data);
         }
         Ok(page)
     }
@@ -58,7 +58,9 @@ impl DeadLetterService for ApiBackend {
             .broadcast::<Option<extended::ExtendedDeadLetter>>(Some(node), request)
             .await;
         match result {
-            Ok((responses, _)) => Ok(responses.into_iter().find_map(|(_, letter)| letter)),
+            Ok((responses, _)) => Ok(responses
+                .into_iter()
+                .find_map(|(_, dead_letter)| dead_letter)),
             Err(error) if error.kind == PlatformErrorKind::Missing => Ok(None),
             Err(error) => Err(error),
         }
@@ -86,7 +88,7 @@ impl DeadLetterService for ApiBackend {
     ) -> Result<DeadLetterActionResult, PlatformError> {
         let request = LocalDeadLetterRequest::Replay {
             workflow: workflow.to_owned(),
-            which: selection.clone(),
+            selection: selection.clone(),
         };
         self.change_dead_letters(selection, request).await
     }
@@ -114,7 +116,7 @@ impl DeadLetterService for ApiBackend {
     ) -> Result<DeadLetterActionResult, PlatformError> {
         let request = LocalDeadLetterRequest::Discard {
             workflow: workflow.to_owned(),
-            which: selection.clone(),
+            selection: selection.clone(),
         };
         self.change_dead_letters(selection, request).await
     }
@@ -122,14 +124,14 @@ impl DeadLetterService for ApiBackend {
     async fn start_job(
         &self,
         job: &DeadLetterJob,
-        more: &DeadLetterJobOptions,
+        options: &DeadLetterJobOptions,
         entry: AuditEntryDraft,
     ) -> Result<(), PlatformError> {
-        if let Some(program) = &more.correct {
+        if let Some(program) = &options.correct {
             let compiled = hermod_engine::DeadLetterCorrection::compile(program);
             compiled.map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error))?;
         }
-        self.handler.jobs.start(job, more, entry).await
+        self.handler.jobs.start(job, options, entry).await
     }
 
     async fn cancel_job(&self, job: &DeadLetterJob) -> Result<(), PlatformError> {

@@ -9,19 +9,19 @@ use serde_json::{Value, json};
 use super::ApiBackend;
 
 impl SecretService for ApiBackend {
-    fn encrypt(&self, owner: &ObjectKey, plain: &Value) -> Result<Value, PlatformError> {
+    fn encrypt(&self, owner: &ObjectKey, plaintext: &Value) -> Result<Value, PlatformError> {
         let key = self.core.key.get().ok_or_else(no_key)?;
-        let text = key
-            .encrypt(&owner.to_string(), plain.to_string().as_bytes())
+        let ciphertext = key
+            .encrypt(&owner.to_string(), plaintext.to_string().as_bytes())
             .map_err(|error| {
                 PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
             })?;
-        Ok(json!({"$sealed": text}))
+        Ok(json!({"$sealed": ciphertext}))
     }
 
-    fn decrypt(&self, owner: &ObjectKey, sealed: &Value) -> Result<Value, PlatformError> {
+    fn decrypt(&self, owner: &ObjectKey, encrypted: &Value) -> Result<Value, PlatformError> {
         let key = self.core.key.get().ok_or_else(no_key)?;
-        let mut value = sealed.clone();
+        let mut value = encrypted.clone();
         key.decrypt_all(&mut value, &owner.to_string())
             .map_err(|error| {
                 PlatformError::new(PlatformErrorKind::Conflict, format!("a secret {error}"))

@@ -76,9 +76,9 @@ impl WorkflowService for ApiBackend {
                 return Ok(Some(status));
             }
         }
-        let only = Some(&[workflow][..]);
-        let mut statuses = cluster_status::reported(&self.core, only).await;
-        cluster_status::explain_unassigned(&self.core, &mut statuses, only).await;
+        let workflow_ids = Some(&[workflow][..]);
+        let mut statuses = cluster_status::reported(&self.core, workflow_ids).await;
+        cluster_status::explain_unassigned(&self.core, &mut statuses, workflow_ids).await;
         Ok(statuses.remove(workflow).map(|reported| reported.status))
     }
 
@@ -106,19 +106,19 @@ impl WorkflowService for ApiBackend {
         &self,
         workflow: &str,
         sink: &str,
-        order: &SinkControlCommand,
+        command: &SinkControlCommand,
     ) -> Result<(), PlatformError> {
         match cluster_status::owner(&self.core, workflow).await {
             WorkflowOwner::Peer(peer) => {
                 let request = NodeRuntimeRequest::Sink {
                     workflow: workflow.to_owned(),
                     sink: sink.to_owned(),
-                    order: order.clone(),
+                    command: command.clone(),
                 };
                 rpc::call_peer(&self.core, &peer, request).await
             }
             WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                sink_controls::apply_command(&self.core, workflow, sink, order)
+                sink_controls::apply_command(&self.core, workflow, sink, command)
             }
         }
     }
@@ -159,7 +159,7 @@ impl WorkflowService for ApiBackend {
             WorkflowOwner::Peer(peer) => {
                 let request = NodeRuntimeRequest::SendAgain {
                     workflow: workflow.to_owned(),
-                    which: selection.clone(),
+                    selection: selection.clone(),
                 };
                 rpc::call_peer(&self.core, &peer, request).await
             }
@@ -178,12 +178,12 @@ impl ApiBackend {
     /// Returns the statuses of all workflows, or of the given ones, as known to this node.
     async fn collect_statuses(
         &self,
-        only: Option<&[&str]>,
+        workflow_ids: Option<&[&str]>,
     ) -> Vec<extended::ExtendedWorkflowStatus> {
-        let mut all = cluster_status::reported(&self.core, only).await;
-        cluster_status::explain_unassigned(&self.core, &mut all, only).await;
+        let mut statuses = cluster_status::reported(&self.core, workflow_ids).await;
+        cluster_status::explain_unassigned(&self.core, &mut statuses, workflow_ids).await;
         // For workflows that run or have failed here, the local status is the most accurate.
-        let local = match (&self.handler.worker, only) {
+        let local = match (&self.handler.worker, workflow_ids) {
             (None, _) => Vec::new(),
             (Some(worker), None) => worker.statuses(),
             (Some(worker), Some(ids)) => ids.iter().filter_map(|id| worker.status(id)).collect(),
@@ -191,8 +191,11 @@ impl ApiBackend {
         for mut status in local {
             status.nodes.clear();
             status.edges.clear();
-            all.insert(status.workflow.clone(), status.into());
+            statuses.insert(status.workflow.clone(), status.into());
         }
-        all.into_values().map(|reported| reported.status).collect()
+        statuses
+            .into_values()
+            .map(|reported| reported.status)
+            .collect()
     }
 }

@@ -25,7 +25,7 @@ pub(super) const RECOVERY_HINT: &str =
 const KEY_POLL: Duration = Duration::from_millis(5);
 
 /// Delay before retrying a pending recovery while the store is unavailable.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl PlatformControlHandler {
     /// Creates the first administrator. With `recover`, resets or adds one on a platform that is already set up.
@@ -100,7 +100,7 @@ impl PlatformControlHandler {
                 Err(
                     registry::RegistryError::Store(_) | registry::RegistryError::Conflict { .. },
                 ) => {
-                    sleep(RETRY_PAUSE).await;
+                    sleep(RETRY_DELAY).await;
                 }
                 Err(error) => return Err(error.to_string()),
             }

@@ -31,10 +31,10 @@ impl<T> CopyHolds<T> {
 
     /// Stores a hold and returns its ID, or `None` if too many copies are in progress.
     pub(super) fn hold(&self, guard: T) -> Option<u64> {
-        let mut all = self.lock();
+        let mut holds = self.lock();
         let id = rand::random();
-        (all.len() < HOLDS_MAX).then(|| {
-            all.insert(id, guard);
+        (holds.len() < HOLDS_MAX).then(|| {
+            holds.insert(id, guard);
             id
         })
     }
@@ -53,12 +53,12 @@ mod tests {
     #[test]
     fn each_hold_is_released_independently_and_once() {
         let holds = CopyHolds::default();
-        let (one, other) = (holds.hold("a").unwrap(), holds.hold("b").unwrap());
-        assert!(holds.release(one));
-        assert!(!holds.release(one), "already released");
-        assert!(holds.release(other), "releases are independent");
+        let (first, second) = (holds.hold("a").unwrap(), holds.hold("b").unwrap());
+        assert!(holds.release(first));
+        assert!(!holds.release(first), "already released");
+        assert!(holds.release(second), "releases are independent");
         // As after a node restart.
-        assert!(!CopyHolds::<()>::default().release(other));
+        assert!(!CopyHolds::<()>::default().release(second));
         assert_eq!((0..9).filter_map(|_| holds.hold("c")).count(), HOLDS_MAX);
     }
 }

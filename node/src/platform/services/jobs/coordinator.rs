@@ -49,12 +49,12 @@ enum JobStopReason {
 pub(super) struct JobCoordinator {
     jobs: Arc<JobService>,
     job: ExtendedDeadLetterJob,
-    more: DeadLetterJobOptions,
+    options: DeadLetterJobOptions,
     cancel: CancellationToken,
-    steps: u64,
-    saved: Instant,
+    slice_count: u64,
+    last_saved: Instant,
     /// When the rate limit allows the next change.
-    due: Instant,
+    next_change_at: Instant,
     /// Whether some matching dead letters could not be reached or changed.
     gave_up: bool,
     notes: Vec<String>,
@@ -64,23 +64,26 @@ impl JobCoordinator {
     pub(super) fn new(
         jobs: Arc<JobService>,
         mut job: ExtendedDeadLetterJob,
-        more: DeadLetterJobOptions,
+        options: DeadLetterJobOptions,
         nodes: Vec<String>,
         handle: &JobHandle,
     ) -> Self {
-        let part = |node| JobNodeProgress {
+        let progress = |node| JobNodeProgress {
             node,
             ..JobNodeProgress::default()
         };
-        job.nodes = nodes.into_iter().map(|node| part(node).into()).collect();
+        job.nodes = nodes
+            .into_iter()
+            .map(|node| progress(node).into())
+            .collect();
         Self {
             jobs,
             job,
-            more,
+            options,
             cancel: handle.cancel.clone(),
-            steps: 0,
-            saved: Instant::now(),
-            due: Instant::now(),
+            slice_count: 0,
+            last_saved: Instant::now(),
+            next_change_at: Instant::now(),
             gave_up: false,
             notes: Vec::new(),
         }
@@ -92,7 +95,7 @@ impl JobCoordinator {
 
     /// Runs the job and records its final state.
     pub(super) async fn run(mut self) {
-        self.job.state = match self.work().await {
+        self.job.state = match self.run_passes().await {
             Ok(()) if self.gave_up => JobState::Failed,
             Ok(()) => JobState::Done,
             Err(JobStopReason::Cancelled) => JobState::Cancelled,
@@ -125,12 +128,12 @@ impl JobCoordinator {
         );
     }
 
-    async fn work(&mut self) -> Result<(), JobStopReason> {
-        let mut ends = Vec::new();
+    async fn run_passes(&mut self) -> Result<(), JobStopReason> {
+        let mut end_seqs = Vec::new();
         for node_index in 0..self.job.nodes.len() {
-            let end = self.pass(node_index, None, None).await?;
+            let end = self.run_pass(node_index, None, None).await?;
             self.job.nodes[node_index].more.end = end;
-            ends.push(end);
+            end_seqs.push(end);
         }
         // Publish the total count before changing anything.
         self.save(None).await;
@@ -138,9 +141,9 @@ impl JobCoordinator {
             return Ok(());
         }
         let action = self.job.action;
-        for (node_index, end) in ends.into_iter().enumerate() {
+        for (node_index, end) in end_seqs.into_iter().enumerate() {
             if let Some(end) = end.filter(|_| self.job.nodes[node_index].matched > 0) {
-                self.pass(node_index, Some(action), Some(end)).await?;
+                self.run_pass(node_index, Some(action), Some(end)).await?;
             }
         }
         Ok(())
@@ -148,7 +151,7 @@ impl JobCoordinator {
 
     /// Makes one pass over a node's dead letters. Returns their end sequence number, or `None` if
     /// the node was abandoned.
-    async fn pass(
+    async fn run_pass(
         &mut self,
         node_index: usize,
         action: Option<JobAction>,
@@ -156,23 +159,23 @@ impl JobCoordinator {
     ) -> Result<Option<u64>, JobStopReason> {
         let mut cursor = JobCursor::new(&self.job.which, until);
         let failed_before = self.job.failed;
-        self.due = Instant::now();
+        self.next_change_at = Instant::now();
         while !cursor.is_done() {
             self.check_stop()?;
             let (selection, bounds) = cursor.next_slice(self.slice_limit(action));
-            self.steps += 1;
-            let step = JobSliceRequest {
+            self.slice_count += 1;
+            let slice = JobSliceRequest {
                 job: self.job.id.clone(),
-                number: self.steps,
+                number: self.slice_count,
                 workflow: self.job.workflow.clone(),
                 action,
-                which: selection,
-                span: bounds,
+                selection,
+                bounds,
             };
-            match self.await_slice(node_index, &step).await? {
+            match self.await_slice(node_index, &slice).await? {
                 Ok(outcome) => {
                     cursor.advance(&outcome);
-                    self.add(node_index, action, &outcome);
+                    self.add_outcome(node_index, action, &outcome);
                     self.save_if_due().await;
                     self.throttle(outcome.changed).await?;
                 }
@@ -185,9 +188,9 @@ impl JobCoordinator {
         if action.is_some() {
             // Dead letters that matched but were neither changed nor failed were closed
             // concurrently.
-            let part = &self.job.nodes[node_index];
+            let progress = &self.job.nodes[node_index];
             let failed = self.job.failed - failed_before;
-            self.job.skipped += part.matched.saturating_sub(part.changed + failed);
+            self.job.skipped += progress.matched.saturating_sub(progress.changed + failed);
         }
         Ok(Some(cursor.end()))
     }
@@ -196,13 +199,13 @@ impl JobCoordinator {
     async fn await_slice(
         &mut self,
         node_index: usize,
-        step: &JobSliceRequest,
+        slice: &JobSliceRequest,
     ) -> Result<Result<SliceOutcome, PlatformError>, JobStopReason> {
-        let timeout = step.action.map_or(Duration::ZERO, |_| NODE_TIMEOUT);
+        let timeout = slice.action.map_or(Duration::ZERO, |_| NODE_TIMEOUT);
         let node = self.job.nodes[node_index].node.clone();
-        let (mut last_response, mut halted) = (Instant::now(), None);
+        let (mut last_response, mut stop_noticed_at) = (Instant::now(), None);
         loop {
-            match self.jobs.request_slice(&node, step, &self.more).await {
+            match self.jobs.request_slice(&node, slice, &self.options).await {
                 Ok(Some(outcome)) => return Ok(Ok(outcome)),
                 Ok(None) => last_response = Instant::now(),
                 Err(error) if !is_transient(&error) || last_response.elapsed() >= timeout => {
@@ -215,8 +218,8 @@ impl JobCoordinator {
             }
             self.save_if_due().await;
             if let Err(reason) = self.check_stop() {
-                let since = *halted.get_or_insert_with(Instant::now);
-                if since.elapsed() >= GRACE {
+                let noticed_at = *stop_noticed_at.get_or_insert_with(Instant::now);
+                if noticed_at.elapsed() >= GRACE {
                     self.notes.push(format!(
                         "the work in progress on node `{node}` when the job ended is not counted"
                     ));
@@ -245,22 +248,31 @@ impl JobCoordinator {
         }
     }
 
-    fn add(&mut self, node_index: usize, action: Option<JobAction>, outcome: &SliceOutcome) {
+    fn add_outcome(
+        &mut self,
+        node_index: usize,
+        action: Option<JobAction>,
+        outcome: &SliceOutcome,
+    ) {
         let job = &mut self.job;
-        let part = &mut job.nodes[node_index];
-        part.answered = true;
+        let progress = &mut job.nodes[node_index];
+        progress.answered = true;
         if action.is_some() {
-            part.changed += outcome.changed;
+            progress.changed += outcome.changed;
             job.changed += outcome.changed;
             job.failed += outcome.failed;
             return;
         }
-        part.matched += outcome.matched;
+        progress.matched += outcome.matched;
         job.matched += outcome.matched;
         job.skipped += outcome.skipped;
         for (sink, count) in &outcome.sinks {
-            match job.sinks.iter_mut().find(|share| share.sink == *sink) {
-                Some(share) => share.count += count,
+            match job
+                .sinks
+                .iter_mut()
+                .find(|sink_count| sink_count.sink == *sink)
+            {
+                Some(sink_count) => sink_count.count += count,
                 None => job.sinks.push(JobSinkCount {
                     sink: sink.clone(),
                     count: *count,
@@ -270,16 +282,16 @@ impl JobCoordinator {
     }
 
     fn give_up(&mut self, node_index: usize, action: Option<JobAction>, error: &PlatformError) {
-        let part = &self.job.nodes[node_index];
-        let left = part.matched.saturating_sub(part.changed);
+        let progress = &self.job.nodes[node_index];
+        let remaining = progress.matched.saturating_sub(progress.changed);
         self.notes.push(match action {
             Some(_) => format!(
-                "{error}; {left} dead letters remain on node `{}`",
-                part.node
+                "{error}; {remaining} dead letters remain on node `{}`",
+                progress.node
             ),
             None => format!(
                 "{error}; the dead letters on node `{}` could not be counted",
-                part.node
+                progress.node
             ),
         });
         // A node that is down from the start is reported, but fails the job only if it was
@@ -293,10 +305,10 @@ impl JobCoordinator {
             return Ok(());
         };
         let interval = Duration::from_secs(1).mul_f64(changed as f64 / f64::from(rate.max(1)));
-        self.due = self.due.max(Instant::now()) + interval;
+        self.next_change_at = self.next_change_at.max(Instant::now()) + interval;
         let stopped = self.jobs.core.tasks.cancelled();
         tokio::select! {
-            () = tokio::time::sleep_until(self.due) => {}
+            () = tokio::time::sleep_until(self.next_change_at) => {}
             () = self.cancel.cancelled() => {}
             () = stopped.cancelled() => {}
         }
@@ -304,14 +316,14 @@ impl JobCoordinator {
     }
 
     async fn save_if_due(&mut self) {
-        if self.saved.elapsed() >= SAVE_INTERVAL {
+        if self.last_saved.elapsed() >= SAVE_INTERVAL {
             self.save(None).await;
         }
     }
 
     /// Saves the job's progress, and returns whether the write succeeded.
     async fn save(&mut self, entry: Option<AuditEntryDraft>) -> bool {
-        self.saved = Instant::now();
+        self.last_saved = Instant::now();
         self.job.message = (!self.notes.is_empty()).then(|| self.notes.join("; "));
         let record = self.job.record();
         let saved = self

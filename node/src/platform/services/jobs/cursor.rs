@@ -6,13 +6,13 @@ use crate::admin::dead_letters::{SliceBounds, SliceOutcome};
 
 /// Maximum explicitly listed sequence numbers per slice, because a job can only stop between
 /// slices.
-const LISTED_MAX: usize = 100;
+const EXPLICIT_SEQS_MAX: usize = 100;
 
 /// Tracks which of a node's dead letters remain to be processed.
 pub(super) struct JobCursor {
     selection: DeadLetterSelection,
     /// The remaining explicitly listed sequence numbers, in order.
-    listed: Option<Vec<u64>>,
+    explicit_seqs: Option<Vec<u64>>,
     /// Number of listed sequence numbers in the current slice.
     in_flight: usize,
     from: u64,
@@ -22,18 +22,18 @@ pub(super) struct JobCursor {
 
 impl JobCursor {
     pub(super) fn new(selection: &DeadLetterSelection, until: Option<u64>) -> Self {
-        let listed = selection.seqs.clone().map(|mut seqs| {
+        let explicit_seqs = selection.seqs.clone().map(|mut seqs| {
             seqs.sort_unstable();
             seqs.dedup();
             seqs
         });
         Self {
-            done: listed.as_ref().is_some_and(Vec::is_empty),
+            done: explicit_seqs.as_ref().is_some_and(Vec::is_empty),
             selection: DeadLetterSelection {
                 seqs: None,
                 ..selection.clone()
             },
-            listed,
+            explicit_seqs,
             in_flight: 0,
             from: 0,
             until,
@@ -58,19 +58,21 @@ impl JobCursor {
             brief: true,
         };
         let mut selection = self.selection.clone();
-        if let Some(listed) = &self.listed {
-            let limit = usize::try_from(limit).unwrap_or(usize::MAX).min(LISTED_MAX);
-            self.in_flight = listed.len().min(limit);
-            selection.seqs = Some(listed[..self.in_flight].to_vec());
+        if let Some(explicit_seqs) = &self.explicit_seqs {
+            let limit = usize::try_from(limit)
+                .unwrap_or(usize::MAX)
+                .min(EXPLICIT_SEQS_MAX);
+            self.in_flight = explicit_seqs.len().min(limit);
+            selection.seqs = Some(explicit_seqs[..self.in_flight].to_vec());
         }
         (selection, bounds)
     }
 
     /// Advances past a completed slice.
     pub(super) fn advance(&mut self, outcome: &SliceOutcome) {
-        if let Some(listed) = &mut self.listed {
-            listed.drain(..self.in_flight);
-            self.done = listed.is_empty();
+        if let Some(explicit_seqs) = &mut self.explicit_seqs {
+            explicit_seqs.drain(..self.in_flight);
+            self.done = explicit_seqs.is_empty();
             self.until.get_or_insert(outcome.until);
             return;
         }

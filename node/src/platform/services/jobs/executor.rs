@@ -27,7 +27,7 @@ type SliceResult = Option<Result<SliceOutcome, PlatformError>>;
 struct CachedSlice {
     number: u64,
     outcome: watch::Receiver<SliceResult>,
-    at: Instant,
+    last_polled: Instant,
 }
 
 /// Runs slices, and caches the latest one of each job.
@@ -48,10 +48,10 @@ impl SliceExecutor {
     /// progress.
     pub(super) async fn execute(
         &self,
-        step: JobSliceRequest,
-        more: DeadLetterJobOptions,
+        slice: JobSliceRequest,
+        options: DeadLetterJobOptions,
     ) -> Result<Option<SliceOutcome>, PlatformError> {
-        let mut outcome = self.outcome(step, more);
+        let mut outcome = self.start_or_join(slice, options);
         let ready = outcome.wait_for(Option::is_some);
         match tokio::time::timeout(WAIT, ready).await {
             Ok(Ok(outcome)) => outcome.clone().transpose(),
@@ -60,36 +60,37 @@ impl SliceExecutor {
         }
     }
 
-    fn outcome(
+    fn start_or_join(
         &self,
-        step: JobSliceRequest,
-        more: DeadLetterJobOptions,
+        slice: JobSliceRequest,
+        options: DeadLetterJobOptions,
     ) -> watch::Receiver<SliceResult> {
         let mut slices = self.lock();
         // I9: evict results that are no longer being polled.
-        slices
-            .retain(|_, entry| entry.at.elapsed() < RESULT_TTL || entry.outcome.borrow().is_none());
+        slices.retain(|_, entry| {
+            entry.last_polled.elapsed() < RESULT_TTL || entry.outcome.borrow().is_none()
+        });
         // A failed slice changed nothing, so it is run again.
         let has_failed = |entry: &CachedSlice| matches!(&*entry.outcome.borrow(), Some(Err(_)));
-        if let Some(entry) = slices.get_mut(&step.job)
-            && entry.number == step.number
+        if let Some(entry) = slices.get_mut(&slice.job)
+            && entry.number == slice.number
             && !has_failed(entry)
         {
-            entry.at = Instant::now();
+            entry.last_polled = Instant::now();
             return entry.outcome.clone();
         }
-        let (done, outcome) = watch::channel(None);
+        let (result_sender, outcome) = watch::channel(None);
         let entry = CachedSlice {
-            number: step.number,
+            number: slice.number,
             outcome: outcome.clone(),
-            at: Instant::now(),
+            last_polled: Instant::now(),
         };
-        slices.insert(step.job.clone(), entry);
+        slices.insert(slice.job.clone(), entry);
         let (core, shutdown) = (self.core.clone(), self.core.tasks.cancelled().clone());
         // Runs in its own task, so that the slice completes even if the requester goes away.
         self.core.tasks.spawn("job slice", async move {
             tokio::select! {
-                result = run_slice(&core, &step, &more) => drop(done.send(Some(result))),
+                result = run_slice(&core, &slice, &options) => drop(result_sender.send(Some(result))),
                 () = shutdown.cancelled() => {}
             }
         });
@@ -103,16 +104,16 @@ impl SliceExecutor {
 
 async fn run_slice(
     core: &PlatformContext,
-    step: &JobSliceRequest,
-    more: &DeadLetterJobOptions,
+    slice: &JobSliceRequest,
+    options: &DeadLetterJobOptions,
 ) -> Result<SliceOutcome, PlatformError> {
-    let change = step.action.map(|action| match action {
+    let change = slice.action.map(|action| match action {
         JobAction::Replay => DeadLetterChange::Replay,
         JobAction::Discard => DeadLetterChange::Discard,
     });
-    let is_owned_elsewhere = core.runs_elsewhere(&step.workflow).await;
+    let is_owned_elsewhere = core.runs_elsewhere(&slice.workflow).await;
     let queue = core
         .dead_letters
-        .queue_for_update(&step.workflow, is_owned_elsewhere);
-    process_slice(queue, &step.which, change, more, step.span).await
+        .queue_for_update(&slice.workflow, is_owned_elsewhere);
+    process_slice(queue, &slice.selection, change, options, slice.bounds).await
 }

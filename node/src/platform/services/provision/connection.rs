@@ -27,17 +27,17 @@ pub(super) async fn read(
     core: &PlatformContext,
     bundle: &Value,
     workflow: &mut Map<String, Value>,
-    before: Option<&Map<String, Value>>,
+    previous: Option<&Map<String, Value>>,
 ) -> Result<Vec<ProvisionedConnection>, ProvisionError> {
-    let referenced = before.map(ConnectorReferences::of).unwrap_or_default();
+    let referenced = previous.map(ConnectorReferences::of).unwrap_or_default();
     let mut connections: Vec<ProvisionedConnection> = Vec::new();
     let mut renamed = Vec::new();
-    for (side, kind, direction) in [
+    for (section, kind, direction) in [
         ("sources", ObjectKind::Source, ConnectorDirection::Source),
         ("sinks", ObjectKind::Sink, ConnectorDirection::Sink),
     ] {
-        let listed = bundle.get(side).and_then(Value::as_array);
-        for declared in listed.into_iter().flatten() {
+        let definitions = bundle.get(section).and_then(Value::as_array);
+        for declared in definitions.into_iter().flatten() {
             let mut document = object(Some(declared));
             let id = text(&document, "id").to_owned();
             let scoped_id =
@@ -50,7 +50,7 @@ pub(super) async fn read(
                 }
                 document.insert("id".to_owned(), scoped_id.as_str().into());
             }
-            let part = format!("{side}/{id}");
+            let part = format!("{section}/{id}");
             let key = ObjectKey::new(kind, scoped_id.unwrap_or(id));
             let existing = core.registry().latest(kind, &key.id).await?;
             let existing = existing.as_ref().map(|existing| &existing.document);
@@ -66,7 +66,7 @@ pub(super) async fn read(
     }
     for connection in connections
         .iter_mut()
-        .filter(|one| one.key.kind == ObjectKind::Sink)
+        .filter(|candidate| candidate.key.kind == ObjectKind::Sink)
     {
         for (from, to) in &renamed {
             rename_member(&mut connection.document, from, to);
@@ -92,7 +92,7 @@ async fn scoped_id_if_needed(
         // Once assigned, the ID never changes, because cursors are keyed by it.
         return Ok(Some(scoped_id));
     }
-    let Some((_, existing)) = stored(core, &key).await? else {
+    let Some((_, existing)) = read_stored(core, &key).await? else {
         return Ok(None);
     };
     let others = core.registry().users_of(&key).await?;
@@ -128,19 +128,19 @@ fn rename(workflow: &mut Map<String, Value>, kind: ObjectKind, from: &str, to: &
         auxiliary_sinks(workflow).filter(|(_, id)| kind == ObjectKind::Sink && *id == from);
     let auxiliary: Vec<_> = auxiliary.map(|(keys, _)| keys).collect();
     for keys in auxiliary {
-        let (last, before) = keys.split_last().unwrap_or((&"", &[]));
-        let mut found = Some(&mut *workflow);
-        for key in before {
-            found = found.and_then(|object| object.get_mut(*key)?.as_object_mut());
+        let (last_key, parent_keys) = keys.split_last().unwrap_or((&"", &[]));
+        let mut parent = Some(&mut *workflow);
+        for key in parent_keys {
+            parent = parent.and_then(|object| object.get_mut(*key)?.as_object_mut());
         }
-        if let Some(object) = found {
-            object.insert((*last).to_owned(), to.into());
+        if let Some(object) = parent {
+            object.insert((*last_key).to_owned(), to.into());
         }
     }
 }
 
 /// Returns a stored source or sink, with secrets decrypted.
-pub(super) async fn stored(
+pub(super) async fn read_stored(
     core: &PlatformContext,
     key: &ObjectKey,
 ) -> Result<Option<(Revision, Value)>, ProvisionError> {

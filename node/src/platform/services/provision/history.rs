@@ -15,7 +15,7 @@ use super::normalized;
 const SETTING: &str = ".provisioned";
 
 /// Prefix of the message of a version that came from a file.
-pub(super) const FROM: &str = "from ";
+pub(super) const FROM_FILE_PREFIX: &str = "from ";
 
 /// The inferred provisioning state of a workflow that has no record.
 pub(super) struct InferredProvisionState {
@@ -31,18 +31,18 @@ impl InferredProvisionState {
     pub(super) async fn read(
         registry: &MetadataRegistry,
         workflow: &str,
-        listed: &BTreeSet<String>,
+        legacy_ids: &BTreeSet<String>,
     ) -> Result<Self, RegistryError> {
         let versions = registry.versions(workflow).await?;
         let is_edited = versions
             .first()
             .is_some_and(|version| !version.author.is_empty());
-        let declared = versions
-            .into_iter()
-            .find(|version| version.author.is_empty() && version.message.starts_with(FROM));
+        let declared = versions.into_iter().find(|version| {
+            version.author.is_empty() && version.message.starts_with(FROM_FILE_PREFIX)
+        });
         Ok(Self {
             is_edited,
-            was_declared: declared.is_some() || listed.contains(workflow),
+            was_declared: declared.is_some() || legacy_ids.contains(workflow),
             declared,
         })
     }
@@ -126,15 +126,15 @@ mod tests {
     #[tokio::test]
     async fn infers_file_or_user_change_from_version_history() {
         let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
-        let none = BTreeSet::new();
-        let history = InferredProvisionState::read(&registry, "w", &none)
+        let no_legacy_ids = BTreeSet::new();
+        let history = InferredProvisionState::read(&registry, "w", &no_legacy_ids)
             .await
             .unwrap();
         assert!(!history.was_declared && history.is_changed(&workflow("a")));
 
         save(&registry, "a", "", "from workflows/w.yaml").await;
         save(&registry, "b", "ann", "").await;
-        let history = InferredProvisionState::read(&registry, "w", &none)
+        let history = InferredProvisionState::read(&registry, "w", &no_legacy_ids)
             .await
             .unwrap();
         assert!(history.was_declared && history.is_edited);
@@ -149,10 +149,11 @@ mod tests {
     async fn listed_but_missing_workflow_counts_as_deleted() {
         let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
         let key = ObjectKey::new(ObjectKind::Setting, SETTING);
-        let written = StoreTransaction::new().put(key, ObjectPrecondition::Any, r#"{"ids":["w"]}"#);
-        registry.commit(written).await.unwrap();
-        let listed = legacy_workflow_ids(&registry).await.unwrap();
-        let history = InferredProvisionState::read(&registry, "w", &listed)
+        let transaction =
+            StoreTransaction::new().put(key, ObjectPrecondition::Any, r#"{"ids":["w"]}"#);
+        registry.commit(transaction).await.unwrap();
+        let legacy_ids = legacy_workflow_ids(&registry).await.unwrap();
+        let history = InferredProvisionState::read(&registry, "w", &legacy_ids)
             .await
             .unwrap();
         assert!(history.was_declared && !history.is_changed(&workflow("a")));

@@ -28,14 +28,15 @@ pub(super) struct ProvisionRecord {
     /// The file that was provisioned last.
     pub(super) file: String,
     /// Fingerprints of the provisioned file versions, oldest first.
-    forms: Vec<String>,
+    #[serde(rename = "forms")]
+    file_versions: Vec<String>,
     /// Fingerprint of the file last seen in each worker's directory.
     seen: BTreeMap<String, String>,
     /// Fingerprints by document part: `workflow`, `sources/ID` or `sinks/ID`.
     parts: BTreeMap<String, PartFingerprints>,
     /// Fields added by newer versions.
     #[serde(flatten)]
-    more: Map<String, Value>,
+    extra: Map<String, Value>,
 }
 
 /// The fingerprints of one part of a document.
@@ -95,8 +96,12 @@ impl ProvisionRecord {
     }
 
     /// Returns a transaction that saves the record.
-    pub(super) fn write(&self, workflow: &str, expect: ObjectPrecondition) -> StoreTransaction {
-        StoreTransaction::new().put(key(workflow), expect, json!(self).to_string())
+    pub(super) fn save_transaction(
+        &self,
+        workflow: &str,
+        precondition: ObjectPrecondition,
+    ) -> StoreTransaction {
+        StoreTransaction::new().put(key(workflow), precondition, json!(self).to_string())
     }
 
     /// Classifies a worker's file.
@@ -106,25 +111,25 @@ impl ProvisionRecord {
     /// to an older version is treated as a deliberate rollback.
     pub(super) fn classify(&self, worker: &str, fingerprint: &str) -> FileChange {
         let position = |fingerprint: &str| {
-            self.forms
+            self.file_versions
                 .iter()
                 .rposition(|recorded| recorded == fingerprint)
         };
         let previous = self.seen.get(worker);
-        if self.forms.is_empty() {
+        if self.file_versions.is_empty() {
             return FileChange::Unknown;
         }
         if previous.is_some_and(|previous| previous == fingerprint) {
             return FileChange::Unchanged;
         }
-        let Some(now) = position(fingerprint) else {
+        let Some(index) = position(fingerprint) else {
             return FileChange::Changed;
         };
-        let outdated = now + 1 < self.forms.len();
-        let goes_back = previous
+        let outdated = index + 1 < self.file_versions.len();
+        let is_rollback = previous
             .and_then(|previous| position(previous))
-            .is_some_and(|previous| now < previous);
-        if outdated && goes_back {
+            .is_some_and(|previous| index < previous);
+        if outdated && is_rollback {
             return FileChange::Changed;
         }
         FileChange::SeenElsewhere { outdated }
@@ -157,9 +162,9 @@ impl ProvisionRecord {
         parts: BTreeMap<String, PartFingerprints>,
     ) {
         file.clone_into(&mut self.file);
-        self.forms.push(fingerprint.to_owned());
-        let excess = self.forms.len().saturating_sub(FILE_VERSIONS_MAX);
-        self.forms.drain(..excess);
+        self.file_versions.push(fingerprint.to_owned());
+        let excess = self.file_versions.len().saturating_sub(FILE_VERSIONS_MAX);
+        self.file_versions.drain(..excess);
         self.parts = parts;
     }
 
@@ -176,11 +181,11 @@ impl PartFingerprints {
     }
 
     /// Returns whether the stored part differs from both the last provisioned version and the file.
-    pub(super) fn is_edited(&self, recorded: Option<&Self>, found: Option<&String>) -> bool {
-        let is_ours = |found: &String| {
-            *found == self.stored || recorded.is_some_and(|recorded| recorded.stored == *found)
+    pub(super) fn is_edited(&self, recorded: Option<&Self>, current: Option<&String>) -> bool {
+        let is_ours = |current: &String| {
+            *current == self.stored || recorded.is_some_and(|recorded| recorded.stored == *current)
         };
-        found.is_some_and(|found| !is_ours(found))
+        current.is_some_and(|current| !is_ours(current))
     }
 
     /// Returns the fingerprints to record. A manual edit that is left in place remains detectable
@@ -188,11 +193,11 @@ impl PartFingerprints {
     pub(super) fn updated(
         self,
         recorded: Option<&Self>,
-        found: Option<&String>,
+        current: Option<&String>,
         is_changed: bool,
     ) -> Self {
         match recorded {
-            Some(recorded) if !is_changed && found != Some(&self.stored) => Self {
+            Some(recorded) if !is_changed && current != Some(&self.stored) => Self {
                 stored: recorded.stored.clone(),
                 ..self
             },
@@ -217,9 +222,9 @@ mod tests {
     use super::*;
 
     /// Provisions the given file versions in order, as seen by one worker.
-    fn provisioned(forms: &[&str]) -> ProvisionRecord {
+    fn provisioned(file_versions: &[&str]) -> ProvisionRecord {
         let mut record = ProvisionRecord::default();
-        for fingerprint in forms {
+        for fingerprint in file_versions {
             record.record_provisioned("w.yaml", fingerprint, BTreeMap::new());
             record.record_seen("first", fingerprint);
         }
@@ -237,7 +242,7 @@ mod tests {
         assert_eq!(
             record.classify("first", "a"),
             FileChange::Changed,
-            "it was reverted"
+            "the file was reverted"
         );
         assert_eq!(record.classify("first", "c"), FileChange::Changed);
     }
@@ -287,7 +292,7 @@ mod tests {
             record.record_seen(&number.to_string(), "x");
         }
         assert_eq!(
-            (record.forms.len(), record.seen.len()),
+            (record.file_versions.len(), record.seen.len()),
             (FILE_VERSIONS_MAX, WORKERS_MAX)
         );
         assert_eq!(
@@ -299,22 +304,22 @@ mod tests {
     #[test]
     fn i10_fingerprint_is_keyed_and_ignores_key_order() {
         let key = StoreKey::from_bytes(&[7; 32]).unwrap();
-        let other = StoreKey::from_bytes(&[8; 32]).unwrap();
-        let (one, same) = (
+        let other_key = StoreKey::from_bytes(&[8; 32]).unwrap();
+        let (document, reordered) = (
             json!({"a": 1, "b": {"c": 2, "d": 3}}),
             json!({"b": {"d": 3, "c": 2}, "a": 1}),
         );
         assert_eq!(
-            fingerprint_document(&key, &one),
-            fingerprint_document(&key, &same)
+            fingerprint_document(&key, &document),
+            fingerprint_document(&key, &reordered)
         );
         assert_ne!(
-            fingerprint_document(&key, &one),
+            fingerprint_document(&key, &document),
             fingerprint_document(&key, &json!({"a": 1}))
         );
         assert_ne!(
-            fingerprint_document(&key, &one),
-            fingerprint_document(&other, &one)
+            fingerprint_document(&key, &document),
+            fingerprint_document(&other_key, &document)
         );
     }
 }

@@ -25,9 +25,9 @@ const ALERTS_PER_TRANSACTION: usize = 100;
 
 /// Evaluates alerts until the future is dropped.
 pub(super) async fn run(singleton: &SingletonLease) {
-    let mut watch = AlertEvaluator::default();
+    let mut evaluator = AlertEvaluator::default();
     loop {
-        match evaluate(singleton, &mut watch).await {
+        match evaluate(singleton, &mut evaluator).await {
             // On a conflict, the concurrent silencing of an alert wins.
             Ok(()) | Err(registry::RegistryError::Conflict { .. }) => {}
             Err(error) => tracing::debug!(%error, "cannot evaluate alerts"),
@@ -38,7 +38,7 @@ pub(super) async fn run(singleton: &SingletonLease) {
 
 async fn evaluate(
     singleton: &SingletonLease,
-    watch: &mut AlertEvaluator,
+    evaluator: &mut AlertEvaluator,
 ) -> Result<(), registry::RegistryError> {
     let core = &singleton.core;
     let rules = rules(core.registry()).await?;
@@ -55,12 +55,13 @@ async fn evaluate(
         }
     }
     let snapshot = snapshot::take(core).await?;
-    let step = watch.update(&alerts, &snapshot, &rules);
-    for line in &step.told {
+    let update = evaluator.update(&alerts, &snapshot, &rules);
+    for line in &update.told {
         tracing::warn!(alert = line.alert, what = ?line.what, "alert: {}", line.text);
     }
-    let notice = AlertNotification::new(snapshot.now_ms, step.told.clone(), &channels(core).await?);
-    save(singleton, &step, notice, &versions).await
+    let notification =
+        AlertNotification::new(snapshot.now_ms, update.told.clone(), &channels(core).await?);
+    save(singleton, &update, notification, &versions).await
 }
 
 /// Loads the alert rules. An unparsable setting must have bypassed the API, and falls back to the
@@ -73,7 +74,7 @@ async fn rules(registry: &MetadataRegistry) -> Result<AlertRules, registry::Regi
 }
 
 /// Loads the notification settings, with secrets decrypted.
-pub(super) async fn notification(
+pub(super) async fn notification_settings(
     core: &PlatformContext,
 ) -> Result<NotificationSettings, registry::RegistryError> {
     let setting = core
@@ -82,68 +83,70 @@ pub(super) async fn notification(
         .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
     let key = ObjectKey::new(ObjectKind::Setting, NOTIFICATION_SETTING);
-    let opened = core.decrypt_document(&key, value.unwrap_or(Value::Null));
-    Ok(NotificationSettings::new(opened.unwrap_or_else(|reason| {
-        tracing::error!(reason, "cannot decrypt the notification settings");
-        Value::Null
-    })))
+    let decrypted = core.decrypt_document(&key, value.unwrap_or(Value::Null));
+    Ok(NotificationSettings::new(decrypted.unwrap_or_else(
+        |reason| {
+            tracing::error!(reason, "cannot decrypt the notification settings");
+            Value::Null
+        },
+    )))
 }
 
 async fn channels(
     core: &PlatformContext,
 ) -> Result<Vec<NotificationChannel>, registry::RegistryError> {
-    Ok(notification(core).await?.channels())
+    Ok(notification_settings(core).await?.channels())
 }
 
 /// Saves the changed alerts. The notification goes in the first transaction: a duplicate is better
 /// than a lost one.
 async fn save(
     singleton: &SingletonLease,
-    step: &AlertUpdate,
-    notice: Option<AlertNotification>,
+    update: &AlertUpdate,
+    notification: Option<AlertNotification>,
     versions: &BTreeMap<String, StoreObject>,
 ) -> Result<(), registry::RegistryError> {
     let key = |id: &str| ObjectKey::new(ObjectKind::Setting, format!("{ALERT_KEY_PREFIX}{id}"));
-    let expect = |id: &str| {
-        let before = versions.get(id);
-        before.map_or(ObjectPrecondition::Absent, |object| {
+    let precondition = |id: &str| {
+        let existing = versions.get(id);
+        existing.map_or(ObjectPrecondition::Absent, |object| {
             ObjectPrecondition::Version(object.version)
         })
     };
     let (lease, epoch) = singleton.lease();
-    let new = || StoreTransaction::new().guard(lease, epoch);
-    let mut transactions = vec![new()];
+    let new_transaction = || StoreTransaction::new().guard(lease, epoch);
+    let mut transactions = vec![new_transaction()];
     let mut add = |change: &dyn Fn(StoreTransaction) -> StoreTransaction| {
-        let last = transactions.pop().unwrap_or_else(new);
+        let last = transactions.pop().unwrap_or_else(new_transaction);
         let is_full = last.changes.len() >= ALERTS_PER_TRANSACTION;
         let next = if is_full {
             transactions.push(last);
-            new()
+            new_transaction()
         } else {
             last
         };
         transactions.push(change(next));
     };
-    if let Some(notice) = notice {
+    if let Some(notification) = notification {
         let notice_key = ObjectKey::new(
             ObjectKind::Setting,
-            format!("{NOTICE_KEY_PREFIX}{}", notice.id),
+            format!("{NOTICE_KEY_PREFIX}{}", notification.id),
         );
-        let document = json!(notice).to_string();
-        add(&|to| {
-            to.put(
+        let document = json!(notification).to_string();
+        add(&|batch| {
+            batch.put(
                 notice_key.clone(),
                 ObjectPrecondition::Any,
                 document.clone(),
             )
         });
     }
-    for alert in &step.kept {
+    for alert in &update.kept {
         let document = json!(alert).to_string();
-        add(&|to| to.put(key(&alert.id), expect(&alert.id), document.clone()));
+        add(&|batch| batch.put(key(&alert.id), precondition(&alert.id), document.clone()));
     }
-    for id in &step.forgotten {
-        add(&|to| to.delete(key(id), expect(id)));
+    for id in &update.forgotten {
+        add(&|batch| batch.delete(key(id), precondition(id)));
     }
     for transaction in transactions {
         if !transaction.changes.is_empty() {

@@ -61,15 +61,15 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
         return Ok(());
     };
     let registry = singleton.core.registry();
-    let found = registry.find(ObjectKind::Sink, &id).await;
-    let found = found.map_err(|error| error.to_string())?;
-    let found = found
+    let entity = registry.find(ObjectKind::Sink, &id).await;
+    let entity = entity.map_err(|error| error.to_string())?;
+    let entity = entity
         .ok_or_else(|| format!("`{AUDIT_SINK}` refers to sink `{id}`, which does not exist"))?;
-    let version = found.version;
-    let mut sink = open(singleton, &id, Value::Object(found.document)).await?;
-    let copied = registry.copied().await.map_err(|error| error.to_string())?;
-    let copied = copied.filter(|copied| copied.sink == id);
-    let mut next = copied.map_or(0, |copied| copied.next);
+    let version = entity.version;
+    let mut sink = open(singleton, &id, Value::Object(entity.document)).await?;
+    let cursor = registry.copied().await.map_err(|error| error.to_string())?;
+    let cursor = cursor.filter(|cursor| cursor.sink == id);
+    let mut next = cursor.map_or(0, |cursor| cursor.next);
     loop {
         let current = registry.find(ObjectKind::Sink, &id).await;
         let current = current.map_err(|error| error.to_string())?;
@@ -77,7 +77,7 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
         if !is_same || configured_sink(singleton).await?.as_ref() != Some(&id) {
             return sink.close().await.map_err(|error| error.report());
         }
-        let entries = entries(singleton, next).await?;
+        let entries = read_entries(singleton, next).await?;
         let Some(last) = entries.last().map(|entry| entry.sequence) else {
             sleep(POLL_INTERVAL).await;
             continue;
@@ -85,12 +85,12 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
         write(singleton, &mut *sink, &entries).await?;
         next = last + 1;
         let sink = id.clone();
-        let copied = json!(AuditExportCursor { sink, next }).to_string();
+        let cursor = json!(AuditExportCursor { sink, next }).to_string();
         let (lease, epoch) = singleton.lease();
         let transaction = StoreTransaction::new().guard(lease, epoch).put(
             AuditExportCursor::key(),
             ObjectPrecondition::Any,
-            copied,
+            cursor,
         );
         let committed = registry.commit(transaction).await;
         committed.map_err(|error| error.to_string())?;
@@ -129,7 +129,7 @@ fn stream(singleton: &SingletonLease) -> Text {
 }
 
 /// Returns a batch of entries from sequence number `next` onward, in order.
-async fn entries(singleton: &SingletonLease, next: u64) -> Result<Vec<AuditEntry>, String> {
+async fn read_entries(singleton: &SingletonLease, next: u64) -> Result<Vec<AuditEntry>, String> {
     let registry = singleton.core.registry();
     let read = async |before: u64, limit: usize| {
         let query = AuditQuery {
@@ -168,7 +168,7 @@ async fn write(
         return Ok(());
     };
     let batch = Batch {
-        records: entries.iter().map(record).collect(),
+        records: entries.iter().map(to_record).collect(),
         token: BatchToken {
             stream: stream(singleton),
             epoch: singleton.epoch,
@@ -214,7 +214,7 @@ fn replace_secret_markers(value: &mut Value) {
 }
 
 /// Converts an entry to a record, in the same form as the API returns it.
-fn record(entry: &AuditEntry) -> SinkRecord {
+fn to_record(entry: &AuditEntry) -> SinkRecord {
     let draft = &entry.draft;
     let mut details = serde_json::from_slice(&draft.document).unwrap_or(Value::Null);
     replace_secret_markers(&mut details);

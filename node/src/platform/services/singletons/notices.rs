@@ -13,7 +13,7 @@ use hermod_storage::{
 use serde_json::json;
 use tokio::{sync::Mutex, time::sleep};
 
-use super::{SingletonLease, alerts::notification};
+use super::{SingletonLease, alerts::notification_settings};
 
 /// Interval between checks for notifications that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -21,12 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of notifications retained (I9).
 const RETAINED_MAX: usize = 200;
 
-struct NoticeDispatcher<'a> {
-    duty: &'a SingletonLease,
+struct NotificationDispatcher<'a> {
+    singleton: &'a SingletonLease,
     sender: NotificationSender,
     /// Held while a stored notification is updated, because all channels record their outcome in
     /// the same document.
-    writing: Mutex<()>,
+    write_lock: Mutex<()>,
 }
 
 /// Sends notifications until the future is dropped.
@@ -38,17 +38,17 @@ pub(super) async fn send(singleton: &SingletonLease) {
             return std::future::pending().await;
         }
     };
-    let dispatcher = NoticeDispatcher {
-        duty: singleton,
+    let dispatcher = NotificationDispatcher {
+        singleton,
         sender,
-        writing: Mutex::new(()),
+        write_lock: Mutex::new(()),
     };
     let channels =
         join_all(NotificationChannel::ALL.map(|channel| dispatcher.run_channel(channel)));
     tokio::join!(channels, dispatcher.run_retention());
 }
 
-impl NoticeDispatcher<'_> {
+impl NotificationDispatcher<'_> {
     async fn run_channel(&self, channel: NotificationChannel) {
         loop {
             if let Err(error) = self.send_due(channel).await {
@@ -68,21 +68,22 @@ impl NoticeDispatcher<'_> {
     }
 
     async fn send_due(&self, channel: NotificationChannel) -> Result<(), registry::RegistryError> {
-        let core = &self.duty.core;
+        let core = &self.singleton.core;
         let objects = core.registry().below(
             ObjectKind::Setting,
             NOTICE_KEY_PREFIX,
             ReadConsistency::Local,
         );
         for object in objects.await? {
-            let Ok(notice) = serde_json::from_slice::<AlertNotification>(&object.document) else {
+            let Ok(notification) = serde_json::from_slice::<AlertNotification>(&object.document)
+            else {
                 continue;
             };
-            if !notice.due(core.store().now_ms()).contains(&channel) {
+            if !notification.due(core.store().now_ms()).contains(&channel) {
                 continue;
             }
-            let settings = notification(core).await?;
-            let sent = self.sender.send(channel, &notice, &settings).await;
+            let settings = notification_settings(core).await?;
+            let sent = self.sender.send(channel, &notification, &settings).await;
             if let Err(error) = &sent {
                 tracing::warn!(?channel, error, "cannot deliver notification; retrying");
             }
@@ -99,25 +100,26 @@ impl NoticeDispatcher<'_> {
         channel: NotificationChannel,
         outcome: Result<(), String>,
     ) -> Result<(), registry::RegistryError> {
-        let _writing = self.writing.lock().await;
-        let store = self.duty.core.store();
+        let _writing = self.write_lock.lock().await;
+        let store = self.singleton.core.store();
         let Some(object) = store.get(&key, ReadConsistency::Local).await? else {
             return Ok(());
         };
-        let Ok(mut notice) = serde_json::from_slice::<AlertNotification>(&object.document) else {
+        let Ok(mut notification) = serde_json::from_slice::<AlertNotification>(&object.document)
+        else {
             return Ok(());
         };
-        notice.record_attempt(channel, store.now_ms(), outcome);
-        let (expect, document) = (
+        notification.record_attempt(channel, store.now_ms(), outcome);
+        let (precondition, document) = (
             ObjectPrecondition::Version(object.version),
-            json!(notice).to_string(),
+            json!(notification).to_string(),
         );
-        self.commit(StoreTransaction::new().put(key, expect, document))
+        self.commit(StoreTransaction::new().put(key, precondition, document))
             .await
     }
 
     async fn delete_oldest(&self) -> Result<(), registry::RegistryError> {
-        let registry = self.duty.core.registry();
+        let registry = self.singleton.core.registry();
         let objects = registry
             .below(
                 ObjectKind::Setting,
@@ -134,8 +136,8 @@ impl NoticeDispatcher<'_> {
     }
 
     async fn commit(&self, transaction: StoreTransaction) -> Result<(), registry::RegistryError> {
-        let (lease, epoch) = self.duty.lease();
-        let registry = self.duty.core.registry();
+        let (lease, epoch) = self.singleton.lease();
+        let registry = self.singleton.core.registry();
         registry.commit(transaction.guard(lease, epoch)).await?;
         Ok(())
     }

@@ -69,11 +69,11 @@ fn workflow_snapshot(status: ExtendedWorkflowStatus) -> WorkflowObservation {
 }
 
 fn blocked(
-    (what, id, problem): (&str, &String, &Option<ConnectorOutageStatus>),
+    (direction, id, problem): (&str, &String, &Option<ConnectorOutageStatus>),
 ) -> Option<BlockedConnector> {
     let problem = problem.as_ref()?;
     Some(BlockedConnector {
-        what: format!("{what} `{id}`"),
+        what: format!("{direction} `{id}`"),
         since_ms: problem.blocked_since_ms,
         reason: problem.blocked.clone(),
     })

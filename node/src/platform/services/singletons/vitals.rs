@@ -65,18 +65,18 @@ impl VitalsReporter {
     /// Publishes the report whenever it changes, until `stop` is cancelled.
     pub(super) async fn run(self, core: Arc<PlatformContext>, stop: CancellationToken) {
         let key = ObjectKey::new(ObjectKind::Setting, format!("{PREFIX}{}", core.node_hex()));
-        let mut last: Option<(VitalsReport, u64)> = None;
+        let mut last_published: Option<(VitalsReport, u64)> = None;
         loop {
             let (report, now_ms) = (self.measure(&core), core.store().now_ms());
-            let is_current = |(previous, at): &(VitalsReport, u64)| {
-                *previous == report && now_ms < at + REFRESH_MS
+            let is_current = |(previous, published_ms): &(VitalsReport, u64)| {
+                *previous == report && now_ms < published_ms + REFRESH_MS
             };
-            if !last.as_ref().is_some_and(is_current) {
+            if !last_published.as_ref().is_some_and(is_current) {
                 let document = json!(report).to_string();
                 let transaction =
                     StoreTransaction::new().put(key.clone(), ObjectPrecondition::Any, document);
                 if core.registry().commit(transaction).await.is_ok() {
-                    last = Some((report, now_ms));
+                    last_published = Some((report, now_ms));
                 }
             }
             if stop

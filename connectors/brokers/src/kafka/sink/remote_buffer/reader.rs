@@ -41,28 +41,28 @@ impl RemoteLogReader for KafkaBufferReader {
     async fn read(
         &mut self,
         range: Range<u64>,
-        _most: usize,
+        _max_bytes: usize,
     ) -> Result<Vec<(u64, Bytes)>, ConnectorError> {
-        let mut topic = if let Some(topic) = self.scanner.take() {
-            topic
+        let mut scanner = if let Some(scanner) = self.scanner.take() {
+            scanner
         } else {
             let kafka = self.config.access().connect().await?;
             KafkaTopicScanner::open(&kafka, &self.topic, READ_BATCH_RECORDS).await?
         };
-        topic
+        scanner
             .seek_range(range.start as i64, range.end as i64)
             .await?;
-        let found = loop {
-            let records = topic.records().await?;
+        let in_range = loop {
+            let records = scanner.records().await?;
             let is_end = records.is_empty();
-            let mut found = entries(records);
-            found.retain(|(number, _)| range.contains(number));
-            if is_end || !found.is_empty() {
-                break found;
+            let mut in_range = entries(records);
+            in_range.retain(|(offset, _)| range.contains(offset));
+            if is_end || !in_range.is_empty() {
+                break in_range;
             }
         };
         // After a failure the scanner is dropped, so the next call reconnects.
-        self.scanner = Some(topic);
-        Ok(found)
+        self.scanner = Some(scanner);
+        Ok(in_range)
     }
 }

@@ -82,10 +82,10 @@ impl RemoteLogReader for NatsBufferReader {
             Some(session) => session,
             None => NatsBufferSession::open(&self.options, &self.location).await?,
         };
-        let found = read_entries(&session, &self.location.subject, range, limit).await?;
+        let entries = read_entries(&session, &self.location.subject, range, limit).await?;
         // After an error, the next call opens a new connection.
         self.session = Some(session);
-        Ok(found)
+        Ok(entries)
     }
 }
 
@@ -98,11 +98,13 @@ pub(crate) async fn read_entries(
 ) -> Result<Vec<(u64, Bytes)>, ConnectorError> {
     let mut next = range.start;
     while next < range.end {
-        let reading = fetch_messages(&session.stream, subject, next..range.end, limit);
-        let found = session.connection.run(reading).await?;
-        let Some((last, _)) = found.last() else { break };
+        let fetch = fetch_messages(&session.stream, subject, next..range.end, limit);
+        let messages = session.connection.run(fetch).await?;
+        let Some((last, _)) = messages.last() else {
+            break;
+        };
         next = last + 1;
-        let entries = found.into_iter().filter(|(_, entry)| !entry.is_empty());
+        let entries = messages.into_iter().filter(|(_, entry)| !entry.is_empty());
         let entries: Vec<_> = entries.collect();
         if !entries.is_empty() {
             return Ok(entries);
@@ -136,15 +138,15 @@ async fn fetch_messages(
         Err(error) => return Err(error::request_error(&error)),
     };
     let rest = (first.sequence + 1..range.end).take(limit.clamp(1, FETCH_SIZE) - 1);
-    let rest = futures_util::stream::iter(rest).map(|number| stream.get_raw_message(number));
+    let rest = futures_util::stream::iter(rest).map(|sequence| stream.get_raw_message(sequence));
     let rest = rest
         .buffered(FETCH_SIZE)
         .map_err(|error| error::request_error(&error));
-    let mut found = vec![(first.sequence, first.payload)];
-    found.extend(
+    let mut messages = vec![(first.sequence, first.payload)];
+    messages.extend(
         rest.map_ok(|message| (message.sequence, message.payload))
             .try_collect::<Vec<_>>()
             .await?,
     );
-    Ok(found)
+    Ok(messages)
 }

@@ -21,7 +21,7 @@ use crate::rabbitmq::{
 };
 
 /// Maximum bytes cached from a queue (I9). The next scan picks up whatever did not fit.
-const BYTES_MAX: usize = 64 << 20;
+const MAX_CACHE_BYTES: usize = 64 << 20;
 
 /// Maximum time to wait for the next message.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,7 +40,7 @@ struct QueueScanCache {
     after: String,
     payloads: BTreeMap<String, Bytes>,
     bytes: usize,
-    bytes_max: usize,
+    max_bytes: usize,
     /// The first ID that did not fit, if any.
     end: Option<String>,
 }
@@ -61,14 +61,14 @@ impl RabbitmqReadBack {
     }
 
     async fn scan(&self, prefix: &str, after: &str) -> Result<QueueScanCache, ConnectorError> {
-        let mut found = QueueScanCache::new(prefix, after, BYTES_MAX);
+        let mut cache = QueueScanCache::new(prefix, after, MAX_CACHE_BYTES);
         let queue = target::validated_name(&self.route.key)?;
-        let link = AmqpClient::open(&self.access).await?;
+        let connection = AmqpClient::open(&self.access).await?;
         // A queue that does not exist yet is treated as empty.
-        let declared = target::find(&link, &queue).await?;
+        let declared = target::find(&connection, &queue).await?;
         let count = declared.map_or(0, |declared| declared.message_count());
         if count == 0 {
-            return Ok(found);
+            return Ok(cache);
         }
         let consume_options = AmqpConsumeSettings {
             queue,
@@ -77,23 +77,23 @@ impl RabbitmqReadBack {
             prefetch: 0,
             offset: None,
         };
-        let mut feed = AmqpConsumer::open(&link, &consume_options).await?;
-        for number in 0..count {
-            let received = feed.recv_timeout(&link, DELIVERY_TIMEOUT).await?;
+        let mut consumer = AmqpConsumer::open(&connection, &consume_options).await?;
+        for delivered in 0..count {
+            let received = consumer.recv_timeout(&connection, DELIVERY_TIMEOUT).await?;
             let Some(delivery) = received else {
                 let message = format!(
-                    "queue `{}` delivered only {number} of its {count} messages without acknowledgment",
+                    "queue `{}` delivered only {delivered} of its {count} messages without acknowledgment",
                     consume_options.queue
                 );
                 return Err(ConnectorError::new(ErrorKind::Invalid, message)
                     .with_remedy("stop its other consumers, or use a classic queue"));
             };
-            found.put(delivery);
+            cache.put(delivery);
         }
         // Closing the connection requeues all messages in order. A quorum queue would reorder them
         // if they were requeued one by one.
-        link.close().await;
-        Ok(found)
+        connection.close().await;
+        Ok(cache)
     }
 }
 
@@ -120,13 +120,13 @@ impl ReadBack for RabbitmqReadBack {
 }
 
 impl QueueScanCache {
-    fn new(prefix: &str, after: &str, bytes_max: usize) -> Self {
+    fn new(prefix: &str, after: &str, max_bytes: usize) -> Self {
         Self {
             prefix: prefix.to_owned(),
             after: after.to_owned(),
             payloads: BTreeMap::new(),
             bytes: 0,
-            bytes_max,
+            max_bytes,
             end: None,
         }
     }
@@ -150,7 +150,7 @@ impl QueueScanCache {
                 slot.insert(payload);
             }
         }
-        while self.bytes > self.bytes_max && self.payloads.len() > 1 {
+        while self.bytes > self.max_bytes && self.payloads.len() > 1 {
             let Some((id, payload)) = self.payloads.pop_last() else {
                 break;
             };
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn last_message_per_id_wins_at_any_cache_size() {
         for capacity in [1, 12, usize::MAX] {
-            let (mut after, mut all) = (String::new(), Vec::new());
+            let (mut after, mut messages) = (String::new(), Vec::new());
             loop {
                 let mut cache = QueueScanCache::new("w/", &after, capacity);
                 for (id, payload) in [
@@ -213,7 +213,7 @@ mod tests {
                         break;
                     };
                     after = next.id.to_string();
-                    all.push(next);
+                    messages.push(next);
                 }
                 if cache.end.is_none() {
                     break;
@@ -221,7 +221,7 @@ mod tests {
             }
             let expected = [("w/1", "one"), ("w/2", "two"), ("w/3", "new")];
             let expected = expected.map(|(id, payload)| ReadBackMessage::new(id, payload));
-            assert_eq!(all, expected, "capacity: {capacity} bytes");
+            assert_eq!(messages, expected, "capacity: {capacity} bytes");
         }
     }
 }

@@ -15,7 +15,7 @@ pub(crate) async fn check_queue_source(
     config: &RabbitmqQueueConfig,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let name = config.queue()?;
-    let Some(found) = target::find(connection, &name).await? else {
+    let Some(queue) = target::find(connection, &name).await? else {
         return Ok(vec![missing_queue(&name, config.create)]);
     };
     let properties = target::inspect(connection, &name).await?;
@@ -27,17 +27,17 @@ pub(crate) async fn check_queue_source(
         let finding = PreflightFinding::new(FindingSeverity::Fault, text);
         findings.push(finding.with_remedy("use a source of type `rabbitmq`"));
     }
-    if found.consumer_count() > 0 && !config.shared {
+    if queue.consumer_count() > 0 && !config.shared {
         let text = format!(
             "queue `{name}` already has {} consumers; this source waits until they disconnect",
-            found.consumer_count()
+            queue.consumer_count()
         );
         let finding = PreflightFinding::new(FindingSeverity::Warning, text);
         findings.push(finding.with_remedy(
             "stop the other consumers, or set `shared`, which does not preserve order",
         ));
     }
-    if properties.kind == Some(AmqpQueueKind::Quorum) && properties.is_plain {
+    if properties.kind == Some(AmqpQueueKind::Quorum) && properties.has_no_extra_arguments {
         let text = format!(
             "quorum queue `{name}` has no dead-letter exchange: since version 4.0, RabbitMQ \
              drops a message after 20 deliveries that end in a lost connection, unless a policy \

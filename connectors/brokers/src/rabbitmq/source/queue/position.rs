@@ -7,12 +7,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RabbitmqQueuePosition {
     /// Identifies the session. It changes each time the source is opened.
-    pub(crate) opening: u64,
+    #[serde(rename = "opening")]
+    pub(crate) session_id: u64,
     /// Delivery tag of the message within that session.
     pub(crate) tag: u64,
     /// Messages that the workflow has already received and that the queue may redeliver.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) known: Vec<DeliveryFingerprint>,
+    #[serde(rename = "known")]
+    pub(crate) already_received: Vec<DeliveryFingerprint>,
 }
 
 /// Fingerprint of a message's ID and body.
@@ -32,6 +34,6 @@ impl TypedPosition for RabbitmqQueuePosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
-        self.opening == other.opening && self.tag >= other.tag
+        self.session_id == other.session_id && self.tag >= other.tag
     }
 }

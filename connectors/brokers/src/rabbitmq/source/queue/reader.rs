@@ -28,7 +28,7 @@ use crate::rabbitmq::{
 
 pub(crate) struct RabbitmqQueueReader {
     connection: AmqpClient,
-    feed: AmqpConsumer,
+    consumer: AmqpConsumer,
     queue: String,
     generation: u64,
     session_id: u64,
@@ -44,7 +44,7 @@ pub(crate) struct RabbitmqQueueReader {
     /// The next message, if it did not fit into the previous read.
     peeked: Option<PendingQueueMessage>,
     /// An error that occurred after the last message, to be returned by a later read.
-    failed: Option<ConnectorError>,
+    deferred_error: Option<ConnectorError>,
     prefetch: u16,
     /// When to check whether the queue has a backlog even though nothing was delivered.
     next_stall_check: Instant,
@@ -73,13 +73,13 @@ impl RabbitmqQueueReader {
         generation: u64,
     ) -> Result<Self, ConnectorError> {
         let queue = config.queue()?;
-        let link = AmqpClient::open(&config.access).await?;
+        let connection = AmqpClient::open(&config.access).await?;
         if let Some(create) = config.create {
-            target::ensure(&link, &queue, create.kind()).await?;
+            target::ensure(&connection, &queue, create.kind()).await?;
         }
         // I4: quorum queues do not support exclusive consumers.
         if !config.shared {
-            wait_until_sole_consumer(&link, &queue).await?;
+            wait_until_sole_consumer(&connection, &queue).await?;
         }
         let consume_options = AmqpConsumeSettings {
             queue,
@@ -87,26 +87,26 @@ impl RabbitmqQueueReader {
             prefetch: config.prefetch,
             offset: None,
         };
-        let feed = AmqpConsumer::open(&link, &consume_options).await?;
-        let mut known = HashMap::new();
-        for mark in queue_position
+        let consumer = AmqpConsumer::open(&connection, &consume_options).await?;
+        let mut already_received = HashMap::new();
+        for fingerprint in queue_position
             .into_iter()
-            .flat_map(|queue_position| queue_position.known)
+            .flat_map(|queue_position| queue_position.already_received)
         {
-            *known.entry(mark).or_default() += 1;
+            *already_received.entry(fingerprint).or_default() += 1;
         }
         Ok(Self {
-            connection: link,
-            feed,
+            connection,
+            consumer,
             queue: config.queue_name.clone(),
             generation,
             session_id: new_session_id(),
-            already_received: known,
+            already_received,
             tag: 0,
             acknowledged: 0,
             recent: VecDeque::new(),
             peeked: None,
-            failed: None,
+            deferred_error: None,
             prefetch: config.prefetch,
             next_stall_check: Instant::now() + IDLE_TIMEOUT,
             maybe_stalled: false,
@@ -118,13 +118,13 @@ impl RabbitmqQueueReader {
     /// Deliveries already received are kept for the next read.
     pub(crate) async fn read(&mut self, limit: ReadLimit) -> Result<SourceBatch, ConnectorError> {
         if self.peeked.is_none() {
-            if let Some(error) = self.failed.take() {
+            if let Some(error) = self.deferred_error.take() {
                 return Err(error);
             }
             let delivery = loop {
                 tokio::select! {
                     biased;
-                    received = self.feed.next(&self.connection) => break received?,
+                    received = self.consumer.next(&self.connection) => break received?,
                     () = sleep_until(self.next_stall_check) => self.check_stalled().await?,
                 }
             };
@@ -146,7 +146,12 @@ impl RabbitmqQueueReader {
         }
         // If all deliveries were duplicates, the batch has only a position, so that they are
         // acknowledged again.
-        let position = self.position(self.recent.iter().map(|(_, mark)| *mark).collect())?;
+        let position = self.position(
+            self.recent
+                .iter()
+                .map(|(_, fingerprint)| *fingerprint)
+                .collect(),
+        )?;
         if let Some(last) = messages.last_mut() {
             last.position = Some(position.clone());
         }
@@ -155,8 +160,11 @@ impl RabbitmqQueueReader {
 
     fn emit(&mut self, pending: PendingQueueMessage) -> Result<Option<Message>, ConnectorError> {
         self.tag = pending.tag;
-        self.recent
-            .extend(pending.fingerprint.map(|mark| (pending.tag, mark)));
+        self.recent.extend(
+            pending
+                .fingerprint
+                .map(|fingerprint| (pending.tag, fingerprint)),
+        );
         let Some(mut message) = pending.message else {
             self.duplicates += 1;
             return Ok(None);
@@ -167,11 +175,14 @@ impl RabbitmqQueueReader {
         Ok(Some(message))
     }
 
-    fn position(&self, known: Vec<DeliveryFingerprint>) -> Result<Position, ConnectorError> {
+    fn position(
+        &self,
+        already_received: Vec<DeliveryFingerprint>,
+    ) -> Result<Position, ConnectorError> {
         let queue_position = RabbitmqQueuePosition {
-            opening: self.session_id,
+            session_id: self.session_id,
             tag: self.tag,
-            known,
+            already_received,
         };
         Position::try_encode(self.generation, &queue_position).map_err(|error| {
             ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
@@ -181,13 +192,13 @@ impl RabbitmqQueueReader {
 
     /// Detects a stalled consumer: the queue has a backlog but delivers nothing.
     async fn check_stalled(&mut self) -> Result<(), ConnectorError> {
-        let found = target::find(&self.connection, &target::validated_name(&self.queue)?).await?;
-        let waiting = found.map_or(0, |found| found.message_count());
+        let queue = target::find(&self.connection, &target::validated_name(&self.queue)?).await?;
+        let backlog = queue.map_or(0, |queue| queue.message_count());
         let has_credit = self.tag - self.acknowledged < u64::from(self.prefetch);
-        let looks_stalled = waiting > 0 && has_credit;
+        let looks_stalled = backlog > 0 && has_credit;
         if looks_stalled && self.maybe_stalled {
             let message = format!(
-                "queue `{}` has {waiting} messages but is not delivering any: the broker has \
+                "queue `{}` has {backlog} messages but is not delivering any: the broker has \
                  lost track of this consumer",
                 self.queue
             );
@@ -200,10 +211,10 @@ impl RabbitmqQueueReader {
 
     /// Returns the next message if one is available without waiting.
     fn try_next(&mut self) -> Option<PendingQueueMessage> {
-        match self.feed.try_recv()? {
+        match self.consumer.try_recv()? {
             Ok(delivery) => Some(self.decode(delivery)),
             Err(error) => {
-                self.failed = Some(error);
+                self.deferred_error = Some(error);
                 None
             }
         }
@@ -212,15 +223,16 @@ impl RabbitmqQueueReader {
     fn decode(&mut self, delivery: AmqpDelivery) -> PendingQueueMessage {
         let tag = delivery.tag;
         let id = properties::id(&delivery.properties);
-        let mark = id.map(|id| DeliveryFingerprint::new(id, &delivery.data));
-        let known = mark.filter(|_| delivery.redelivered);
-        let known = known.and_then(|mark| self.already_received.get_mut(&mark));
-        if let Some(count) = known.filter(|count| **count > 0) {
+        let fingerprint = id.map(|id| DeliveryFingerprint::new(id, &delivery.data));
+        let remaining_duplicates = fingerprint.filter(|_| delivery.redelivered);
+        let remaining_duplicates = remaining_duplicates
+            .and_then(|fingerprint| self.already_received.get_mut(&fingerprint));
+        if let Some(count) = remaining_duplicates.filter(|count| **count > 0) {
             *count -= 1;
             let message = None;
             return PendingQueueMessage {
                 tag,
-                fingerprint: mark,
+                fingerprint,
                 message,
             };
         }
@@ -231,7 +243,7 @@ impl RabbitmqQueueReader {
         let message = Some(properties::message(delivery, id, &self.queue));
         PendingQueueMessage {
             tag,
-            fingerprint: mark,
+            fingerprint,
             message,
         }
     }
@@ -243,11 +255,11 @@ impl RabbitmqQueueReader {
     ) -> Result<(), ConnectorError> {
         // Tags from an earlier session are not valid here; those messages are redelivered in this
         // one.
-        if queue_position.opening != self.session_id || queue_position.tag <= self.acknowledged {
+        if queue_position.session_id != self.session_id || queue_position.tag <= self.acknowledged {
             return Ok(());
         }
         self.connection.check()?;
-        self.feed
+        self.consumer
             .acknowledge(&self.connection, queue_position.tag)
             .await?;
         // Only the acknowledgments before this one are known to have reached the broker.
@@ -286,23 +298,23 @@ impl RabbitmqQueueReader {
 
 /// Waits briefly for the queue to have no other consumers.
 async fn wait_until_sole_consumer(
-    link: &AmqpClient,
+    connection: &AmqpClient,
     queue: &ShortString,
 ) -> Result<(), ConnectorError> {
     /// The broker notices a closed connection almost immediately.
     const MAX_ATTEMPTS: usize = 20;
-    let mut others = 0;
+    let mut other_consumers = 0;
     for _ in 0..MAX_ATTEMPTS {
-        let found = target::find(link, queue).await?;
-        let found = found.ok_or_else(|| super::queue_not_found(queue.as_str()))?;
-        others = found.consumer_count();
-        if others == 0 {
+        let declared = target::find(connection, queue).await?;
+        let declared = declared.ok_or_else(|| super::queue_not_found(queue.as_str()))?;
+        other_consumers = declared.consumer_count();
+        if other_consumers == 0 {
             return Ok(());
         }
         sleep(Duration::from_millis(50)).await;
     }
     let message = format!(
-        "queue `{queue}` still has other consumers ({others}), possibly from a connection that Hermod lost"
+        "queue `{queue}` still has other consumers ({other_consumers}), possibly from a connection that Hermod lost"
     );
     Err(ConnectorError::new(ErrorKind::Unavailable, message)
         .with_remedy("stop the other consumer, or set `shared` if message order does not matter"))
@@ -310,6 +322,6 @@ async fn wait_until_sole_consumer(
 
 /// Returns an ID that distinguishes this session from earlier ones.
 fn new_session_id() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_nanos() as u64)
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
+    since_epoch.map_or(0, |since_epoch| since_epoch.as_nanos() as u64)
 }

@@ -29,18 +29,19 @@ pub(crate) enum StreamPositionKind {
 pub(crate) struct StreamFingerprint {
     pub(crate) offset: u64,
     /// Checksum of the body.
-    pub(crate) check: u32,
+    #[serde(rename = "check")]
+    pub(crate) checksum: u32,
 }
 
 impl From<(u64, u32)> for StreamFingerprint {
-    fn from((offset, check): (u64, u32)) -> Self {
-        Self { offset, check }
+    fn from((offset, checksum): (u64, u32)) -> Self {
+        Self { offset, checksum }
     }
 }
 
 impl From<StreamFingerprint> for (u64, u32) {
-    fn from(mark: StreamFingerprint) -> Self {
-        (mark.offset, mark.check)
+    fn from(fingerprint: StreamFingerprint) -> Self {
+        (fingerprint.offset, fingerprint.checksum)
     }
 }
 
@@ -65,32 +66,34 @@ impl TypedPosition for RabbitmqStreamPosition {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FingerprintHistory {
     /// One slot for each count of trailing zero bits in the offset.
-    marks: [Option<StreamFingerprint>; 32],
+    fingerprints: [Option<StreamFingerprint>; 32],
 }
 
 impl FingerprintHistory {
     pub(crate) fn from_position(position: Option<&StreamPositionKind>) -> Self {
         let mut history = Self::default();
         if let Some(StreamPositionKind::Behind { last, earlier }) = position {
-            for mark in earlier.iter().rev().chain([last]) {
-                history.record(*mark);
+            for fingerprint in earlier.iter().rev().chain([last]) {
+                history.record(*fingerprint);
             }
         }
         history
     }
 
-    pub(crate) fn record(&mut self, mark: StreamFingerprint) {
-        let zeros = mark.offset.trailing_zeros() as usize;
-        let slot = zeros.min(self.marks.len() - 1);
-        self.marks[slot] = Some(mark);
+    pub(crate) fn record(&mut self, fingerprint: StreamFingerprint) {
+        let zeros = fingerprint.offset.trailing_zeros() as usize;
+        let slot = zeros.min(self.fingerprints.len() - 1);
+        self.fingerprints[slot] = Some(fingerprint);
     }
 
     /// Returns the fingerprints before `offset`, newest first.
     pub(crate) fn before(&self, offset: u64) -> Vec<StreamFingerprint> {
-        let marks = self.marks.iter().flatten().copied();
-        let mut marks: Vec<StreamFingerprint> = marks.filter(|mark| mark.offset < offset).collect();
-        marks.sort_unstable_by_key(|mark| std::cmp::Reverse(mark.offset));
-        marks
+        let fingerprints = self.fingerprints.iter().flatten().copied();
+        let mut fingerprints: Vec<StreamFingerprint> = fingerprints
+            .filter(|fingerprint| fingerprint.offset < offset)
+            .collect();
+        fingerprints.sort_unstable_by_key(|fingerprint| std::cmp::Reverse(fingerprint.offset));
+        fingerprints
     }
 }
 
@@ -100,25 +103,28 @@ mod tests {
 
     #[test]
     fn nearest_fingerprint_is_within_twice_the_truncated_length() {
-        let mut trail = FingerprintHistory::default();
+        let mut history = FingerprintHistory::default();
         for offset in 0..10_000 {
-            let check = offset as u32;
-            trail.record(StreamFingerprint { offset, check });
+            let checksum = offset as u32;
+            history.record(StreamFingerprint { offset, checksum });
         }
-        let marks = trail.before(9_999);
-        assert!(marks.len() < 16);
+        let fingerprints = history.before(9_999);
+        assert!(fingerprints.len() < 16);
         for lost in 1..9_999 {
             let end = 9_999 - lost;
-            let found = marks.iter().find(|mark| mark.offset <= end).unwrap();
-            assert!(end - found.offset <= 2 * lost, "{lost}: {found:?}");
+            let nearest = fingerprints
+                .iter()
+                .find(|fingerprint| fingerprint.offset <= end)
+                .unwrap();
+            assert!(end - nearest.offset <= 2 * lost, "{lost}: {nearest:?}");
         }
         let last = StreamFingerprint {
             offset: 9_999,
-            check: 9_999,
+            checksum: 9_999,
         };
-        let earlier = marks.clone();
+        let earlier = fingerprints.clone();
         let restored =
             FingerprintHistory::from_position(Some(&StreamPositionKind::Behind { last, earlier }));
-        assert_eq!(restored.before(9_999), marks);
+        assert_eq!(restored.before(9_999), fingerprints);
     }
 }

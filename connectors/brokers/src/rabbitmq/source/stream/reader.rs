@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use super::{
     config::{RabbitmqStartFrom, RabbitmqStreamConfig},
     position::{FingerprintHistory, RabbitmqStreamPosition, StreamFingerprint, StreamPositionKind},
-    seek::{RabbitmqStreamSeeker, StreamSeekResult, initial_position, mark},
+    seek::{RabbitmqStreamSeeker, StreamSeekResult, delivery_fingerprint, initial_position},
 };
 use crate::rabbitmq::{
     client::AmqpClient,
@@ -26,16 +26,16 @@ type PendingStreamSeek =
 pub(crate) struct RabbitmqStreamReader {
     connection: Arc<AmqpClient>,
     config: RabbitmqStreamConfig,
-    feed: AmqpConsumer,
+    consumer: AmqpConsumer,
     generation: u64,
-    pub(crate) marks_each: bool,
+    pub(crate) position_per_message: bool,
     stream_position: Option<StreamPositionKind>,
     history: FingerprintHistory,
     /// Expected offset of the next message.
-    next: Option<u64>,
+    next_offset: Option<u64>,
     /// Whether the position must be stored even though no message has arrived.
     emit_initial_position: bool,
-    seeking: Option<PendingStreamSeek>,
+    pending_seek: Option<PendingStreamSeek>,
     /// The next message, if it did not fit into the previous read.
     peeked: Option<PendingStreamMessage>,
     /// Tag of the last processed delivery, if it has not been acknowledged yet.
@@ -45,19 +45,19 @@ pub(crate) struct RabbitmqStreamReader {
     /// When to resubscribe even though no error has occurred.
     idle_deadline: Instant,
     idle_timeout: Duration,
-    skipped: u64,
-    lost: Option<String>,
+    skipped_offsets: u64,
+    last_loss: Option<String>,
 }
 
 /// Idle time after which the reader resubscribes; it doubles each time. A restarted broker can
 /// forget a consumer, which would then wait forever on a healthy connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum interval between resubscriptions.
-const IDLE_TIMEOUT_MAX: Duration = Duration::from_mins(1);
+const MAX_IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A decoded delivery that has not been emitted yet.
 struct PendingStreamMessage {
-    mark: StreamFingerprint,
+    fingerprint: StreamFingerprint,
     tag: u64,
     message: Message,
 }
@@ -72,13 +72,13 @@ enum StreamInterruption {
 }
 
 async fn seek_stream(
-    link: Arc<AmqpClient>,
+    connection: Arc<AmqpClient>,
     config: RabbitmqStreamConfig,
     stream_position: Option<StreamPositionKind>,
     after_gap: bool,
 ) -> Result<StreamSeekResult, ConnectorError> {
     let seeker = RabbitmqStreamSeeker {
-        connection: &link,
+        connection: &connection,
         stream: config.stream()?,
         config: &config,
     };
@@ -91,39 +91,42 @@ impl RabbitmqStreamReader {
         stream_position: Option<RabbitmqStreamPosition>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
-        let link = Arc::new(AmqpClient::open(&config.access).await?);
-        if target::find(&link, &config.stream()?).await?.is_none() {
+        let connection = Arc::new(AmqpClient::open(&config.access).await?);
+        if target::find(&connection, &config.stream()?)
+            .await?
+            .is_none()
+        {
             return Err(super::stream_not_found(&config.stream_name));
         }
         let stored = stream_position.map(|RabbitmqStreamPosition(stream_position)| stream_position);
         let is_new = stored.is_none() && config.start == RabbitmqStartFrom::New;
         let stream_position = stored.or_else(|| initial_position(config.start));
         let start = seek_stream(
-            Arc::clone(&link),
+            Arc::clone(&connection),
             config.clone(),
             stream_position.clone(),
             false,
         )
         .await?;
         Ok(Self {
-            connection: link,
+            connection,
             config,
-            feed: start.feed,
+            consumer: start.consumer,
             generation,
-            marks_each: true,
+            position_per_message: true,
             // I2: store the starting point of `new` now, however late the first message arrives.
             emit_initial_position: is_new,
             history: FingerprintHistory::from_position(stream_position.as_ref()),
             stream_position,
-            next: start.next,
-            seeking: None,
+            next_offset: start.next,
+            pending_seek: None,
             peeked: None,
             pending_ack: None,
             interruption: None,
             idle_deadline: Instant::now() + IDLE_TIMEOUT,
             idle_timeout: IDLE_TIMEOUT,
-            skipped: 0,
-            lost: start.lost,
+            skipped_offsets: 0,
+            last_loss: start.lost,
         })
     }
 
@@ -140,18 +143,18 @@ impl RabbitmqStreamReader {
             // Acknowledging grants the broker more credit. The ack has been sent even if this
             // future is dropped.
             if let Some(tag) = self.pending_ack.take() {
-                self.feed.acknowledge(&self.connection, tag).await?;
+                self.consumer.acknowledge(&self.connection, tag).await?;
             }
             let received = tokio::select! {
                 biased;
-                received = self.feed.next(&self.connection) => Some(received?),
+                received = self.consumer.next(&self.connection) => Some(received?),
                 () = sleep_until(self.idle_deadline) => None,
             };
             if let Some(delivery) = received {
                 self.idle_timeout = IDLE_TIMEOUT;
                 self.accept(delivery)?;
             } else {
-                self.idle_timeout = (2 * self.idle_timeout).min(IDLE_TIMEOUT_MAX);
+                self.idle_timeout = (2 * self.idle_timeout).min(MAX_IDLE_TIMEOUT);
                 self.interruption = Some(StreamInterruption::Idle);
             }
             self.idle_deadline = Instant::now() + self.idle_timeout;
@@ -166,13 +169,13 @@ impl RabbitmqStreamReader {
             }
             bytes += size;
             self.pending_ack = Some(pending.tag);
-            self.history.record(pending.mark);
+            self.history.record(pending.fingerprint);
             self.stream_position = Some(StreamPositionKind::Behind {
-                last: pending.mark,
+                last: pending.fingerprint,
                 earlier: Vec::new(),
             });
             let mut message = pending.message;
-            if self.marks_each {
+            if self.position_per_message {
                 message.position = Some(self.position()?);
             }
             messages.push(message);
@@ -194,12 +197,12 @@ impl RabbitmqStreamReader {
     async fn recover(&mut self) -> Result<(), ConnectorError> {
         match self.interruption.take() {
             Some(StreamInterruption::Failed(error)) => return Err(error),
-            Some(stop) => {
-                let (link, config) = (Arc::clone(&self.connection), self.config.clone());
-                let after_gap = matches!(stop, StreamInterruption::Gap);
+            Some(interruption) => {
+                let (connection, config) = (Arc::clone(&self.connection), self.config.clone());
+                let after_gap = matches!(interruption, StreamInterruption::Gap);
                 let stream_position = self.stream_position.clone();
-                self.seeking = Some(Box::pin(seek_stream(
-                    link,
+                self.pending_seek = Some(Box::pin(seek_stream(
+                    connection,
                     config,
                     stream_position,
                     after_gap,
@@ -207,15 +210,15 @@ impl RabbitmqStreamReader {
             }
             None => {}
         }
-        if let Some(searching) = &mut self.seeking {
-            let found = searching.await;
-            self.seeking = None;
-            let found = found?;
-            self.feed = found.feed;
+        if let Some(seek) = &mut self.pending_seek {
+            let result = seek.await;
+            self.pending_seek = None;
+            let result = result?;
+            self.consumer = result.consumer;
             self.pending_ack = None;
-            self.next = found.next;
-            self.skipped += found.skipped;
-            self.lost = found.lost.or(self.lost.take());
+            self.next_offset = result.next;
+            self.skipped_offsets += result.skipped;
+            self.last_loss = result.lost.or(self.last_loss.take());
         }
         Ok(())
     }
@@ -232,7 +235,7 @@ impl RabbitmqStreamReader {
     /// Buffers the next message if one is available without waiting.
     fn fill_peeked(&mut self) {
         while self.peeked.is_none() && self.interruption.is_none() {
-            let Some(received) = self.feed.try_recv() else {
+            let Some(received) = self.consumer.try_recv() else {
                 return;
             };
             if let Err(error) = received.and_then(|delivery| self.accept(delivery)) {
@@ -243,9 +246,9 @@ impl RabbitmqStreamReader {
 
     /// Buffers a delivery if it has the expected offset.
     fn accept(&mut self, delivery: AmqpDelivery) -> Result<(), ConnectorError> {
-        let mark = mark(&delivery, &self.config.stream_name)?;
-        let StreamFingerprint { offset, check } = mark;
-        let next = self.next.unwrap_or(offset);
+        let fingerprint = delivery_fingerprint(&delivery, &self.config.stream_name)?;
+        let StreamFingerprint { offset, checksum } = fingerprint;
+        let next = self.next_offset.unwrap_or(offset);
         if offset < next {
             // Delivered only because it shares a chunk with the requested offset.
             self.pending_ack = Some(delivery.tag);
@@ -255,14 +258,17 @@ impl RabbitmqStreamReader {
             self.interruption = Some(StreamInterruption::Gap);
             return Ok(());
         }
-        self.next = Some(offset + 1);
+        self.next_offset = Some(offset + 1);
         let id = match properties::id(&delivery.properties) {
             Some(id) => Text::from(id.to_owned()),
             // The offset alone is not unique, because a recreated stream reuses offsets.
-            None => Text::from(format!("{}-{offset}-{check:08x}", self.config.stream_name)),
+            None => Text::from(format!(
+                "{}-{offset}-{checksum:08x}",
+                self.config.stream_name
+            )),
         };
         self.peeked = Some(PendingStreamMessage {
-            mark,
+            fingerprint,
             tag: delivery.tag,
             message: properties::message(delivery, id, &self.config.stream_name),
         });
@@ -270,7 +276,7 @@ impl RabbitmqStreamReader {
     }
 
     pub(crate) async fn close(&mut self) {
-        self.seeking = None;
+        self.pending_seek = None;
         if self.connection.check().is_ok() {
             self.connection.close().await;
         }
@@ -279,9 +285,9 @@ impl RabbitmqStreamReader {
     pub(crate) fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
         report.phase = "reading".into();
-        let passed = SourceGauge::new("offsets_without_message", self.skipped as f64);
-        report.gauges = vec![passed];
-        report.warning.clone_from(&self.lost);
+        let skipped = SourceGauge::new("offsets_without_message", self.skipped_offsets as f64);
+        report.gauges = vec![skipped];
+        report.warning.clone_from(&self.last_loss);
         report
     }
 }
@@ -291,17 +297,17 @@ pub(crate) async fn sample(
     config: &RabbitmqStreamConfig,
     messages: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
-    let link = AmqpClient::open(&config.access).await?;
+    let connection = AmqpClient::open(&config.access).await?;
     let seeker = RabbitmqStreamSeeker {
-        connection: &link,
+        connection: &connection,
         config,
         stream: config.stream()?,
     };
     let newest = seeker.newest(messages).await;
-    link.close().await;
+    connection.close().await;
     let stream = &config.stream_name;
     let message = |delivery: AmqpDelivery| {
-        let offset = mark(&delivery, stream)?.offset;
+        let offset = delivery_fingerprint(&delivery, stream)?.offset;
         let id =
             properties::id(&delivery.properties).map_or_else(|| offset.to_string(), str::to_owned);
         Ok(properties::message(delivery, id.into(), stream))

@@ -44,7 +44,7 @@ impl From<StreamOffsetSpec> for AMQPValue {
 
 /// A consumer attached at the offset where reading resumes.
 pub(crate) struct StreamSeekResult {
-    pub(crate) feed: AmqpConsumer,
+    pub(crate) consumer: AmqpConsumer,
     /// Expected offset of the first message. `None` accepts whatever the stream delivers first.
     pub(crate) next: Option<u64>,
     /// Describes the lost messages if the source continues despite a loss.
@@ -110,7 +110,7 @@ impl RabbitmqStreamSeeker<'_> {
             }
         };
         Ok(StreamSeekResult {
-            feed: self.consume(offset, self.config.prefetch).await?,
+            consumer: self.consume(offset, self.config.prefetch).await?,
             next,
             lost,
             skipped,
@@ -133,11 +133,14 @@ impl RabbitmqStreamSeeker<'_> {
 
     /// Returns the offset and checksum of the first message delivered when consuming from `offset`.
     async fn peek(&self, offset: u64) -> Result<Option<StreamFingerprint>, ConnectorError> {
-        let mut feed = self.consume(StreamOffsetSpec::At(offset), 1).await?;
-        let received = feed.recv_timeout(self.connection, DELIVERY_TIMEOUT).await?;
-        feed.close(self.connection).await?;
-        let mark = received.map(|delivery| mark(&delivery, self.stream.as_str()));
-        mark.transpose()
+        let mut consumer = self.consume(StreamOffsetSpec::At(offset), 1).await?;
+        let received = consumer
+            .recv_timeout(self.connection, DELIVERY_TIMEOUT)
+            .await?;
+        consumer.close(self.connection).await?;
+        let fingerprint =
+            received.map(|delivery| delivery_fingerprint(&delivery, self.stream.as_str()));
+        fingerprint.transpose()
     }
 
     /// Locates the last message read and determines what follows it.
@@ -147,35 +150,35 @@ impl RabbitmqStreamSeeker<'_> {
         earlier: &[StreamFingerprint],
         after_gap: bool,
     ) -> Result<StreamResumePoint, ConnectorError> {
-        let (stream, read) = (&self.stream, last.offset);
-        let found = match self.peek(read).await? {
-            Some(found) if found.offset >= read => found,
-            _ => self.find_tail(read).await?,
+        let (stream, last_offset) = (&self.stream, last.offset);
+        let actual = match self.peek(last_offset).await? {
+            Some(actual) if actual.offset >= last_offset => actual,
+            _ => self.find_tail(last_offset).await?,
         };
-        if found.offset > read {
+        if actual.offset > last_offset {
             // Retention has discarded the last message read, and possibly later ones.
-            let missing = found.offset - read - 1;
+            let missing = actual.offset - last_offset - 1;
             return Ok(if missing == 0 {
-                StreamResumePoint::Next(found.offset)
+                StreamResumePoint::Next(actual.offset)
             } else {
                 StreamResumePoint::Lost(format!(
                     "{missing} messages in stream `{stream}` were discarded before they were \
-                     read: the last offset read is {read}, but the stream now starts at {}",
-                    found.offset
+                     read: the last offset read is {last_offset}, but the stream now starts at {}",
+                    actual.offset
                 ))
             });
         }
-        if found != last {
-            return self.diagnose_mismatch(last, earlier, found).await;
+        if actual != last {
+            return self.diagnose_mismatch(last, earlier, actual).await;
         }
         if !after_gap {
-            return Ok(StreamResumePoint::Next(read + 1));
+            return Ok(StreamResumePoint::Next(last_offset + 1));
         }
         // The broker still has the last message read, so any offsets missing after it were never
         // messages. They hold the broker's internal records.
-        let next = self.peek(read + 1).await?;
+        let next = self.peek(last_offset + 1).await?;
         Ok(StreamResumePoint::Next(
-            next.map_or(read + 1, |next| next.offset.max(read + 1)),
+            next.map_or(last_offset + 1, |next| next.offset.max(last_offset + 1)),
         ))
     }
 
@@ -186,10 +189,13 @@ impl RabbitmqStreamSeeker<'_> {
         earlier: &[StreamFingerprint],
         end: StreamFingerprint,
     ) -> Result<StreamResumePoint, ConnectorError> {
-        for mark in earlier.iter().filter(|mark| mark.offset <= end.offset) {
-            let found = self.peek(mark.offset).await?;
-            if found == Some(*mark) {
-                return Ok(StreamResumePoint::Truncated(mark.offset));
+        for fingerprint in earlier
+            .iter()
+            .filter(|fingerprint| fingerprint.offset <= end.offset)
+        {
+            let actual = self.peek(fingerprint.offset).await?;
+            if actual == Some(*fingerprint) {
+                return Ok(StreamResumePoint::Truncated(fingerprint.offset));
             }
         }
         let (stream, read) = (&self.stream, last.offset);
@@ -208,19 +214,22 @@ impl RabbitmqStreamSeeker<'_> {
 
     /// Returns the last message in the stream, or the first one at or after `target_offset`.
     async fn find_tail(&self, target_offset: u64) -> Result<StreamFingerprint, ConnectorError> {
-        let mut feed = self
+        let mut consumer = self
             .consume(StreamOffsetSpec::Last, self.config.prefetch)
             .await?;
         let mut last = None;
-        while let Some(delivery) = feed.recv_timeout(self.connection, DELIVERY_TIMEOUT).await? {
-            feed.acknowledge(self.connection, delivery.tag).await?;
-            let found = mark(&delivery, self.stream.as_str())?;
-            last = Some(found);
-            if found.offset >= target_offset {
+        while let Some(delivery) = consumer
+            .recv_timeout(self.connection, DELIVERY_TIMEOUT)
+            .await?
+        {
+            consumer.acknowledge(self.connection, delivery.tag).await?;
+            let fingerprint = delivery_fingerprint(&delivery, self.stream.as_str())?;
+            last = Some(fingerprint);
+            if fingerprint.offset >= target_offset {
                 break;
             }
         }
-        feed.close(self.connection).await?;
+        consumer.close(self.connection).await?;
         last.ok_or_else(|| {
             let message = format!(
                 "stream `{}` had been read up to offset {target_offset}, but now delivers no messages",
@@ -231,15 +240,15 @@ impl RabbitmqStreamSeeker<'_> {
     }
 
     /// Applies `on_loss`: logs the loss or stops the source.
-    fn handle_loss(&self, lost: String) -> Result<String, ConnectorError> {
+    fn handle_loss(&self, description: String) -> Result<String, ConnectorError> {
         match self.config.on_loss {
             RabbitmqLossPolicy::Stop => {
                 let hint = "set `on_loss` to `continue` to resume with the remaining messages";
-                Err(ConnectorError::gap(lost).with_remedy(hint))
+                Err(ConnectorError::gap(description).with_remedy(hint))
             }
             RabbitmqLossPolicy::Continue => {
-                tracing::warn!("{lost}");
-                Ok(lost)
+                tracing::warn!("{description}");
+                Ok(description)
             }
         }
     }
@@ -248,24 +257,27 @@ impl RabbitmqStreamSeeker<'_> {
     pub(crate) async fn newest(&self, limit: usize) -> Result<Vec<AmqpDelivery>, ConnectorError> {
         /// Messages in the same chunk arrive together.
         const CHUNK_TIMEOUT: Duration = Duration::from_millis(500);
-        let mut feed = self
+        let mut consumer = self
             .consume(StreamOffsetSpec::Last, self.config.prefetch)
             .await?;
         let mut newest = std::collections::VecDeque::new();
-        while let Some(delivery) = feed.recv_timeout(self.connection, CHUNK_TIMEOUT).await? {
-            feed.acknowledge(self.connection, delivery.tag).await?;
+        while let Some(delivery) = consumer
+            .recv_timeout(self.connection, CHUNK_TIMEOUT)
+            .await?
+        {
+            consumer.acknowledge(self.connection, delivery.tag).await?;
             newest.push_back(delivery);
             if newest.len() > limit {
                 newest.pop_front();
             }
         }
-        feed.close(self.connection).await?;
+        consumer.close(self.connection).await?;
         Ok(newest.into())
     }
 }
 
 /// Returns the offset and checksum of a delivery.
-pub(crate) fn mark(
+pub(crate) fn delivery_fingerprint(
     delivery: &AmqpDelivery,
     stream: &str,
 ) -> Result<StreamFingerprint, ConnectorError> {
@@ -273,8 +285,8 @@ pub(crate) fn mark(
         let message = format!("a message from `{stream}` has no stream offset");
         ConnectorError::new(ErrorKind::Internal, message)
     })?;
-    let check = crc32fast::hash(&delivery.data);
-    Ok(StreamFingerprint { offset, check })
+    let checksum = crc32fast::hash(&delivery.data);
+    Ok(StreamFingerprint { offset, checksum })
 }
 
 /// Returns the starting position for a source that has no stored position.

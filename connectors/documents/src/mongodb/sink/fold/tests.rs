@@ -117,11 +117,11 @@ fn unchanged_columns_are_filled_from_previous_change() {
         let DocumentAction::Put(document) = &change.action else {
             panic!("expected a put")
         };
-        let found = match document.get_document("payload") {
+        let actual = match document.get_document("payload") {
             Ok(row) => row,
             Err(_) => document,
         };
-        assert_eq!(found, &*expected, "{format}");
+        assert_eq!(actual, &*expected, "{format}");
         // A column that no change in the batch supplied still has to be read from the target.
         assert_eq!(change.unchanged, ["other"]);
     }
@@ -151,11 +151,14 @@ fn insert_mode_derives_ids_from_log_position() {
 
 #[test]
 fn invalid_document_is_rejected_individually_with_reason() {
-    let columns = |id_type| target(&json!({"id": "{payload.id}", "id_type": id_type}));
-    let (ids, numbers) = (columns("object_id"), columns("number"));
+    let target_with_id_type = |id_type| target(&json!({"id": "{payload.id}", "id_type": id_type}));
+    let (object_ids, numbers) = (
+        target_with_id_type("object_id"),
+        target_with_id_type("number"),
+    );
     for (target, text, expected_text) in [
-        (&ids, r#"{"id":"5e56"}"#, "24 hexadecimal digits"),
-        (&ids, r#"{"id":"5e56aabbccddeeff00112233"}"#, ""),
+        (&object_ids, r#"{"id":"5e56"}"#, "24 hexadecimal digits"),
+        (&object_ids, r#"{"id":"5e56aabbccddeeff00112233"}"#, ""),
         (&numbers, r#"{"id":"x"}"#, "an integer"),
         (&numbers, r#"{"id":7}"#, ""),
         (&numbers, r#"{"id":7,"$set":1}"#, "`$set` starts with `$`"),

@@ -28,31 +28,31 @@ async fn formulas_are_escaped_and_numbers_are_not() {
         format!("{header}{line}")
     );
     // On reopening, the escaped header still matches the column names.
-    let again = write_and_read(settings.clone(), &[row]).await;
-    assert_eq!(again, format!("{header}{line}{line}"));
-    let chosen = FileSinkSettings {
+    let reopened = write_and_read(settings.clone(), &[row]).await;
+    assert_eq!(reopened, format!("{header}{line}{line}"));
+    let unguarded_settings = FileSinkSettings {
         columns: ["=a", "b", "c", "d", "e"].map(str::to_owned).to_vec(),
         guard_formulas: false,
         ..settings
     };
-    let plain = line.replace('\'', "");
-    let unguarded = write_and_read(chosen, &[row]).await;
-    assert_eq!(unguarded, format!("{header}{line}{line}{plain}"));
+    let unescaped = line.replace('\'', "");
+    let unguarded = write_and_read(unguarded_settings, &[row]).await;
+    assert_eq!(unguarded, format!("{header}{line}{line}{unescaped}"));
 }
 
 #[test]
 fn formula_guard_is_on_for_new_sinks_and_off_for_stored_ones() {
     let schema = SinkEntry::of::<FileAppender>().schema();
     let stored = json!({"type": "file", "config": {"filename": "a", "format": "csv"}});
-    let guards = |document: &serde_json::Map<_, _>| {
+    let is_guarded = |document: &serde_json::Map<_, _>| {
         let settings = validate::<FileSinkSettings>(&schema, &document["config"]);
         settings.unwrap().guard_formulas
     };
     let mut document = stored.as_object().unwrap().clone();
-    assert!(!guards(&document));
+    assert!(!is_guarded(&document));
     hermod_sdk::apply_new_defaults(&mut document, &schema, stored.as_object());
-    assert!(!guards(&document));
+    assert!(!is_guarded(&document));
     hermod_sdk::apply_new_defaults(&mut document, &schema, None);
-    assert!(guards(&document));
+    assert!(is_guarded(&document));
     assert!(!FileSinkSettings::from(FileSinkConfig::new("a")).guard_formulas);
 }

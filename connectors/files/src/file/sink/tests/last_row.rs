@@ -2,11 +2,15 @@
 
 use super::*;
 
-/// Opens a file containing `before` and writes a row. Returns the file's new content and any
-/// quarantined tail.
-async fn append_row(config: &FileSinkConfig, before: &[u8], row: &str) -> (String, Option<String>) {
+/// Opens a file with the given existing content and writes a row. Returns the file's new content
+/// and any quarantined tail.
+async fn append_row(
+    config: &FileSinkConfig,
+    existing: &[u8],
+    row: &str,
+) -> (String, Option<String>) {
     let path = Path::new(&config.filename);
-    fs::write(path, before).unwrap();
+    fs::write(path, existing).unwrap();
     let mut sink = open(config).await;
     assert_eq!(
         sink.write(&batch(&[row])).await.unwrap(),
@@ -26,7 +30,7 @@ async fn append_row(config: &FileSinkConfig, before: &[u8], row: &str) -> (Strin
 async fn i6_possibly_complete_line_is_kept_and_terminated() {
     let (_directory, path) = temp_output();
     let long = format!(r#"{{"a": "{}"}}"#, "x".repeat(600_000));
-    for last in [
+    for last_line in [
         r#"{"a": 2}"#,
         "{\"a\": 2}\r",
         "[1]",
@@ -36,10 +40,14 @@ async fn i6_possibly_complete_line_is_kept_and_terminated() {
         "n",
         &long,
     ] {
-        for before in ["", "{\"a\": 1}\n"] {
-            let result =
-                append_row(&config(&path), format!("{before}{last}").as_bytes(), "3").await;
-            assert_eq!(result, (format!("{before}{last}\n3\n"), None));
+        for prefix in ["", "{\"a\": 1}\n"] {
+            let result = append_row(
+                &config(&path),
+                format!("{prefix}{last_line}").as_bytes(),
+                "3",
+            )
+            .await;
+            assert_eq!(result, (format!("{prefix}{last_line}\n3\n"), None));
         }
     }
 }
@@ -56,10 +64,10 @@ async fn i6_torn_line_is_quarantined_in_full() {
         &long,
         "{\"a\": 1}\0\0\0",
     ] {
-        for before in ["", "{\"a\": 1}\n"] {
+        for prefix in ["", "{\"a\": 1}\n"] {
             let result =
-                append_row(&config(&path), format!("{before}{torn}").as_bytes(), "3").await;
-            assert_eq!(result, (format!("{before}3\n"), Some(torn.to_owned())));
+                append_row(&config(&path), format!("{prefix}{torn}").as_bytes(), "3").await;
+            assert_eq!(result, (format!("{prefix}3\n"), Some(torn.to_owned())));
         }
     }
 }
@@ -68,9 +76,14 @@ async fn i6_torn_line_is_quarantined_in_full() {
 async fn i6_csv_record_with_all_fields_is_kept() {
     let (_directory, path) = temp_output();
     let row = r#"{"a": 3, "b": "w"}"#;
-    for last in ["2,y", "2,", "2,\"x\ny\"", "2,y\r", "2,y,z"] {
-        let result = append_row(&csv(&path), format!("a,b\n1,x\n{last}").as_bytes(), row).await;
-        assert_eq!(result, (format!("a,b\n1,x\n{last}\n3,w\n"), None));
+    for last_record in ["2,y", "2,", "2,\"x\ny\"", "2,y\r", "2,y,z"] {
+        let result = append_row(
+            &csv(&path),
+            format!("a,b\n1,x\n{last_record}").as_bytes(),
+            row,
+        )
+        .await;
+        assert_eq!(result, (format!("a,b\n1,x\n{last_record}\n3,w\n"), None));
     }
     let result = append_row(&csv(&path), b"a,b", row).await;
     assert_eq!(result, ("a,b\n3,w\n".to_owned(), None));
@@ -81,9 +94,9 @@ async fn i6_torn_csv_record_is_quarantined_even_if_it_ends_with_newline() {
     let (_directory, path) = temp_output();
     let row = r#"{"a": 3, "b": "w"}"#;
     for torn in ["2", "2,\"z\n", "2,\"z", "2,z\0\0"] {
-        let before = "a,b\n1,\"x\ny\"\n";
-        let result = append_row(&csv(&path), format!("{before}{torn}").as_bytes(), row).await;
-        assert_eq!(result, (format!("{before}3,w\n"), Some(torn.to_owned())));
+        let prefix = "a,b\n1,\"x\ny\"\n";
+        let result = append_row(&csv(&path), format!("{prefix}{torn}").as_bytes(), row).await;
+        assert_eq!(result, (format!("{prefix}3,w\n"), Some(torn.to_owned())));
     }
     let config = FileSinkConfig {
         columns: vec!["a".to_owned(), "b".to_owned()],

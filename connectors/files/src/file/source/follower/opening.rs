@@ -65,7 +65,11 @@ impl FileFollower {
         let Some(path) = self.successor_of_lost(context, checkpoint)? else {
             return Ok(false);
         };
-        let (file, offset, next) = (&*checkpoint.at.file, checkpoint.at.offset, path.display());
+        let (file, offset, next) = (
+            &*checkpoint.position.file,
+            checkpoint.position.offset,
+            path.display(),
+        );
         if self.ended {
             tracing::info!(file, %next, "a new file replaced one that was fully read");
         } else {
@@ -76,7 +80,7 @@ impl FileFollower {
                  are lost to this source"
             );
         }
-        self.past = append_series(&self.past, [checkpoint.at.series]);
+        self.past = append_series(&self.past, [checkpoint.position.series]);
         self.open(context, &path)
     }
 
@@ -94,7 +98,7 @@ impl FileFollower {
         {
             return self.resume(context, &original_path, &checkpoint);
         }
-        if extent.sum.is_some() && extent.bytes > 0 {
+        if extent.checksum.is_some() && extent.bytes > 0 {
             for path in context.directory.rotated(&self.name)? {
                 if let Some(checkpoint) =
                     checkpoint_from_extent(&self.name, &path, extent, context)?
@@ -121,7 +125,7 @@ impl FileFollower {
         context: &FileReadContext,
         checkpoint: &FileCheckpoint,
     ) -> Result<Option<PathBuf>, ConnectorError> {
-        let position = &checkpoint.at;
+        let position = &checkpoint.position;
         let identity = self.file_under_name(context)?;
         // If the file was truncated in place, its earlier copies have newer creation times but were
         // already read.
@@ -182,7 +186,7 @@ impl FileFollower {
         checkpoint: &FileCheckpoint,
     ) -> Result<Option<PathBuf>, ConnectorError> {
         if self.is_nameless
-            || checkpoint.at.offset == 0
+            || checkpoint.position.offset == 0
             || !context
                 .directory
                 .matches_checkpoint(&self.name, checkpoint)?
@@ -251,14 +255,14 @@ pub(super) fn checkpoint_from_extent(
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file.map_err(read_error)?,
     };
-    let dialect = match extent.manner {
-        Some(dialect) => dialect,
-        None if context.config.as_told => DetectedFormat::default(),
+    let format = match extent.format {
+        Some(format) => format,
+        None if context.config.skips_detection => DetectedFormat::default(),
         None => detect_file_format(path, &file, &context.config, true)?.unwrap_or_default(),
     };
     // The decompressed offset at which the appended data starts is unknown.
-    if extent.manner.is_none() && dialect.compression != Compression::None {
+    if extent.format.is_none() && format.compression != Compression::None {
         return Ok(None);
     }
-    FileCheckpoint::from_extent(name, &file, extent, dialect).map_err(read_error)
+    FileCheckpoint::from_extent(name, &file, extent, format).map_err(read_error)
 }

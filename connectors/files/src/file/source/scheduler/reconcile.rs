@@ -11,7 +11,7 @@ use hermod_sdk::{ConnectorError, Text};
 use super::{
     super::{
         checkpoints::ReadExtent,
-        compressed::plain_name,
+        compressed::uncompressed_name,
         discovery::{origins, read_order_key},
         follower::{FileFollower, FileReadContext},
         identity::SourceFileIdentity,
@@ -29,25 +29,25 @@ impl FileScheduler {
     pub(super) fn reconcile(
         &mut self,
         context: &FileReadContext,
-        found: &mut Vec<(Text, SourceFileIdentity)>,
+        scanned: &mut Vec<(Text, SourceFileIdentity)>,
     ) -> Result<Vec<Option<usize>>, ConnectorError> {
         self.expire_tombstones();
-        let mut owners = self.owners(found);
+        let mut owners = self.owners(scanned);
         let is_read = |(owner, (_, file)): (&Option<usize>, &(Text, SourceFileIdentity))| {
             let entry = owner.and_then(|index| self.files.get(index));
-            entry.is_some_and(|entry| entry.is_followed || entry.follower.is_caught_up(file))
+            entry.is_some_and(|entry| entry.is_tailing || entry.follower.is_caught_up(file))
         };
-        if !owners.iter().zip(&*found).all(is_read) {
-            let mut files: Vec<_> = owners.into_iter().zip(found.drain(..)).collect();
+        if !owners.iter().zip(&*scanned).all(is_read) {
+            let mut files: Vec<_> = owners.into_iter().zip(scanned.drain(..)).collect();
             files.sort_by_cached_key(|(_, (name, file))| read_order_key(name, file));
-            (owners, *found) = files.into_iter().unzip();
+            (owners, *scanned) = files.into_iter().unzip();
         }
         if owners.contains(&None) {
             let names = self.index_by_name();
             let past = self.files.iter().flat_map(|entry| entry.follower.past());
             let past: HashSet<u64> = past.copied().collect();
             let mut discovered = Vec::new();
-            for (owner, (name, identity)) in owners.iter_mut().zip(&*found) {
+            for (owner, (name, identity)) in owners.iter_mut().zip(&*scanned) {
                 if owner.is_none()
                     && let Some(follower) =
                         self.track_new_file(context, (&names, &past), name, identity)?
@@ -83,36 +83,36 @@ impl FileScheduler {
         self.files.retain(|entry| {
             let is_old = entry
                 .gone_since
-                .is_some_and(|since| since.elapsed() > TOMBSTONE_TTL);
+                .is_some_and(|gone_since| gone_since.elapsed() > TOMBSTONE_TTL);
             !entry.is_tombstone() || (!is_old && Some(entry.turn) > cutoff)
         });
     }
 
     /// Finds each file's follower, first by file identity regardless of name, then by name.
-    fn owners(&mut self, found: &[(Text, SourceFileIdentity)]) -> Vec<Option<usize>> {
-        let members = self.files.iter().enumerate();
+    fn owners(&mut self, scanned: &[(Text, SourceFileIdentity)]) -> Vec<Option<usize>> {
+        let entries = self.files.iter().enumerate();
         let by_key =
-            members.filter_map(|(index, entry)| Some((entry.follower.unique_key()?, index)));
+            entries.filter_map(|(index, entry)| Some((entry.follower.unique_key()?, index)));
         let by_key: HashMap<(u64, u64), usize> = by_key.collect();
         let mut is_claimed = vec![false; self.files.len()];
-        let mut owners = vec![None; found.len()];
-        for (owner, (name, identity)) in owners.iter_mut().zip(found) {
-            let same = by_key.get(&identity.unique_key()).copied();
-            if let Some(index) = same.filter(|&index| !is_claimed[index]) {
+        let mut owners = vec![None; scanned.len()];
+        for (owner, (name, identity)) in owners.iter_mut().zip(scanned) {
+            let matched = by_key.get(&identity.unique_key()).copied();
+            if let Some(index) = matched.filter(|&index| !is_claimed[index]) {
                 is_claimed[index] = true;
                 *owner = Some(index);
                 let entry = &mut self.files[index];
                 if entry.follower.name != *name {
                     entry.follower.rename(name);
                     // Its remainder must be read before the file that replaced it.
-                    entry.is_followed = false;
+                    entry.is_tailing = false;
                 }
             }
         }
         let names = self.index_by_name();
-        for (owner, (name, _)) in owners.iter_mut().zip(found) {
-            let same = names.get(name).copied();
-            if let (None, Some(index)) = (&owner, same.filter(|&index| !is_claimed[index])) {
+        for (owner, (name, _)) in owners.iter_mut().zip(scanned) {
+            let matched = names.get(name).copied();
+            if let (None, Some(index)) = (&owner, matched.filter(|&index| !is_claimed[index])) {
                 is_claimed[index] = true;
                 *owner = Some(index);
             }
@@ -146,17 +146,17 @@ impl FileScheduler {
                 name.clone(),
                 ReadExtent {
                     bytes: identity.bytes,
-                    sum: None,
+                    checksum: None,
                     stamp: identity.stamp(),
-                    manner: None,
+                    format: None,
                 },
             ))
         };
         let is_before = self
             .sorted_before
             .as_ref()
-            .is_some_and(|before| name < before);
-        if is_before || self.watermarks.cover(name, identity) {
+            .is_some_and(|cutoff| name < cutoff);
+        if is_before || self.watermarks.covers(name, identity) {
             return Ok(already_read());
         }
         match self.compressed_copy_state(context, name)? {
@@ -171,7 +171,7 @@ impl FileScheduler {
         {
             return Ok(already_read());
         }
-        let uncompressed_name = plain_name(name);
+        let uncompressed_name = uncompressed_name(name);
         let decompressed = uncompressed_name.map(str::to_owned).into_iter();
         for origin in decompressed.chain(origins(uncompressed_name.unwrap_or(name))) {
             let Some(&index) = names.get(&*origin) else {
@@ -197,33 +197,35 @@ impl FileScheduler {
         context: &FileReadContext,
         name: &Text,
     ) -> Result<CompressedCopyState, ConnectorError> {
-        let Some(uncompressed_name) = plain_name(name) else {
+        let Some(uncompressed_name) = uncompressed_name(name) else {
             return Ok(CompressedCopyState::NotACopy);
         };
         let family = |name: &str| -> Vec<String> {
-            let own = std::iter::once(name.to_owned());
-            own.chain(origins(name)).collect()
+            let itself = std::iter::once(name.to_owned());
+            itself.chain(origins(name)).collect()
         };
-        let own_family = family(uncompressed_name);
-        let mut read = Vec::new();
+        let related_names = family(uncompressed_name);
+        let mut read_checksums = Vec::new();
         for entry in &mut self.files {
             let is_related = family(&entry.follower.name)
                 .iter()
-                .any(|name| own_family.contains(name));
+                .any(|name| related_names.contains(name));
             if is_related
                 && let Some(extent) = entry.follower.extent()?
-                && let Some(sum) = extent.sum
+                && let Some(checksum) = extent.checksum
                 && extent.bytes > 0
             {
-                read.push((sum, extent.bytes));
+                read_checksums.push((checksum, extent.bytes));
             }
         }
-        let Some(max_bytes) = read.iter().map(|(_, bytes)| *bytes).max() else {
+        let Some(max_bytes) = read_checksums.iter().map(|(_, bytes)| *bytes).max() else {
             return Ok(CompressedCopyState::NotACopy);
         };
         Ok(
             match context.directory.decompressed_checksum(name, max_bytes)? {
-                Some(sum) if read.contains(&sum) => CompressedCopyState::AlreadyRead,
+                Some(checksum) if read_checksums.contains(&checksum) => {
+                    CompressedCopyState::AlreadyRead
+                }
                 // The original is removed once compression finishes.
                 None if context.directory.identity(uncompressed_name)?.is_some() => {
                     CompressedCopyState::InProgress

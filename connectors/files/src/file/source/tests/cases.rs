@@ -28,7 +28,7 @@ fn lines_unread_at_truncation_are_read_from_copy() {
     for restart in [false, true] {
         let mut fixture = FileReaderFixture::new(|_| {});
         fixture.append("app.log", "1\n2\n3\n");
-        let before = fixture.read_up_to(1);
+        let first_read = fixture.read_up_to(1);
         fixture.copy_and_truncate("app.log", "app.log.1");
         fixture.append("app.log", "4\n");
         // A running reader has already buffered these lines; a restarted one has not.
@@ -36,7 +36,7 @@ fn lines_unread_at_truncation_are_read_from_copy() {
             fixture.restart();
         }
         assert_eq!(
-            (before, fixture.texts()),
+            (first_read, fixture.texts()),
             (
                 vec!["1".to_owned()],
                 vec!["2".to_owned(), "3".to_owned(), "4".to_owned()]
@@ -49,15 +49,15 @@ fn lines_unread_at_truncation_are_read_from_copy() {
 fn truncated_file_that_regrew_past_offset_is_read_from_start() {
     for restart in [false, true] {
         let mut fixture = FileReaderFixture::new(|_| {});
-        let old = "an old line\n".repeat(100);
-        fixture.append("app.log", old);
+        let old_content = "an old line\n".repeat(100);
+        fixture.append("app.log", old_content);
         assert_eq!(fixture.texts().len(), 100);
-        let new: Vec<String> = (0..300).map(|n| format!("new line {n:04}")).collect();
-        fixture.rewrite("app.log", &(new.join("\n") + "\n"));
+        let new_lines: Vec<String> = (0..300).map(|n| format!("new line {n:04}")).collect();
+        fixture.rewrite("app.log", &(new_lines.join("\n") + "\n"));
         if restart {
             fixture.restart();
         }
-        assert_eq!(fixture.texts(), new, "restart {restart}");
+        assert_eq!(fixture.texts(), new_lines, "restart {restart}");
     }
 }
 
@@ -79,8 +79,8 @@ fn truncation_is_detected_when_bytes_before_offset_match() {
 #[test]
 fn new_file_with_reused_inode_is_read_from_start() {
     let mut fixture = FileReaderFixture::new(|_| {});
-    let old = "an old line\n".repeat(100);
-    fixture.append("app.log", old);
+    let old_content = "an old line\n".repeat(100);
+    fixture.append("app.log", old_content);
     assert_eq!(fixture.texts().len(), 100);
     let inode = fs::metadata(fixture.path("app.log")).unwrap().ino();
     // Closes the file so that its inode number can be reused.
@@ -95,9 +95,9 @@ fn new_file_with_reused_inode_is_read_from_start() {
         }
         fixture.rename("app.log", &format!("spare {attempt}"));
     }
-    let new: Vec<String> = (0..1000).map(|n| format!("new line {n:04}")).collect();
-    fixture.append("app.log", new.join("\n") + "\n");
-    assert_eq!(fixture.texts(), new);
+    let new_lines: Vec<String> = (0..1000).map(|n| format!("new line {n:04}")).collect();
+    fixture.append("app.log", new_lines.join("\n") + "\n");
+    assert_eq!(fixture.texts(), new_lines);
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn partial_line_is_delivered_after_truncation() {
 }
 
 #[test]
-fn case_file6_strips_bom_before_quoted_field() {
+fn strips_bom_before_quoted_header_field() {
     let text = "\u{feff}\"na,me\",\"b\"\n\"x,\ny\",2\n";
     for format in [RecordFormat::Csv, RecordFormat::Raw] {
         let mut fixture = FileReaderFixture::new(|config| config.format = format);

@@ -155,7 +155,7 @@ fn table() -> impl Strategy<Value = Vec<Vec<String>>> {
     ]);
     let price = (0..100_000_u32, any::<bool>());
     prop::collection::vec((name, price), 1..30).prop_map(|rows| {
-        let head = ["id", "name", "price", "note"].map(str::to_owned).to_vec();
+        let header = ["id", "name", "price", "note"].map(str::to_owned).to_vec();
         let rows = rows
             .into_iter()
             .enumerate()
@@ -164,7 +164,7 @@ fn table() -> impl Strategy<Value = Vec<Vec<String>>> {
                 let price = format!("{},{:02}", price / 100, price % 100);
                 vec![format!("N{index}"), name.to_owned(), price, note.to_owned()]
             });
-        std::iter::once(head).chain(rows).collect()
+        std::iter::once(header).chain(rows).collect()
     })
 }
 
@@ -208,11 +208,13 @@ impl SingleFileReader {
                 }
             }
             match self.current.fill()? {
-                FillOutcome::More => self.current.complete = false,
-                FillOutcome::End if self.current.complete || !self.current.has_partial_record() => {
+                FillOutcome::More => self.current.is_complete = false,
+                FillOutcome::End
+                    if self.current.is_complete || !self.current.has_partial_record() =>
+                {
                     return Ok(None);
                 }
-                FillOutcome::End => self.current.complete = true,
+                FillOutcome::End => self.current.is_complete = true,
                 FillOutcome::Rewritten => panic!("the file was not rewritten"),
             }
         }
@@ -352,8 +354,8 @@ fn ambiguous_decimal_separator_is_recorded_in_metadata() {
         let (_directory, path) = temp_file(text.as_bytes());
         let mut file = SingleFileReader::open(&path, once(RecordFormat::Csv));
         let message = file.next_message().unwrap().unwrap();
-        let found = message.metadata.get("decimal_comma");
-        assert_eq!(found.map(|value| &**value), expected, "{text}");
+        let actual = message.metadata.get("decimal_comma");
+        assert_eq!(actual.map(|value| &**value), expected, "{text}");
     }
 }
 
@@ -384,8 +386,8 @@ fn header_is_detected_after_preamble_and_with_empty_columns() {
 
 #[test]
 fn ambiguous_file_is_rejected_with_key_to_set() {
-    let both = b"a,b;c\n1,2;3\n";
-    let message = read_error(both, once(RecordFormat::Csv));
+    let two_delimiters = b"a,b;c\n1,2;3\n";
+    let message = read_error(two_delimiters, once(RecordFormat::Csv));
     assert!(
         message.contains("line 1")
             && message.contains("`;`")
@@ -396,9 +398,12 @@ fn ambiguous_file_is_rejected_with_key_to_set() {
         delimiter: Some(";".to_owned()),
         ..once(RecordFormat::Csv)
     };
-    assert_eq!(read(both, explicit).unwrap(), [r#"{"a,b":"1,2","c":"3"}"#]);
-    let title = b"Informe, enero\nFecha;Importe\n1/1;1,50\n2/1;2,50\n";
-    let message = read_error(title, once(RecordFormat::Csv));
+    assert_eq!(
+        read(two_delimiters, explicit).unwrap(),
+        [r#"{"a,b":"1,2","c":"3"}"#]
+    );
+    let with_title = b"Informe, enero\nFecha;Importe\n1/1;1,50\n2/1;2,50\n";
+    let message = read_error(with_title, once(RecordFormat::Csv));
     assert!(
         message.contains("separated by `;`; set `delimiter`"),
         "{message}"
@@ -551,12 +556,12 @@ fn detects_legacy_encoding_after_long_ascii_prefix() {
 
 #[test]
 fn unclosed_quote_affects_only_its_own_line() {
-    for after in [
+    for rest in [
         "2,def,y\n3,ghi,z\n",
         "2,\"def\",y\n3,\"ghi\",z\n",
         "2,\"\",y\n3,ghi,z",
     ] {
-        let texts = csv(&format!("a,b,c\n1,\"abc,x\n{after}"));
+        let texts = csv(&format!("a,b,c\n1,\"abc,x\n{rest}"));
         assert_eq!(texts.len(), 3, "{texts:?}");
         assert_eq!(texts[0], r#"{"a":"1","b":"\"abc","c":"x"}"#);
     }
@@ -577,9 +582,9 @@ fn unclosed_quote_affects_only_its_own_line() {
 #[test]
 fn truncated_compressed_file_fails_after_delivering_readable_records() {
     let lines: Vec<String> = (0..20_000).map(|n| format!("line {n}")).collect();
-    let whole = lines.join("\n");
+    let full_text = lines.join("\n");
     for (compression, _) in COMPRESSIONS {
-        let mut bytes = compress(whole.as_bytes(), compression);
+        let mut bytes = compress(full_text.as_bytes(), compression);
         bytes.truncate(bytes.len() - 100);
         let (_directory, path) = temp_file(&bytes);
         let mut file = SingleFileReader::open(&path, once(RecordFormat::Raw));

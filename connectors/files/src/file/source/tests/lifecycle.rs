@@ -10,13 +10,13 @@ use super::{
     *,
 };
 
-fn follow_pattern(text: &str) -> FileReaderFixture {
-    FileReaderFixture::new(|config| config.pattern = Some(text.to_owned()))
+fn follow_pattern(pattern: &str) -> FileReaderFixture {
+    FileReaderFixture::new(|config| config.pattern = Some(pattern.to_owned()))
 }
 
-fn read_pattern_once(text: &str) -> FileReaderFixture {
+fn read_pattern_once(pattern: &str) -> FileReaderFixture {
     FileReaderFixture::new(|config| {
-        config.pattern = Some(text.to_owned());
+        config.pattern = Some(pattern.to_owned());
         config.mode = ReadMode::Once;
     })
 }
@@ -35,8 +35,8 @@ fn set_mtime(path: &Path, seconds_ago: u64) {
 
 /// Counts the files in `directory` that this process has open.
 fn open_file_count(directory: &Path) -> usize {
-    let open = fs::read_dir("/proc/self/fd").unwrap();
-    let targets = open.filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
+    let descriptors = fs::read_dir("/proc/self/fd").unwrap();
+    let targets = descriptors.filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
     targets.filter(|path| path.starts_with(directory)).count()
 }
 
@@ -65,12 +65,12 @@ fn constantly_growing_file_does_not_starve_others() {
     fixture.append("b.log", "b\n");
     assert_eq!(fixture.texts(), ["a", "b"]);
     fixture.append("b.log", "b\n");
-    let mut read = Vec::new();
+    let mut lines = Vec::new();
     for _ in 0..10 {
         fixture.append("a.log", "a\n".repeat(100));
-        read.extend(fixture.read_up_to(10));
+        lines.extend(fixture.read_up_to(10));
     }
-    assert!(read.contains(&"b".to_owned()), "{read:?}");
+    assert!(lines.contains(&"b".to_owned()), "{lines:?}");
 }
 
 #[test]
@@ -148,9 +148,9 @@ fn touched_file_is_not_reread() {
 #[test]
 fn restored_copy_resumes_at_previous_offset() {
     for restart in [false, true] {
-        for name in [None, Some("*.log")] {
+        for pattern in [None, Some("*.log")] {
             let mut fixture =
-                FileReaderFixture::new(|config| config.pattern = name.map(str::to_owned));
+                FileReaderFixture::new(|config| config.pattern = pattern.map(str::to_owned));
             fixture.append("app.log", "1\n2\n");
             assert_eq!(fixture.texts().len(), 2);
             fs::copy(fixture.path("app.log"), fixture.path("saved")).unwrap();
@@ -162,9 +162,9 @@ fn restored_copy_resumes_at_previous_offset() {
             if restart {
                 fixture.restart();
             }
-            assert!(fixture.texts().is_empty(), "restart {restart}, {name:?}");
+            assert!(fixture.texts().is_empty(), "restart {restart}, {pattern:?}");
             fixture.append("app.log", "3\n");
-            assert_eq!(fixture.texts(), ["3"], "restart {restart}, {name:?}");
+            assert_eq!(fixture.texts(), ["3"], "restart {restart}, {pattern:?}");
         }
     }
 }
@@ -203,8 +203,9 @@ fn replaced_file_is_finished_before_its_replacement() {
 
 #[test]
 fn deleted_file_is_closed() {
-    for name in [None, Some("*.log")] {
-        let mut fixture = FileReaderFixture::new(|config| config.pattern = name.map(str::to_owned));
+    for pattern in [None, Some("*.log")] {
+        let mut fixture =
+            FileReaderFixture::new(|config| config.pattern = pattern.map(str::to_owned));
         fixture.append("app.log", "1\n");
         assert_eq!(fixture.texts(), ["1"]);
         assert_eq!(open_file_count(fixture.directory.path()), 1);
@@ -233,10 +234,10 @@ fn deleted_files_are_pruned_from_position() {
 fn rotation_to_names_matching_pattern_causes_no_duplicates() {
     for restart in [false, true] {
         let mut fixture = follow_pattern("app.log*");
-        let mut read = Vec::new();
+        let mut lines = Vec::new();
         for round in 0..12 {
             fixture.append("app.log", format!("{round}\n"));
-            read.extend(fixture.texts());
+            lines.extend(fixture.texts());
             fixture.append("app.log", format!("rest of {round}\n"));
             for number in (1..20).rev() {
                 let from = format!("app.log.{number}");
@@ -249,10 +250,10 @@ fn rotation_to_names_matching_pattern_causes_no_duplicates() {
                 fixture.restart();
             }
         }
-        read.extend(fixture.texts());
-        assert_eq!(read.len(), 24, "restart {restart}: {read:?}");
-        read.dedup();
-        assert_eq!(read.len(), 24);
+        lines.extend(fixture.texts());
+        assert_eq!(lines.len(), 24, "restart {restart}: {lines:?}");
+        lines.dedup();
+        assert_eq!(lines.len(), 24);
     }
 }
 
@@ -345,7 +346,7 @@ fn once_mode_fails_without_file_but_not_without_new_data() {
         FileReaderFixture::new(|config| config.mode = ReadMode::Once),
         read_pattern_once("*.log"),
     ] {
-        let error = fixture.reader.next(LIMIT, true).err().unwrap();
+        let error = fixture.reader.poll(LIMIT, true).err().unwrap();
         assert_eq!(
             error.kind().policy(),
             hermod_sdk::ErrorPolicy::Stop,
@@ -356,13 +357,13 @@ fn once_mode_fails_without_file_but_not_without_new_data() {
         assert_eq!(fixture.texts(), ["1"]);
         fixture.restart();
         assert!(matches!(
-            fixture.reader.next(LIMIT, true),
+            fixture.reader.poll(LIMIT, true),
             Ok(PollOutcome::End)
         ));
         fs::remove_file(fixture.path("app.log")).unwrap();
         fixture.restart();
         assert!(matches!(
-            fixture.reader.next(LIMIT, true),
+            fixture.reader.poll(LIMIT, true),
             Ok(PollOutcome::End)
         ));
     }
@@ -379,7 +380,7 @@ fn v1_position_marks_lexically_earlier_files_as_read() {
     legacy.config.local_path = fixture.path("9.log").to_str().unwrap().to_owned();
     legacy.restart();
     assert_eq!(legacy.read_up_to(1), ["9.log a"]);
-    let checkpoint = legacy.position.unwrap().files[0].at.clone();
+    let checkpoint = legacy.position.unwrap().files[0].position.clone();
     let stored = Position::encode(1, &checkpoint);
     fixture.position = Some(stored.decode().unwrap());
     fixture.restart();
@@ -440,7 +441,7 @@ fn rejected_file_does_not_block_others() {
     fixture.config.format = RecordFormat::Csv;
     fixture.restart();
     fixture.append("3.csv", "%PDF-1.7\n");
-    let Err(error) = fixture.reader.next(LIMIT, true) else {
+    let Err(error) = fixture.reader.poll(LIMIT, true) else {
         panic!("the file is not tabular");
     };
     assert_eq!(error.kind(), ErrorKind::Unavailable);

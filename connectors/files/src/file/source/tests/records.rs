@@ -14,7 +14,7 @@ fn ndjson_lines_are_delivered_unchanged_and_blank_lines_skipped() {
         ["{\"n\": 9007199254740993}", "{not json", "\"x\""]
     );
     assert_eq!(
-        fixture.position.as_ref().unwrap().files[0].at.file,
+        fixture.position.as_ref().unwrap().files[0].position.file,
         "app.log"
     );
 }
@@ -69,9 +69,9 @@ fn csv_field_count_mismatch_is_recorded_in_metadata() {
             r#"{"a":"1"}"#
         ]
     );
-    let found = |message: &Message| message.metadata.get("csv_fields_found").cloned();
-    let found: Vec<_> = messages.iter().map(found).collect();
-    assert_eq!(found, [None, Some("3".into()), Some("1".into())]);
+    let fields_found = |message: &Message| message.metadata.get("csv_fields_found").cloned();
+    let fields_found: Vec<_> = messages.iter().map(fields_found).collect();
+    assert_eq!(fields_found, [None, Some("3".into()), Some("1".into())]);
     assert_eq!(
         messages[1].metadata.get("csv_fields_expected").unwrap(),
         "2"
@@ -100,7 +100,7 @@ fn oversized_record_stops_source_and_reports_offset() {
         );
         assert_eq!(fixture.texts_until_error(), ["0123456789"]);
         for _ in 0..2 {
-            let error = fixture.reader.next(LIMIT, true).err().unwrap();
+            let error = fixture.reader.poll(LIMIT, true).err().unwrap();
             assert_eq!(error.kind(), ErrorKind::Corrupt);
             let message = error.to_string();
             assert!(
@@ -120,7 +120,7 @@ fn oversized_record_stops_source_and_reports_offset() {
 impl FileReaderFixture {
     fn texts_until_error(&mut self) -> Vec<String> {
         let mut texts = Vec::new();
-        while let Ok(PollOutcome::Batch(batch)) = self.reader.next(LIMIT, true) {
+        while let Ok(PollOutcome::Batch(batch)) = self.reader.poll(LIMIT, true) {
             self.position = Some(batch.position.decode().unwrap());
             texts.extend(batch.messages.iter().map(text));
         }
@@ -174,7 +174,7 @@ fn records_spanning_read_buffer_boundaries_stay_intact() {
         messages: 3,
         bytes: 2 << 20,
     };
-    let mut found = Vec::new();
+    let mut actual = Vec::new();
     loop {
         let batch = fixture.step(limit);
         let bytes: usize = batch.iter().map(Message::size).sum();
@@ -182,8 +182,8 @@ fn records_spanning_read_buffer_boundaries_stay_intact() {
         if batch.is_empty() {
             break;
         }
-        found.extend(batch.iter().map(text));
+        actual.extend(batch.iter().map(text));
         fixture.restart();
     }
-    assert_eq!(found, expected);
+    assert_eq!(actual, expected);
 }

@@ -90,7 +90,7 @@ impl<R> BoundedPages<R> {
     fn reserve(&self, column: usize, bytes: u64) -> Result<()> {
         let mut largest = self.largest.lock().unwrap_or_else(PoisonError::into_inner);
         match largest.get_mut(column) {
-            Some(known) if *known < bytes => *known = bytes,
+            Some(size) if *size < bytes => *size = bytes,
             _ => return Ok(()),
         }
         if largest.iter().sum::<u64>() > MAX_PAGES_BYTES {
@@ -132,9 +132,9 @@ impl<R: ChunkReader> ChunkReader for BoundedPages<R> {
         // The header may understate the size. Levels can precede the compressed data.
         if let Some(chunk) = self.chunk_at(start).filter(|chunk| chunk.is_gzip)
             && length as u64 * MAX_GZIP_RATIO > MAX_PAGES_BYTES / 8
-            && let Some(at) = memchr::memmem::find(&page, &[0x1f, 0x8b, 8])
+            && let Some(gzip_start) = memchr::memmem::find(&page, &[0x1f, 0x8b, 8])
         {
-            let mut inflated = MultiGzDecoder::new(&page[at..]).take(MAX_PAGES_BYTES + 1);
+            let mut inflated = MultiGzDecoder::new(&page[gzip_start..]).take(MAX_PAGES_BYTES + 1);
             // The library reports corrupt data itself.
             io::copy(&mut inflated, &mut io::sink()).ok();
             self.reserve(chunk.column, MAX_PAGES_BYTES + 1 - inflated.limit())?;
@@ -146,7 +146,7 @@ impl<R: ChunkReader> ChunkReader for BoundedPages<R> {
 /// Reads `uncompressed_page_size`, the second field of a `PageHeader` in Thrift's compact protocol.
 fn uncompressed_size(mut header: &[u8]) -> Option<u64> {
     const NEXT_FIELD_I32: u8 = 0x15;
-    let mut field = || {
+    let mut read_field = || {
         header
             .split_off_first()
             .filter(|tag| **tag == NEXT_FIELD_I32)?;
@@ -155,6 +155,6 @@ fn uncompressed_size(mut header: &[u8]) -> Option<u64> {
         // A varint in zigzag encoding: the lowest bit is the sign.
         Some(digits.fold(0, |number, byte| number << 7 | u64::from(byte & 0x7f)) >> 1)
     };
-    field()?;
-    field()
+    read_field()?;
+    read_field()
 }

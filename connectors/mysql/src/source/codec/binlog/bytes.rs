@@ -11,11 +11,8 @@ pub(crate) struct BinlogCursor<'a> {
 }
 
 impl<'a> BinlogCursor<'a> {
-    pub(crate) fn new(rest: &'a [u8], what: &'static str) -> Self {
-        Self {
-            rest,
-            context: what,
-        }
+    pub(crate) fn new(rest: &'a [u8], context: &'static str) -> Self {
+        Self { rest, context }
     }
 
     #[inline]
@@ -65,7 +62,7 @@ impl<'a> BinlogCursor<'a> {
         Ok(bytes
             .iter()
             .rev()
-            .fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
+            .fold(0, |value, byte| value << 8 | u64::from(*byte)))
     }
 
     /// Reads a big-endian integer of `width` bytes.
@@ -74,7 +71,7 @@ impl<'a> BinlogCursor<'a> {
         let bytes = self.take(width)?;
         Ok(bytes
             .iter()
-            .fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
+            .fold(0, |value, byte| value << 8 | u64::from(*byte)))
     }
 
     /// Reads a length-encoded integer.

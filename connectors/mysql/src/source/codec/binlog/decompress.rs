@@ -17,14 +17,14 @@ const MAX_DECOMPRESSED_BYTES: u64 = 1 << 30;
 /// the algorithm (0 = zlib) in the next three bits, and the size of the length field in the low
 /// three. The big-endian length and the compressed data follow.
 pub(crate) fn event(compressed: &[u8]) -> Result<Vec<u8>, BinlogParseError> {
-    const WHAT: &str = "a compressed event";
-    let mut compressed = BinlogCursor::new(compressed, WHAT);
+    const CONTEXT: &str = "a compressed event";
+    let mut compressed = BinlogCursor::new(compressed, CONTEXT);
     let header = compressed.u8()?;
     if header & 0xf0 != 0x80 {
-        return Err(BinlogParseError::Decompression(WHAT));
+        return Err(BinlogParseError::Decompression(CONTEXT));
     }
     let length = compressed.uint_be(usize::from(header & 7))?;
-    read_exact_length(ZlibDecoder::new(compressed.rest), length, WHAT)
+    read_exact_length(ZlibDecoder::new(compressed.rest), length, CONTEXT)
 }
 
 /// Decompresses the value of a MariaDB compressed column. Values too short to compress start with a
@@ -34,8 +34,8 @@ pub(crate) fn event(compressed: &[u8]) -> Result<Vec<u8>, BinlogParseError> {
 /// four bits, then a flag for raw deflate without the zlib wrapper, then the size of the big-endian
 /// length field.
 pub(crate) fn column(compressed: &[u8]) -> Result<Option<Vec<u8>>, BinlogParseError> {
-    const WHAT: &str = "a compressed column";
-    let mut compressed = BinlogCursor::new(compressed, WHAT);
+    const CONTEXT: &str = "a compressed column";
+    let mut compressed = BinlogCursor::new(compressed, CONTEXT);
     let Ok(header) = compressed.u8() else {
         // An empty value has no header byte.
         return Ok(None);
@@ -44,28 +44,28 @@ pub(crate) fn column(compressed: &[u8]) -> Result<Option<Vec<u8>>, BinlogParseEr
         return Ok(None);
     }
     if header & 0xf0 != 0x80 {
-        return Err(BinlogParseError::Decompression(WHAT));
+        return Err(BinlogParseError::Decompression(CONTEXT));
     }
     let length = compressed.uint_be(usize::from(header & 7))?;
     if header & 8 == 0 {
-        return read_exact_length(ZlibDecoder::new(compressed.rest), length, WHAT).map(Some);
+        return read_exact_length(ZlibDecoder::new(compressed.rest), length, CONTEXT).map(Some);
     }
-    read_exact_length(DeflateDecoder::new(compressed.rest), length, WHAT).map(Some)
+    read_exact_length(DeflateDecoder::new(compressed.rest), length, CONTEXT).map(Some)
 }
 
 fn read_exact_length(
     reader: impl std::io::Read,
     length: u64,
-    what: &'static str,
+    context: &'static str,
 ) -> Result<Vec<u8>, BinlogParseError> {
     if length > MAX_DECOMPRESSED_BYTES {
-        return Err(BinlogParseError::Decompression(what));
+        return Err(BinlogParseError::Decompression(context));
     }
     let mut bytes = Vec::with_capacity(length as usize);
     let read = reader.take(length + 1).read_to_end(&mut bytes);
     match read {
         Ok(read) if read as u64 == length => Ok(bytes),
-        _ => Err(BinlogParseError::Decompression(what)),
+        _ => Err(BinlogParseError::Decompression(context)),
     }
 }
 

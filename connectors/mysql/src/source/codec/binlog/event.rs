@@ -58,11 +58,11 @@ impl BinlogEvent {
     /// Parses an event as the server sends it, verifying its checksum.
     pub(crate) fn parse(mut bytes: Bytes, has_checksum: bool) -> Result<Self, BinlogParseError> {
         if has_checksum {
-            let at = bytes.len().checked_sub(CHECKSUM_BYTES);
+            let event_len = bytes.len().checked_sub(CHECKSUM_BYTES);
             if !has_valid_checksum(&bytes) {
                 return Err(BinlogParseError::Checksum);
             }
-            bytes.truncate(at.ok_or(BinlogParseError::Truncated("an event"))?);
+            bytes.truncate(event_len.ok_or(BinlogParseError::Truncated("an event"))?);
         }
         Self::parse_without_checksum(&bytes)
     }
@@ -72,7 +72,7 @@ impl BinlogEvent {
         let mut header = BinlogCursor::new(bytes, "an event");
         let seconds = header.u32()?;
         let kind = header.u8()?;
-        let server = header.u32()?;
+        let server_id = header.u32()?;
         let size = header.u32()?;
         let end = header.u32()?;
         let flags = header.u16()?;
@@ -80,7 +80,7 @@ impl BinlogEvent {
         Ok(Self {
             seconds,
             kind,
-            server_id: server,
+            server_id,
             end: is_in_file.then_some(end),
             size,
             is_ignorable: flags & IGNORABLE != 0,
@@ -132,8 +132,8 @@ impl RotateEvent {
 
 /// Returns whether a format description event enables checksums. That event itself always has one.
 pub(crate) fn describes_checksum(event: &[u8]) -> Result<bool, BinlogParseError> {
-    let at = event.len().checked_sub(CHECKSUM_BYTES + 1);
-    let algorithm = at.and_then(|at| event.get(at));
+    let offset = event.len().checked_sub(CHECKSUM_BYTES + 1);
+    let algorithm = offset.and_then(|offset| event.get(offset));
     Ok(*algorithm.ok_or(BinlogParseError::Truncated("the format description event"))? == 1)
 }
 
@@ -150,11 +150,11 @@ impl<'a> QueryEvent<'a> {
     pub(crate) fn parse(body: &'a [u8]) -> Result<Self, BinlogParseError> {
         let mut body = BinlogCursor::new(body, "a query event");
         body.take(8)?;
-        let name = usize::from(body.u8()?);
+        let database_len = usize::from(body.u8()?);
         body.take(2)?;
-        let variables = usize::from(body.u16()?);
-        body.take(variables)?;
-        let database = body.take(name)?;
+        let status_vars_len = usize::from(body.u16()?);
+        body.take(status_vars_len)?;
+        let database = body.take(database_len)?;
         body.u8()?;
         Ok(Self {
             database,
@@ -208,7 +208,7 @@ impl<'a> RowsEvent<'a> {
             return Ok(None);
         };
         let mut body = BinlogCursor::new(body, "a rows event");
-        let table = body.uint_le(6)?;
+        let table_id = body.uint_le(6)?;
         body.u16()?;
         if has_extra_data {
             let length = usize::from(body.u16()?);
@@ -221,7 +221,7 @@ impl<'a> RowsEvent<'a> {
             _ => present,
         };
         Ok(Some(Self {
-            table_id: table,
+            table_id,
             change,
             columns,
             present,

@@ -158,16 +158,16 @@ impl GtidSet {
 
 fn merge_ranges(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
     ranges.sort_unstable();
-    let mut sets: Vec<(u64, u64)> = Vec::with_capacity(ranges.len());
+    let mut merged: Vec<(u64, u64)> = Vec::with_capacity(ranges.len());
     for (first, last) in ranges {
-        match sets.last_mut() {
+        match merged.last_mut() {
             Some(previous) if first <= previous.1.saturating_add(1) => {
                 previous.1 = previous.1.max(last);
             }
-            _ => sets.push((first, last)),
+            _ => merged.push((first, last)),
         }
     }
-    sets
+    merged
 }
 
 /// Formats the set as the servers do: `3e11fa47-…:1-5:7` or `0-1-5,1-2-7`.
@@ -175,8 +175,8 @@ impl fmt::Display for GtidSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Mysql(sets) => {
-                for (nth, (server, ranges)) in sets.iter().enumerate() {
-                    let comma = if nth > 0 { "," } else { "" };
+                for (index, (server, ranges)) in sets.iter().enumerate() {
+                    let comma = if index > 0 { "," } else { "" };
                     write!(f, "{comma}{server}")?;
                     for (first, last) in ranges {
                         write!(f, ":{first}")?;
@@ -187,8 +187,8 @@ impl fmt::Display for GtidSet {
                 }
             }
             Self::MariaDb(last) => {
-                for (nth, (domain, (server, number))) in last.iter().enumerate() {
-                    let comma = if nth > 0 { "," } else { "" };
+                for (index, (domain, (server, number))) in last.iter().enumerate() {
+                    let comma = if index > 0 { "," } else { "" };
                     write!(f, "{comma}{domain}-{server}-{number}")?;
                 }
             }

@@ -65,8 +65,8 @@ impl BinlogColumnBuilder<'_> {
             }
             _ => None,
         };
-        if let Some(plain) = scalar_column(raw, is_unsigned) {
-            return Ok(plain);
+        if let Some(scalar) = scalar_column(raw, is_unsigned) {
+            return Ok(scalar);
         }
         Ok(match (raw.code, charset_info) {
             (type_code::ENUM | type_code::SET, charset_info) => {
@@ -102,12 +102,12 @@ fn scalar_column(
     let digits = first.min(6);
     let integer = |width| {
         let kind = MysqlCdcType::Integer { width, is_unsigned };
-        let reading = if is_unsigned {
+        let encoding = if is_unsigned {
             BinlogValueEncoding::Unsigned(width)
         } else {
             BinlogValueEncoding::Signed(width)
         };
-        (kind, reading)
+        (kind, encoding)
     };
     Some(match raw.code {
         1 => integer(1),
@@ -172,7 +172,7 @@ fn enum_or_set_column(
             serde_json::from_slice(&json).unwrap_or_default()
         })
         .collect();
-    let written = |write: fn(&mut Vec<u8>, &[u8])| {
+    let encode_labels = |write: fn(&mut Vec<u8>, &[u8])| {
         let labels = texts.iter().map(|label| {
             let mut json = Vec::new();
             write(&mut json, label.as_bytes());
@@ -181,11 +181,11 @@ fn enum_or_set_column(
         labels.collect::<Vec<_>>()
     };
     if is_enum {
-        let reading = BinlogValueEncoding::Enum(width, written(write_json_string));
-        return (MysqlCdcType::Enum(texts), reading);
+        let encoding = BinlogValueEncoding::Enum(width, encode_labels(write_json_string));
+        return (MysqlCdcType::Enum(texts), encoding);
     }
-    let reading = BinlogValueEncoding::Set(width, written(escape));
-    (MysqlCdcType::Set(texts), reading)
+    let encoding = BinlogValueEncoding::Set(width, encode_labels(escape));
+    (MysqlCdcType::Set(texts), encoding)
 }
 
 /// Returns the type and encoding of a string column, or of a binary column if the character set is

@@ -120,46 +120,49 @@ impl MysqlCharsets {
 
     /// Queries the server for its character sets and collations.
     pub(crate) async fn load(session: &mut MysqlSession) -> Result<Self, MysqlSessionError> {
-        let sets = session
+        let charsets = session
             .rows("SELECT CHARACTER_SET_NAME, MAXLEN FROM information_schema.CHARACTER_SETS")
             .await?;
-        let sets: Vec<(String, u64)> = sets
+        let charsets: Vec<(String, u64)> = charsets
             .iter()
             .map(|row| (row.text(0), row.number(1).unwrap_or(1)))
             .collect();
-        let single = sets
+        let single_byte = charsets
             .iter()
             .filter(|(name, width)| *width == 1 && name != "binary");
-        let single: Vec<&String> = single.map(|(name, _)| name).collect();
-        let all = hex(&(0..=255).collect::<Vec<u8>>());
-        let chars = single
+        let single_byte: Vec<&String> = single_byte.map(|(name, _)| name).collect();
+        let all_bytes = hex(&(0..=255).collect::<Vec<u8>>());
+        let chars = single_byte
             .iter()
-            .map(|name| format!("HEX(CONVERT(CONVERT(x'{all}' USING {name}) USING utf32))"));
+            .map(|name| format!("HEX(CONVERT(CONVERT(x'{all_bytes}' USING {name}) USING utf32))"));
         let chars = session
             .row(&format!("SELECT {}", chars.collect::<Vec<_>>().join(", ")))
             .await?;
         let mut by_name = HashMap::new();
-        for (name, width) in &sets {
-            let charset = match single.iter().position(|single| *single == name) {
-                Some(at) => chars
+        for (name, width) in &charsets {
+            let charset = match single_byte
+                .iter()
+                .position(|single_byte| *single_byte == name)
+            {
+                Some(index) => chars
                     .as_ref()
-                    .and_then(|chars| parse_single_byte_map(&chars.text(at))),
+                    .and_then(|chars| parse_single_byte_map(&chars.text(index))),
                 None => multi_byte_charset(name),
             };
             if let Some(charset) = charset {
                 let (name, width) = (Arc::from(&**name), *width as u32);
-                let set = MysqlCharsetInfo {
+                let info = MysqlCharsetInfo {
                     name,
                     max_char_bytes: width,
                     charset,
                 };
-                by_name.insert(set.name.to_string(), set);
+                by_name.insert(info.name.to_string(), info);
             }
         }
         let mut collations = HashMap::new();
         for row in Self::collations(session).await? {
-            if let (Some(number), Some(set)) = (row.0, by_name.get(&row.1)) {
-                collations.insert(number, set.clone());
+            if let (Some(collation_id), Some(info)) = (row.0, by_name.get(&row.1)) {
+                collations.insert(collation_id, info.clone());
             }
         }
         Ok(Self {
@@ -237,10 +240,10 @@ mod tests {
 
     #[test]
     fn ascii_is_unchanged_unless_charset_remaps_it() {
-        let written = |other: Option<(u8, char)>, text: &[u8]| {
+        let decode = |remapped: Option<(u8, char)>, text: &[u8]| {
             let mut digits = String::new();
             for byte in 0..=0xff_u8 {
-                let ch = other.filter(|(at, _)| *at == byte);
+                let ch = remapped.filter(|(remapped_byte, _)| *remapped_byte == byte);
                 let ch = ch.map_or(char::from(byte), |(_, ch)| ch);
                 digits.push_str(&format!("{:08X}", u32::from(ch)));
             }
@@ -250,9 +253,9 @@ mod tests {
                 .write(&mut out, text);
             String::from_utf8(out).unwrap()
         };
-        assert_eq!(written(None, b"a[\"\0"), r#""a[\"\u0000""#);
-        assert_eq!(written(None, b"a\xe4["), r#""aä[""#);
+        assert_eq!(decode(None, b"a[\"\0"), r#""a[\"\u0000""#);
+        assert_eq!(decode(None, b"a\xe4["), r#""aä[""#);
         // `swe7` remaps this byte.
-        assert_eq!(written(Some((b'[', 'Ä')), b"a["), r#""aÄ""#);
+        assert_eq!(decode(Some((b'[', 'Ä')), b"a["), r#""aÄ""#);
     }
 }

@@ -60,9 +60,9 @@ fn write_value(
 /// Reads a variable-length integer with seven bits per byte, least significant first.
 fn read_varint(reader: &mut BinlogCursor<'_>) -> Result<usize, BinlogParseError> {
     let mut number = 0;
-    for nth in 0..5 {
+    for index in 0..5 {
         let byte = reader.u8()?;
-        number |= usize::from(byte & 0x7f) << (7 * nth);
+        number |= usize::from(byte & 0x7f) << (7 * index);
         if byte & 0x80 == 0 {
             return Ok(number);
         }
@@ -80,31 +80,31 @@ fn write_container(
 ) -> Result<(), BinlogParseError> {
     let (is_object, is_large) = (kind < 2, kind % 2 == 1);
     let width = if is_large { 4 } else { 2 };
-    let at = |offset: usize| {
+    let cursor_at = |offset: usize| {
         let offset = body
             .get(offset..)
             .ok_or(BinlogParseError::Truncated(CONTEXT))?;
         Ok(BinlogCursor::new(offset, CONTEXT))
     };
-    let count = at(0)?.uint_le(width)? as usize;
+    let count = cursor_at(0)?.uint_le(width)? as usize;
     let (key_entry, value_entry) = (width + 2, width + 1);
     let keys = 2 * width;
     let values = keys + if is_object { count * key_entry } else { 0 };
     // Validate the entry count by checking that all entries fit.
-    at(values + count * value_entry)?;
+    cursor_at(values + count * value_entry)?;
     out.push(if is_object { b'{' } else { b'[' });
-    for nth in 0..count {
-        if nth > 0 {
+    for index in 0..count {
+        if index > 0 {
             out.extend_from_slice(b", ");
         }
         if is_object {
-            let mut entry = at(keys + nth * key_entry)?;
+            let mut entry = cursor_at(keys + index * key_entry)?;
             let offset = entry.uint_le(width)? as usize;
             let length = usize::from(entry.u16()?);
-            write_json_string(out, at(offset)?.take(length)?);
+            write_json_string(out, cursor_at(offset)?.take(length)?);
             out.extend_from_slice(b": ");
         }
-        let mut entry = at(values + nth * value_entry)?;
+        let mut entry = cursor_at(values + index * value_entry)?;
         let kind = entry.u8()?;
         // Small values are inlined in the entry.
         let is_inline = matches!(kind, 4..=6) || (is_large && matches!(kind, 7 | 8));
@@ -112,7 +112,7 @@ fn write_container(
             write_value(out, kind, entry.rest, depth + 1)?;
         } else {
             let offset = entry.uint_le(width)? as usize;
-            write_value(out, kind, at(offset)?.rest, depth + 1)?;
+            write_value(out, kind, cursor_at(offset)?.rest, depth + 1)?;
         }
     }
     out.push(if is_object { b'}' } else { b']' });
@@ -133,17 +133,21 @@ fn write_opaque(out: &mut Vec<u8>, reader: &mut BinlogCursor<'_>) -> Result<(), 
         }
         // TIMESTAMP, DATE, DATETIME: a packed 64-bit integer with microseconds in the low 24 bits.
         7 | 10 | 12 => {
-            let compressed = body.u64()?;
-            let mut big = [0; 8];
-            big.copy_from_slice(&(compressed | 1 << 63).to_be_bytes());
-            let moment = MysqlDateTime::read_datetime(&mut BinlogCursor::new(&big, CONTEXT), 6)?;
-            moment.write_as_json(out, kind == 10);
+            let packed = body.u64()?;
+            let mut big_endian = [0; 8];
+            big_endian.copy_from_slice(&(packed | 1 << 63).to_be_bytes());
+            let datetime =
+                MysqlDateTime::read_datetime(&mut BinlogCursor::new(&big_endian, CONTEXT), 6)?;
+            datetime.write_as_json(out, kind == 10);
         }
         // TIME
         11 => {
-            let compressed = body.u64()? as i64;
-            let big = (compressed + (0x80_0000 << 24)).to_be_bytes();
-            super::temporal::write_time_as_json(out, &mut BinlogCursor::new(&big[2..], CONTEXT))?;
+            let packed = body.u64()? as i64;
+            let big_endian = (packed + (0x80_0000 << 24)).to_be_bytes();
+            super::temporal::write_time_as_json(
+                out,
+                &mut BinlogCursor::new(&big_endian[2..], CONTEXT),
+            )?;
         }
         _ => {
             let text = format!("base64:type{kind}:");

@@ -42,8 +42,8 @@ pub(crate) fn write_text(out: &mut Vec<u8>, text: &[u8]) {
         _ => (&text[..0], text),
     };
     let zeros = digits.iter().take_while(|byte| **byte == b'0').count();
-    let is_digit = digits.get(zeros).is_some_and(u8::is_ascii_digit);
-    let start = if is_digit {
+    let has_nonzero_integer = digits.get(zeros).is_some_and(u8::is_ascii_digit);
+    let start = if has_nonzero_integer {
         zeros
     } else {
         zeros.saturating_sub(1)
@@ -70,15 +70,18 @@ pub(crate) fn decimal(
     let bytes = reader.take(size(integer_digits) + size(scale))?;
     let is_negative = bytes.first().is_some_and(|byte| byte & 0x80 == 0);
     let mask = if is_negative { 0xff } else { 0 };
-    let mut at = 0;
-    let mut group = |digits: usize| {
+    let mut offset = 0;
+    let mut read_group = |digits: usize| {
         let width = DIGIT_GROUP_BYTES[digits];
-        let piece = &bytes[at..at + width];
-        let number = piece.iter().enumerate().fold(0_u32, |sum, (nth, byte)| {
-            let top = if at + nth == 0 { 0x80 } else { 0 };
-            sum << 8 | u32::from(byte ^ mask ^ top)
-        });
-        at += width;
+        let piece = &bytes[offset..offset + width];
+        let number = piece
+            .iter()
+            .enumerate()
+            .fold(0_u32, |value, (index, byte)| {
+                let sign_bit = if offset + index == 0 { 0x80 } else { 0 };
+                value << 8 | u32::from(byte ^ mask ^ sign_bit)
+            });
+        offset += width;
         number
     };
     if is_negative {
@@ -87,10 +90,10 @@ pub(crate) fn decimal(
     let start = out.len();
     let first = integer_digits % 9;
     if first > 0 {
-        write_padded(out, group(first), first);
+        write_padded(out, read_group(first), first);
     }
     for _ in 0..integer_digits / 9 {
-        write_padded(out, group(9), 9);
+        write_padded(out, read_group(9), 9);
     }
     // Strip leading zeros, but keep one digit.
     let zeros = out[start..]
@@ -104,10 +107,10 @@ pub(crate) fn decimal(
     if scale > 0 {
         out.push(b'.');
         for _ in 0..scale / 9 {
-            write_padded(out, group(9), 9);
+            write_padded(out, read_group(9), 9);
         }
         if scale % 9 > 0 {
-            write_padded(out, group(scale % 9), scale % 9);
+            write_padded(out, read_group(scale % 9), scale % 9);
         }
     }
     Ok(())
@@ -142,14 +145,17 @@ mod tests {
             (positive, "1234567890.1234"),
             (negative, "-1234567890.1234"),
         ] {
-            let mut from = BinlogCursor::new(&bytes, "a value");
-            assert_eq!(written(|out| decimal(out, &mut from, 10, 4).unwrap()), text);
-            assert!(from.rest.is_empty());
+            let mut reader = BinlogCursor::new(&bytes, "a value");
+            assert_eq!(
+                written(|out| decimal(out, &mut reader, 10, 4).unwrap()),
+                text
+            );
+            assert!(reader.rest.is_empty());
         }
         let zero = [0x80, 0, 0];
-        let mut from = BinlogCursor::new(&zero, "a value");
+        let mut reader = BinlogCursor::new(&zero, "a value");
         assert_eq!(
-            written(|out| decimal(out, &mut from, 3, 2).unwrap()),
+            written(|out| decimal(out, &mut reader, 3, 2).unwrap()),
             "0.00"
         );
     }

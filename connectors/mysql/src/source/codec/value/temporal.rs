@@ -44,9 +44,9 @@ impl MysqlDateTime {
         reader: &mut BinlogCursor<'_>,
         digits: u8,
     ) -> Result<Self, BinlogParseError> {
-        let whole = reader.uint_be(5)? & 0x7f_ffff_ffff;
+        let packed = reader.uint_be(5)? & 0x7f_ffff_ffff;
         let width = fraction_width(digits);
-        let (date, time) = (whole >> 17, (whole & 0x1_ffff) as u32);
+        let (date, time) = (packed >> 17, (packed & 0x1_ffff) as u32);
         let months = (date >> 5) as u32;
         Ok(Self {
             year: months / 13,
@@ -120,16 +120,16 @@ impl MysqlDateTime {
 
     /// Returns whether the date exists in the calendar.
     fn is_valid_date(self) -> bool {
-        let leap = self.year.is_multiple_of(4)
+        let is_leap_year = self.year.is_multiple_of(4)
             && (!self.year.is_multiple_of(100) || self.year.is_multiple_of(400));
-        let last = match self.month {
-            2 if leap => 29,
+        let last_day = match self.month {
+            2 if is_leap_year => 29,
             2 => 28,
             4 | 6 | 9 | 11 => 30,
             1..=12 => 31,
             _ => 0,
         };
-        (1..=last).contains(&self.day)
+        (1..=last_day).contains(&self.day)
     }
 
     /// Writes the date, using the same format for invalid dates.
@@ -191,7 +191,7 @@ fn push_time(out: &mut Vec<u8>, hour: u32, minute: u32, second: u32, micros: u32
 }
 
 fn parse_digits(text: &[u8]) -> u32 {
-    let add = |sum: u32, byte: &u8| sum.wrapping_mul(10).wrapping_add(u32::from(byte - b'0'));
+    let add = |value: u32, byte: &u8| value.wrapping_mul(10).wrapping_add(u32::from(byte - b'0'));
     text.iter().fold(0, add)
 }
 
@@ -200,10 +200,10 @@ fn parse_micros(text: &[u8]) -> u32 {
     let Some(point) = text.iter().position(|byte| *byte == b'.') else {
         return 0;
     };
-    let places = text[point + 1..].iter().chain(std::iter::repeat(&b'0'));
-    places
-        .take(6)
-        .fold(0, |sum, byte| sum * 10 + u32::from(byte.wrapping_sub(b'0')))
+    let digits = text[point + 1..].iter().chain(std::iter::repeat(&b'0'));
+    digits.take(6).fold(0, |value, byte| {
+        value * 10 + u32::from(byte.wrapping_sub(b'0'))
+    })
 }
 
 fn write_duration(
@@ -227,11 +227,11 @@ pub(crate) fn write_time(
 ) -> Result<(), BinlogParseError> {
     let width = fraction_width(digits);
     // Decode all bytes as one integer, so that negative times need no borrowing between fields.
-    let whole = reader.uint_be(3 + width)? as i64 - (0x80_0000 << (8 * width));
-    let (is_negative, whole) = (whole < 0, whole.unsigned_abs());
+    let packed = reader.uint_be(3 + width)? as i64 - (0x80_0000 << (8 * width));
+    let (is_negative, packed) = (packed < 0, packed.unsigned_abs());
     let (clock, fraction) = (
-        (whole >> (8 * width)) as u32,
-        whole & ((1 << (8 * width)) - 1),
+        (packed >> (8 * width)) as u32,
+        packed & ((1 << (8 * width)) - 1),
     );
     let parts = [clock >> 12, clock >> 6 & 63, clock & 63];
     write_duration(out, is_negative, parts, fraction_to_micros(fraction, width));
@@ -249,11 +249,11 @@ pub(crate) fn write_time_as_json(
         .iter()
         .rev()
         .position(|byte| *byte == b'.' || *byte == b':');
-    let (places, is_whole) = match places {
+    let (places, has_no_fraction) = match places {
         Some(places) if out[out.len() - places - 1] == b'.' => (places, false),
         _ => (0, true),
     };
-    if is_whole {
+    if has_no_fraction {
         out.push(b'.');
     }
     out.resize(out.len() + 6 - places, b'0');
@@ -267,22 +267,24 @@ pub(crate) fn write_old_time(
     reader: &mut BinlogCursor<'_>,
 ) -> Result<(), BinlogParseError> {
     let number = ((reader.uint_le(3)? << 40) as i64) >> 40;
-    let whole = number.unsigned_abs() as u32;
-    let parts = [whole / 10_000, whole / 100 % 100, whole % 100];
+    let hhmmss = number.unsigned_abs() as u32;
+    let parts = [hhmmss / 10_000, hhmmss / 100 % 100, hhmmss % 100];
     write_duration(out, number < 0, parts, 0);
     Ok(())
 }
 
 pub(crate) fn write_text_time(out: &mut Vec<u8>, text: &[u8]) {
     let is_negative = text.first() == Some(&b'-');
-    let plain = if is_negative { &text[1..] } else { text };
-    let mut parts = plain.split(|byte| !byte.is_ascii_digit()).map(parse_digits);
+    let unsigned = if is_negative { &text[1..] } else { text };
+    let mut parts = unsigned
+        .split(|byte| !byte.is_ascii_digit())
+        .map(parse_digits);
     let mut next = || parts.next().unwrap_or_default();
     write_duration(
         out,
         is_negative,
         [next(), next(), next()],
-        parse_micros(plain),
+        parse_micros(unsigned),
     );
 }
 
@@ -324,14 +326,14 @@ mod tests {
 
     #[test]
     fn invalid_dates_keep_server_format() {
-        for (text, written) in [
+        for (text, expected) in [
             ("2021-02-29 01:02:03", r#""2021-02-29 01:02:03""#),
             ("2020-00-00 00:00:00.500", r#""2020-00-00 00:00:00.5""#),
             ("2020-02-29 01:02:03.120", r#""2020-02-29T01:02:03.12""#),
         ] {
             let mut out = Vec::new();
             MysqlDateTime::parse(text.as_bytes()).write(&mut out, false);
-            assert_eq!(String::from_utf8(out).unwrap(), written);
+            assert_eq!(String::from_utf8(out).unwrap(), expected);
         }
     }
 }

@@ -16,10 +16,10 @@ pub(crate) fn write_json_string(out: &mut Vec<u8>, text: &[u8]) {
 #[inline]
 pub(crate) fn escape(out: &mut Vec<u8>, text: &[u8]) {
     let mut rest = text;
-    while let Some(at) = find_special_byte(rest) {
-        out.extend_from_slice(&rest[..at]);
-        escape_one(out, rest[at]);
-        rest = &rest[at + 1..];
+    while let Some(index) = find_special_byte(rest) {
+        out.extend_from_slice(&rest[..index]);
+        escape_byte(out, rest[index]);
+        rest = &rest[index + 1..];
     }
     out.extend_from_slice(rest);
 }
@@ -34,22 +34,22 @@ fn find_special_byte(text: &[u8]) -> Option<usize> {
     const HIGHS: u64 = ONES << 7;
     let below = |word: u64, limit: u64| word.wrapping_sub(ONES * limit) & !word & HIGHS;
     let (words, rest) = text.as_chunks::<8>();
-    for (at, word) in words.iter().enumerate() {
+    for (index, word) in words.iter().enumerate() {
         let word = u64::from_le_bytes(*word);
-        let found = below(word, 0x20)
+        let flags = below(word, 0x20)
             | below(word ^ (ONES * u64::from(b'"')), 1)
             | below(word ^ (ONES * u64::from(b'\\')), 1);
-        if found != 0 {
-            return Some(at * 8 + found.trailing_zeros() as usize / 8);
+        if flags != 0 {
+            return Some(index * 8 + flags.trailing_zeros() as usize / 8);
         }
     }
     let is_special = |byte: &u8| *byte < 0x20 || matches!(byte, b'"' | b'\\');
-    let at = rest.iter().position(is_special)?;
-    Some(words.len() * 8 + at)
+    let index = rest.iter().position(is_special)?;
+    Some(words.len() * 8 + index)
 }
 
 #[cold]
-fn escape_one(out: &mut Vec<u8>, byte: u8) {
+fn escape_byte(out: &mut Vec<u8>, byte: u8) {
     let short = match byte {
         b'"' | b'\\' => byte,
         b'\n' => b'n',
@@ -72,13 +72,13 @@ mod tests {
     #[test]
     fn every_ascii_byte_round_trips_at_every_offset() {
         for byte in 0..=0x7f_u8 {
-            for at in 0..17 {
+            for offset in 0..17 {
                 let mut text = vec![b'a'; 17];
-                text[at] = byte;
+                text[offset] = byte;
                 let mut out = Vec::new();
                 write_json_string(&mut out, &text);
-                let back: String = serde_json::from_slice(&out).unwrap();
-                assert_eq!(back.as_bytes(), text);
+                let decoded: String = serde_json::from_slice(&out).unwrap();
+                assert_eq!(decoded.as_bytes(), text);
             }
         }
         let mut out = Vec::new();

@@ -41,7 +41,7 @@ impl BinlogDecoder {
                 if self
                     .transaction
                     .as_ref()
-                    .is_some_and(|open| open.emitted > 0)
+                    .is_some_and(|transaction| transaction.emitted > 0)
                 {
                     return Err(BinlogStreamError::RolledBack);
                 }
@@ -56,12 +56,12 @@ impl BinlogDecoder {
                     return Err(BinlogStreamError::RolledBack);
                 }
             }
-            BinlogStatement::Truncate(named) => {
-                let (database, table) = self.qualify(named, database);
+            BinlogStatement::Truncate(table_ref) => {
+                let (database, table) = self.qualify(table_ref, database);
                 self.handle_truncate(event, start, (&database, &table));
             }
-            BinlogStatement::Replace(named) => {
-                let (database, table) = self.qualify(named, database);
+            BinlogStatement::Replace(table_ref) => {
+                let (database, table) = self.qualify(table_ref, database);
                 self.handle_truncate(event, start, (&database, &table));
                 self.windows.record_ddl(&String::from_utf8_lossy(text));
             }
@@ -77,7 +77,7 @@ impl BinlogDecoder {
         if self
             .transaction
             .as_ref()
-            .is_none_or(|open| !open.is_multi_statement)
+            .is_none_or(|transaction| !transaction.is_multi_statement)
         {
             self.commit();
         }
@@ -127,16 +127,16 @@ impl BinlogDecoder {
     /// back.
     pub(crate) fn record_prepared(&mut self, id: &str) {
         self.forget_prepared(id);
-        let Some(open) = &self.transaction else {
+        let Some(transaction) = &self.transaction else {
             return;
         };
-        if open.index > 0 {
+        if transaction.index > 0 {
             self.position.prepared.push(hash_xid(id));
         }
-        if open.events > 0
-            && let Some(ahead) = &mut self.position.ahead
+        if transaction.events > 0
+            && let Some(watermark) = &mut self.position.ahead
         {
-            ahead.prepared.push(hash_xid(id));
+            watermark.prepared.push(hash_xid(id));
         }
     }
 
@@ -144,15 +144,15 @@ impl BinlogDecoder {
     fn forget_prepared(&mut self, id: &str) -> bool {
         let (id, count) = (hash_xid(id), self.position.prepared.len());
         self.position.prepared.retain(|other| *other != id);
-        if let Some(ahead) = &mut self.position.ahead {
-            ahead.prepared.retain(|other| *other != id);
+        if let Some(watermark) = &mut self.position.ahead {
+            watermark.prepared.retain(|other| *other != id);
         }
         self.position.prepared.len() < count
     }
 
     /// Records prepared transactions that the server no longer lists.
-    pub(crate) fn set_in_doubt(&mut self, doubtful: InDoubtTransactions) {
-        self.in_doubt = Some(doubtful).filter(|doubtful| !doubtful.ids.is_empty());
+    pub(crate) fn set_in_doubt(&mut self, in_doubt: InDoubtTransactions) {
+        self.in_doubt = Some(in_doubt).filter(|in_doubt| !in_doubt.ids.is_empty());
         self.catch_up();
     }
 
@@ -160,16 +160,16 @@ impl BinlogDecoder {
     /// for them.
     pub(crate) fn resolve_in_doubt(&mut self) {
         let position = &self.position;
-        let is_reached = |doubtful: &mut InDoubtTransactions| {
-            let until = &doubtful.until;
+        let is_reached = |in_doubt: &mut InDoubtTransactions| {
+            let until = &in_doubt.until;
             position.compare(&until.file, until.offset) != std::cmp::Ordering::Less
         };
-        let Some(doubtful) = self.in_doubt.take_if(is_reached) else {
+        let Some(in_doubt) = self.in_doubt.take_if(is_reached) else {
             return;
         };
         let count = self.position.prepared.len();
-        let is_known = |id: &u32| !doubtful.ids.contains(id);
-        self.position.prepared.retain(is_known);
+        let is_confirmed = |id: &u32| !in_doubt.ids.contains(id);
+        self.position.prepared.retain(is_confirmed);
         if self.position.prepared.len() < count {
             let warning = "a prepared transaction was lost in a server crash after its changes were emitted, \
              so the server may not have them; re-snapshot the captured tables";
@@ -240,17 +240,19 @@ impl BinlogDecoder {
         (database, table): (&str, &str),
     ) {
         let should_emit = self.should_emit(database, table);
-        let open = self.ensure_transaction(start);
-        let events = open.events;
-        open.events += 1;
+        let transaction = self.ensure_transaction(start);
+        let event_index = transaction.events;
+        transaction.events += 1;
         if !should_emit {
             return;
         }
-        let id = format!("{}:{}", open.name, open.index);
-        open.index += 1;
-        let time = open.time_ms.unwrap_or(i64::from(event.seconds) * 1000);
+        let id = format!("{}:{}", transaction.id_prefix, transaction.index);
+        transaction.index += 1;
+        let time = transaction
+            .time_ms
+            .unwrap_or(i64::from(event.seconds) * 1000);
         self.windows.invalidate(table);
-        if (events, 1) <= self.resume_after {
+        if (event_index, 1) <= self.resume_after {
             return;
         }
         // TRUNCATE resets the AUTO_INCREMENT counter.
@@ -258,14 +260,19 @@ impl BinlogDecoder {
         message.database = Text::from(database);
         message.table = Text::from(table);
         message.event_time_ms = Some(time);
-        let from = self.unreported_position();
-        self.output.push(message, (events, 1), from);
+        let transaction_start = self.unreported_position();
+        self.output
+            .push(message, (event_index, 1), transaction_start);
         self.ensure_transaction(start).emitted += 1;
     }
 
     /// Qualifies a table name. `database` is the default for unqualified names.
-    fn qualify(&self, (named, table): StatementTableRef, database: &str) -> (String, String) {
-        let database = named.unwrap_or_else(|| database.to_owned());
+    fn qualify(
+        &self,
+        (explicit_database, table): StatementTableRef,
+        database: &str,
+    ) -> (String, String) {
+        let database = explicit_database.unwrap_or_else(|| database.to_owned());
         (self.scope.normalize(database), self.scope.normalize(table))
     }
 }

@@ -1,4 +1,4 @@
-//! Hand-assembled MySQL binlog events, because no MySQL server is available to the tests.
+//! Tests of the binlog decoder with hand-assembled MySQL events.
 
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, ErrorKind, Message, ReadLimit};
@@ -117,8 +117,8 @@ async fn decode_all(
     decoder.output.send(false).await.unwrap();
     drop(decoder);
     let mut messages = Vec::new();
-    while let Some(Ok(BinlogOutputItem::Messages(mut steps))) = outputs.recv().await {
-        messages.extend(steps.take(NO_LIMIT).0);
+    while let Some(Ok(BinlogOutputItem::Messages(mut pending))) = outputs.recv().await {
+        messages.extend(pending.take(NO_LIMIT).0);
     }
     (result, position, messages)
 }
@@ -155,8 +155,8 @@ async fn resnapshot_request_during_transaction_is_stored_with_next_message() {
     let mut events = transaction(&mut offset, &[1]);
     events.insert(3, event(&mut offset, 30, &rows(&[2])));
     let (mut decoder, mut outputs) = decoder();
-    for (nth, event) in events.into_iter().take(4).enumerate() {
-        if nth == 3 {
+    for (index, event) in events.into_iter().take(4).enumerate() {
+        if index == 3 {
             decoder.request_snapshot(MysqlSnapshotRequest {
                 table: "t".into(),
                 ..MysqlSnapshotRequest::default()
@@ -165,21 +165,23 @@ async fn resnapshot_request_during_transaction_is_stored_with_next_message() {
         decoder.decode(Bytes::from(event)).unwrap();
     }
     decoder.output.send(false).await.unwrap();
-    let Some(Ok(BinlogOutputItem::Messages(mut steps))) = outputs.recv().await else {
+    let Some(Ok(BinlogOutputItem::Messages(mut pending))) = outputs.recv().await else {
         panic!("expected messages")
     };
-    let waiting = |resume_point: &BinlogResumePoint| match resume_point {
-        BinlogResumePoint::InTransaction { from, events, .. } => {
-            (from.as_ref().unwrap().again.len(), *events)
-        }
+    let requests_and_events = |resume_point: &BinlogResumePoint| match resume_point {
+        BinlogResumePoint::InTransaction {
+            transaction_start: from,
+            events,
+            ..
+        } => (from.as_ref().unwrap().again.len(), *events),
         BinlogResumePoint::Position(_) => panic!("the transaction has not ended"),
     };
     assert_eq!(
-        steps
+        pending
             .take(NO_LIMIT)
             .1
             .iter()
-            .map(waiting)
+            .map(requests_and_events)
             .collect::<Vec<_>>(),
         [(0, 0), (1, 1)]
     );
@@ -273,7 +275,7 @@ async fn events_that_may_change_rows_are_never_skipped() {
         assert_eq!(messages.len(), 1);
         assert!(
             position.at < u64::from(offset),
-            "the position stays before it"
+            "the position stays before the unsupported event"
         );
     }
 }
@@ -281,11 +283,11 @@ async fn events_that_may_change_rows_are_never_skipped() {
 #[tokio::test]
 async fn truncated_events_never_panic() {
     let mut offset = 4;
-    let whole = transaction(&mut offset, &[1]);
-    for nth in 0..3 {
-        for length in 19..whole[nth].len() {
-            let mut events = whole[..=nth].to_vec();
-            events[nth].truncate(length);
+    let complete = transaction(&mut offset, &[1]);
+    for index in 0..3 {
+        for length in 19..complete[index].len() {
+            let mut events = complete[..=index].to_vec();
+            events[index].truncate(length);
             // Some truncations decode as a shorter statement or table map; none may panic.
             drop(decode_all(events).await);
         }

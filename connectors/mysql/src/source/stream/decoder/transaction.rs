@@ -11,7 +11,7 @@ use crate::source::{
 
 pub(crate) struct BinlogTransaction {
     /// Start position as `file:offset`. Message IDs append an index to it.
-    pub(crate) name: String,
+    pub(crate) id_prefix: String,
     /// Index of the next message.
     pub(crate) index: u64,
     /// Number of row events read, including those of uncaptured tables.
@@ -33,9 +33,9 @@ pub(crate) enum TransactionGtid {
 
 impl BinlogTransaction {
     /// Creates a transaction without a GTID.
-    pub(crate) fn new(name: String) -> Self {
+    pub(crate) fn new(id_prefix: String) -> Self {
         Self {
-            name,
+            id_prefix,
             index: 0,
             events: 0,
             emitted: 0,
@@ -46,9 +46,9 @@ impl BinlogTransaction {
     }
 
     /// Parses the GTID event that starts a transaction.
-    pub(crate) fn read(event: &BinlogEvent, name: String) -> Result<Self, BinlogParseError> {
+    pub(crate) fn read(event: &BinlogEvent, id_prefix: String) -> Result<Self, BinlogParseError> {
         let mut body = BinlogCursor::new(&event.body, "a GTID event");
-        let mut transaction = Self::new(name);
+        let mut transaction = Self::new(id_prefix);
         if event.kind == kind::MARIADB_GTID {
             const STANDALONE: u8 = 1;
             let (number, domain) = (body.u64()?, body.u32()?);
@@ -102,8 +102,8 @@ pub(crate) fn parse_prepared_xid(body: &[u8]) -> Result<Option<String>, BinlogPa
     let mut body = BinlogCursor::new(body, "an XA prepare event");
     let is_committed = body.u8()? != 0;
     let format = body.u32()?;
-    let (first, second) = (body.u32()? as usize, body.u32()? as usize);
-    let (first, second) = (body.take(first)?, body.take(second)?);
-    let id = format_xid(format, (first, second));
+    let (gtrid, bqual) = (body.u32()? as usize, body.u32()? as usize);
+    let (gtrid, bqual) = (body.take(gtrid)?, body.take(bqual)?);
+    let id = format_xid(format, (gtrid, bqual));
     Ok((!is_committed).then_some(id))
 }

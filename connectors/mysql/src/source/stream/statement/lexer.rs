@@ -34,12 +34,12 @@ pub(crate) fn skip_trivia(text: &str) -> &str {
 /// Returns the text after the first unquoted `FOR` keyword.
 fn after_for_keyword(text: &str) -> Option<&str> {
     let mut quote = None;
-    for (at, ch) in text.char_indices() {
+    for (index, ch) in text.char_indices() {
         match quote {
             Some(open) if ch == open => quote = None,
             None if matches!(ch, '\'' | '"' | '`') => quote = Some(ch),
             None if ch.is_whitespace() => {
-                let rest = &text[at + ch.len_utf8()..];
+                let rest = &text[index + ch.len_utf8()..];
                 let is_for = rest
                     .get(..3)
                     .is_some_and(|word| word.eq_ignore_ascii_case("FOR"));
@@ -80,9 +80,9 @@ pub(crate) fn words(text: &str) -> impl Iterator<Item = (&str, &str)> {
 /// Returns the text after the closing quote.
 fn after_closing_quote(text: &str, quote: char) -> &str {
     let mut chars = text.char_indices();
-    while let Some((at, ch)) = chars.next() {
+    while let Some((index, ch)) = chars.next() {
         if ch == quote {
-            return &text[at + 1..];
+            return &text[index + 1..];
         }
         if ch == '\\' && quote != '`' {
             chars.next();

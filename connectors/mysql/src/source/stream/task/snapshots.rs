@@ -44,31 +44,40 @@ impl BinlogTask {
         self.report
             .send_modify(|report| report.phase = "snapshotting tables without a key".into());
         (self.position.events, self.position.rows) = (0, 0);
-        let all = self.list_tables(&self.scope).await?;
-        let unseen = self.scope.unmatched(&all).into_iter().map(|(text, _)| text);
-        let unseen: Vec<String> = unseen.collect();
-        if !unseen.is_empty() {
-            let detail = format!(
-                "{}; existing rows are not included in the snapshot",
-                unseen.join("; ")
-            );
-            tracing::warn!("{detail}");
-            self.warning = Some(detail);
-        }
-        let keyless: Vec<MysqlCatalogTable> = all
+        let tables = self.list_tables(&self.scope).await?;
+        let unmatched = self
+            .scope
+            .unmatched(&tables)
             .into_iter()
-            .filter_map(|found| TableChunkReader::try_new(found).err().map(|found| *found))
+            .map(|(text, _)| text);
+        let unmatched: Vec<String> = unmatched.collect();
+        if !unmatched.is_empty() {
+            let warning = format!(
+                "{}; existing rows are not included in the snapshot",
+                unmatched.join("; ")
+            );
+            tracing::warn!("{warning}");
+            self.warning = Some(warning);
+        }
+        let keyless: Vec<MysqlCatalogTable> = tables
+            .into_iter()
+            .filter_map(|located| {
+                TableChunkReader::try_new(located)
+                    .err()
+                    .map(|located| *located)
+            })
             .collect();
         if !keyless.is_empty() {
             keyless.iter().try_for_each(keyless::check_engine)?;
-            let (session, at) = self.open_consistent_view(&keyless).await?;
-            let mut other = self.connect().await?;
-            let found = replica::position_at(&mut other, at).await?;
-            drop(other);
+            let (session, coordinates) = self.open_consistent_view(&keyless).await?;
+            let mut helper_session = self.connect().await?;
+            let located = replica::position_at(&mut helper_session, coordinates).await?;
+            drop(helper_session);
             self.truncate_interrupted_snapshot(&keyless, output);
             let reader = (&self.config, session);
-            let done = keyless::emit_tables(reader, &keyless, output, &mut self.position).await?;
-            for table in &keyless[done..] {
+            let completed =
+                keyless::emit_tables(reader, &keyless, output, &mut self.position).await?;
+            for table in &keyless[completed..] {
                 self.position.queue_snapshot(MysqlSnapshotRequest {
                     database: table.database.clone(),
                     table: table.name.clone(),
@@ -76,20 +85,22 @@ impl BinlogTask {
                 });
             }
             self.position = MysqlCdcPosition {
-                server: found.server,
-                file: found.file,
-                born: found.born,
-                at: found.at,
-                gtids: found.gtids,
+                server: located.server,
+                file: located.file,
+                born: located.born,
+                at: located.at,
+                gtids: located.gtids,
                 ..self.position.clone()
             };
         }
         // Without keyless tables, the start is not tied to a point in time: chunks are read while
         // the binlog is streamed.
-        if let Some(copy) = &mut self.position.copy {
-            copy.keyless = true;
-            let names = keyless.iter().map(|found| (&*found.database, &*found.name));
-            copy.whole = self.scope.fingerprint_tables(names).map(Into::into);
+        if let Some(progress) = &mut self.position.copy {
+            progress.keyless = true;
+            let names = keyless
+                .iter()
+                .map(|located| (&*located.database, &*located.name));
+            progress.whole = self.scope.fingerprint_tables(names).map(Into::into);
         }
         if !keyless.is_empty() {
             output.send_position(self.position.clone()).await?;
@@ -104,26 +115,31 @@ impl BinlogTask {
         tables: &[MysqlCatalogTable],
         output: &mut BinlogOutput,
     ) {
-        let Some(copy) = self.position.copy.as_mut().filter(|copy| copy.rows > 0) else {
+        let Some(progress) = self
+            .position
+            .copy
+            .as_mut()
+            .filter(|progress| progress.rows > 0)
+        else {
             return;
         };
         // Use new IDs, so that a deduplicating sink does not mistake these rows for the ones it
         // just removed.
-        copy.began = format!(
+        progress.began = format!(
             "{}:{}:{}",
-            self.position.file, self.position.at, self.opened
+            self.position.file, self.position.at, self.opened_ms
         );
-        let mut copy = copy.clone();
+        let mut progress = progress.clone();
         for table in tables {
             let request = MysqlSnapshotRequest {
                 database: table.database.clone(),
                 table: table.name.clone(),
                 replaces: true,
             };
-            copy.rows += 1;
-            self.position.copy = Some(copy.clone());
+            progress.rows += 1;
+            self.position.copy = Some(progress.clone());
             output.push_at(
-                truncate_message(&request, &copy),
+                truncate_message(&request, &progress),
                 self.position.clone(),
                 true,
             );
@@ -138,8 +154,8 @@ impl BinlogTask {
     ) -> Result<(MysqlSession, BinlogCoordinates), ConnectorError> {
         let started = Instant::now();
         while started.elapsed() < CONSISTENT_VIEW_TIMEOUT {
-            if let Some(found) = keyless::try_consistent_view(&self.config, tables).await? {
-                return Ok(found);
+            if let Some(view) = keyless::try_consistent_view(&self.config, tables).await? {
+                return Ok(view);
             }
             sleep(RETRY_DELAY).await;
         }
@@ -147,7 +163,7 @@ impl BinlogTask {
             "cannot take a consistent snapshot of tables without a primary key on `{}` without \
              locking them: XA transactions are prepared (see `XA RECOVER`), or commits to those \
              tables never pause; add a primary key, or wait for the retry",
-            self.address
+            self.connect_options
         );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
     }
@@ -167,9 +183,9 @@ impl BinlogTask {
         progress: MysqlSnapshotProgress,
         decoder: &mut BinlogDecoder,
     ) -> Result<ChunkedSnapshot, ConnectorError> {
-        let detail = (&self.scope, &self.charsets);
+        let catalog_args = (&self.scope, &self.charsets);
         let mut snapshot =
-            ChunkedSnapshot::resume(&self.config, detail, progress, self.connections).await?;
+            ChunkedSnapshot::resume(&self.config, catalog_args, progress, self.connections).await?;
         for (database, table) in snapshot.take_unchunkable() {
             tracing::info!(
                 database,
@@ -214,8 +230,8 @@ impl BinlogTask {
             let Some(snapshot) = &mut state.snapshot else {
                 return Ok(());
             };
-            while let Some(ready) =
-                snapshot.pop_ready(|at| decoder.has_reached(&at.file, at.offset))
+            while let Some(ready) = snapshot
+                .pop_ready(|coordinates| decoder.has_reached(&coordinates.file, coordinates.offset))
             {
                 emit_chunk(ready, snapshot, decoder).await?;
             }
@@ -250,27 +266,27 @@ impl BinlogTask {
             };
             let position = decoder.position_mut();
             position.copies = timestamp_after(position.copies);
-            let copy = MysqlSnapshotProgress {
+            let progress = MysqlSnapshotProgress {
                 began: format!("{}:{}:{}", position.file, position.at, position.copies),
-                opened: self.opened,
+                opened: self.opened_ms,
                 keyless: true,
                 only: Some((request.database.clone(), request.table.clone())),
                 ..MysqlSnapshotProgress::default()
             };
-            let found = self
+            let definition = self
                 .list_tables(&self.scope.only(&request.database, &request.table))
                 .await?;
-            let Some(found) = found.into_iter().next() else {
+            let Some(definition) = definition.into_iter().next() else {
                 // The table is gone, and the binlog will show why.
                 decoder.position_mut().again.remove(0);
                 continue;
             };
             state.started_ms = timestamp_after(0) as i64;
-            (state.rows, state.tables) = (found.rows, 1);
-            if let Err(found) = TableChunkReader::try_new(found) {
+            (state.total_rows, state.total_tables) = (definition.rows, 1);
+            if let Err(definition) = TableChunkReader::try_new(definition) {
                 let started = Instant::now();
                 if !self
-                    .snapshot_ahead(&[*found], &request, copy, decoder)
+                    .snapshot_ahead(&[*definition], &request, progress, decoder)
                     .await?
                 {
                     // Leave most of the time for streaming, no matter how long the lock wait took.
@@ -282,17 +298,17 @@ impl BinlogTask {
             }
             let position = decoder.position_mut();
             position.again.remove(0);
-            position.copy = Some(copy.clone());
+            position.copy = Some(progress.clone());
             let position = decoder.position();
             if request.replaces {
                 decoder
                     .output
-                    .push_at(truncate_message(&request, &copy), position, true);
+                    .push_at(truncate_message(&request, &progress), position, true);
             } else {
                 decoder.output.send(false).await?;
                 decoder.output.send_position(position).await?;
             }
-            state.snapshot = Some(self.resume_snapshot(copy, decoder).await?);
+            state.snapshot = Some(self.resume_snapshot(progress, decoder).await?);
             return Ok(());
         }
         Ok(())
@@ -304,36 +320,39 @@ impl BinlogTask {
     /// be taken right now.
     async fn snapshot_ahead(
         &self,
-        found: &[MysqlCatalogTable],
+        tables: &[MysqlCatalogTable],
         request: &MysqlSnapshotRequest,
-        mut copy: MysqlSnapshotProgress,
+        mut progress: MysqlSnapshotProgress,
         decoder: &mut BinlogDecoder,
     ) -> Result<bool, BinlogTaskExit> {
         if !decoder.position_mut().prepared.is_empty() {
             return Ok(false);
         }
-        if let Err(error) = found.iter().try_for_each(keyless::check_engine) {
+        if let Err(error) = tables.iter().try_for_each(keyless::check_engine) {
             decoder.warning = Some(error.report());
             return Ok(false);
         }
-        let Some((session, at)) = keyless::try_consistent_view(&self.config, found).await? else {
+        let Some((session, coordinates)) =
+            keyless::try_consistent_view(&self.config, tables).await?
+        else {
             tracing::info!(
                 table = request.table,
                 "cannot take a consistent snapshot of a table without a primary key right now; will retry"
             );
             return Ok(false);
         };
-        copy.keyless = false;
+        progress.keyless = false;
         let mut base = MysqlCdcPosition {
-            copy: Some(copy.clone()),
+            copy: Some(progress.clone()),
             ..decoder.position()
         };
         if request.replaces {
-            let message = truncate_message(request, &copy);
+            let message = truncate_message(request, &progress);
             decoder.output.push_at(message, base.clone(), true);
         }
         let reader = (&self.config, session);
-        if keyless::emit_tables(reader, found, &mut decoder.output, &mut base).await? < found.len()
+        if keyless::emit_tables(reader, tables, &mut decoder.output, &mut base).await?
+            < tables.len()
         {
             // Some of its rows were already emitted.
             decoder.position_mut().queue_snapshot(MysqlSnapshotRequest {
@@ -346,8 +365,8 @@ impl BinlogTask {
         decoder.skip_table_until(MysqlSnapshotWatermark {
             database: request.database.clone(),
             table: request.table.clone(),
-            file: at.file,
-            at: at.offset,
+            file: coordinates.file,
+            at: coordinates.offset,
             prepared: Vec::new(),
         });
         let position = decoder.position();
@@ -357,8 +376,8 @@ impl BinlogTask {
 }
 
 /// Builds the truncate message that precedes a table's full contents.
-fn truncate_message(request: &MysqlSnapshotRequest, copy: &MysqlSnapshotProgress) -> Message {
-    let id = format!("{}:{}.{}", copy.began, request.database, request.table);
+fn truncate_message(request: &MysqlSnapshotRequest, progress: &MysqlSnapshotProgress) -> Message {
+    let id = format!("{}:{}.{}", progress.began, request.database, request.table);
     let mut message = Message::of_table(id, TableEvent::truncate(false, false));
     message.database = request.database.as_str().into();
     message.table = request.table.as_str().into();
@@ -389,9 +408,9 @@ async fn emit_chunk(
     } = ready;
     let count = chunk.rows.len();
     let base = decoder.position();
-    for (nth, (message, key)) in chunk.rows.into_iter().enumerate() {
+    for (index, (message, key)) in chunk.rows.into_iter().enumerate() {
         snapshot.record_row(&table, key);
-        if nth + 1 == count && is_last {
+        if index + 1 == count && is_last {
             snapshot.finish_table(&table);
         }
         let message = match decoder.windows.action_for(number, message.key.as_ref()) {
@@ -405,8 +424,8 @@ async fn emit_chunk(
             copy: Some(snapshot.progress().clone()),
             ..base.clone()
         };
-        let is_marked = nth % ROWS_PER_POSITION == 0 || nth + 1 == count;
-        decoder.output.push_at(message, position, is_marked);
+        let attach_position = index % ROWS_PER_POSITION == 0 || index + 1 == count;
+        decoder.output.push_at(message, position, attach_position);
         if decoder.output.is_full() {
             decoder.output.send(false).await?;
         }

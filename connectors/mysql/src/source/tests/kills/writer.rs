@@ -26,7 +26,7 @@ impl WorkloadWriter {
     pub(super) async fn run(mut self, url: String, stop: Arc<AtomicBool>) {
         let mut config = MysqlCdcConfig::new([""; 0]);
         config.connection_string = Some(Secret::new(url));
-        let address = config.address().expect("the address is valid");
+        let address = config.connect_options().expect("the address is valid");
         while !stop.load(Ordering::Relaxed) {
             let Ok(mut session) = MysqlSession::connect(&address).await else {
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -71,15 +71,15 @@ impl WorkloadWriter {
             1 => vec!["FLUSH BINARY LOGS".to_owned()],
             2..=20 => {
                 let count = 2 + rng.roll(6);
-                let mut all = vec!["BEGIN".to_owned()];
-                all.extend((0..count).map(|_| random_dml(rng)));
+                let mut statements = vec!["BEGIN".to_owned()];
+                statements.extend((0..count).map(|_| random_dml(rng)));
                 let end = if rng.roll(5) == 0 {
                     "ROLLBACK"
                 } else {
                     "COMMIT"
                 };
-                all.push(end.to_owned());
-                all
+                statements.push(end.to_owned());
+                statements
             }
             21..=24 if self.uses_xa => {
                 let id = format!("'x{}'", rng.roll(1 << 40));
@@ -119,23 +119,25 @@ async fn commit_prepared(session: &mut MysqlSession) {
 }
 
 fn random_dml(rng: &mut SweepRng) -> String {
-    let (id, other) = (rng.roll(2500), rng.roll(2500));
+    let (id, other_id) = (rng.roll(2500), rng.roll(2500));
     let table = ["t", "t", "late"][rng.roll(3) as usize];
     match rng.roll(12) {
         0 | 1 => format!(
-            "INSERT IGNORE INTO {table} (id, n, pad) SELECT seq, {other}, repeat('z', 120) FROM seq_{id}_to_{}",
+            "INSERT IGNORE INTO {table} (id, n, pad) SELECT seq, {other_id}, repeat('z', 120) FROM seq_{id}_to_{}",
             id + 40
         ),
         2 | 3 => format!("UPDATE {table} SET n = n + 1 WHERE id BETWEEN {id} AND {id} + 50"),
         4 => format!("DELETE FROM {table} WHERE id BETWEEN {id} AND {id} + 20"),
-        5 => format!("UPDATE IGNORE {table} SET id = {other}, n = -n WHERE id = {id}"),
-        6 => format!("REPLACE INTO {table} (id, n, pad) VALUES ({id}, 1, NULL), ({other}, 2, '')"),
+        5 => format!("UPDATE IGNORE {table} SET id = {other_id}, n = -n WHERE id = {id}"),
+        6 => {
+            format!("REPLACE INTO {table} (id, n, pad) VALUES ({id}, 1, NULL), ({other_id}, 2, '')")
+        }
         7 => {
             format!("INSERT IGNORE INTO u SELECT concat('b', seq), {id}, 0, 'new' FROM seq_1_to_30")
         }
         8 => format!("UPDATE IGNORE u SET a = 'c', n = n + 1 WHERE b BETWEEN {id} AND {id} + 20"),
         9 => format!("DELETE FROM u WHERE b = {id}"),
-        10 => format!("INSERT INTO k (n, pad) VALUES ({id}, 'a'), ({id}, 'a'), ({other}, NULL)"),
+        10 => format!("INSERT INTO k (n, pad) VALUES ({id}, 'a'), ({id}, 'a'), ({other_id}, NULL)"),
         _ => format!("UPDATE k SET n = n + 1 WHERE n < {id} LIMIT 7"),
     }
 }

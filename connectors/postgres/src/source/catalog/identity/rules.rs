@@ -10,7 +10,7 @@ use crate::quote::{name, table};
 #[derive(Debug, Deserialize)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "independent facts of the catalog"
+    reason = "each bool is an independent catalog attribute"
 )]
 pub(crate) struct LeafTable {
     member: u32,
@@ -171,8 +171,9 @@ impl LeafTable {
         candidates.push((ReplicaIdentity::Full, "FULL".to_owned()));
         let find_fix = |generated| {
             let mut candidates = candidates.iter();
-            let found = candidates.find(|(other, _)| self.violation(*other, generated).is_none());
-            found.map(|(_, clause)| format!("{alter_table} REPLICA IDENTITY {clause}"))
+            let candidate_fix =
+                candidates.find(|(candidate, _)| self.violation(*candidate, generated).is_none());
+            candidate_fix.map(|(_, clause)| format!("{alter_table} REPLICA IDENTITY {clause}"))
         };
         if self.violation(self.identity(), true).is_none() {
             return generated;

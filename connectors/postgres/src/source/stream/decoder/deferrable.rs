@@ -61,7 +61,7 @@ impl PgoutputDecoder {
     ) -> Result<(), CdcStopReason> {
         let table = self.table(relation)?;
         let transaction = self.transaction.as_ref().ok_or_else(out_of_order)?;
-        if transaction.number >= transaction.skip_count
+        if transaction.message_count >= transaction.skip_count
             && transaction.assigned_keys.may_be_shared(&table, old)
         {
             let (OldTuple::Key(row) | OldTuple::Row(row)) = old;

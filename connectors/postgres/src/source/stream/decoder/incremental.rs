@@ -34,13 +34,13 @@ impl PgoutputDecoder {
         context.number += 1;
         // Snapshot rows have no event time.
         context.time_ms = None;
-        let no_fetched = FetchedValues::new();
+        let no_fetched_values = FetchedValues::new();
         let mut message = self.encoder.encode_row(
             context,
             Operation::Snapshot,
             copy_row.tuple(),
             None,
-            &no_fetched,
+            &no_fetched_values,
         );
         match message.key.as_ref().map(|key| window.disposition(key)) {
             Some(ChunkRowDisposition::Whole) => {}
@@ -53,7 +53,7 @@ impl PgoutputDecoder {
                     Operation::Update,
                     partial.tuple(),
                     None,
-                    &no_fetched,
+                    &no_fetched_values,
                 );
             }
             Some(ChunkRowDisposition::Nothing) | None => return Ok(()),
@@ -147,7 +147,9 @@ impl PgoutputDecoder {
             let Some(transaction) = &self.transaction else {
                 return Err(out_of_order().into());
             };
-            let id = self.encoder.id(&transaction.id_prefix, transaction.number);
+            let id = self
+                .encoder
+                .id(&transaction.id_prefix, transaction.message_count);
             self.push_event(&table, id, TableEvent::truncate(false, false));
         }
         Ok(())

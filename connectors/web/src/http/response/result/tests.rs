@@ -14,7 +14,7 @@ fn response(status: u16, body: &'static str) -> HttpSinkResponse {
 
 /// Returns the outcomes of three messages, one letter each (`w` written, `r` rejected, `a` retry),
 /// or the error kind.
-fn read(status: u16, body: &'static str) -> String {
+fn outcome_codes(status: u16, body: &'static str) -> String {
     let messages = [1, 2, 3].map(|n| Message::new(n.to_string(), format!("{{\"id\": {n}}}")));
     match response(status, body).detect_outcomes(&messages.iter().collect::<Vec<_>>()) {
         Ok(SinkWriteResult::All) => "all".to_owned(),
@@ -67,14 +67,14 @@ fn i3_partial_failure_in_2xx_response_is_resolved_per_message() {
             "all",
         ),
     ] {
-        assert_eq!(read(status, body), expected, "{body}");
+        assert_eq!(outcome_codes(status, body), expected, "{body}");
     }
 }
 
 #[test]
 fn i4_messages_after_retried_message_are_retried_too() {
     let body = r#"[{"status": 201}, {"status": 503}, {"status": 201}]"#;
-    assert_eq!(read(200, body), "waa");
+    assert_eq!(outcome_codes(200, body), "waa");
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn transient_errors_are_retried_not_rejected() {
         // Keywords inside a free-text message do not make an error transient.
         (r#"{"error": "field `timeout` is missing"}"#, "rejected"),
     ] {
-        assert_eq!(read(200, body), expected, "{body}");
+        assert_eq!(outcome_codes(200, body), expected, "{body}");
     }
 }
 
@@ -118,10 +118,10 @@ fn i3_detects_errors_in_2xx_bodies_of_all_known_formats() {
         "<?xml version=\"1.0\"?><s:Envelope><s:Body><s:Fault/></s:Body></s:Envelope>",
         "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>",
     ] {
-        assert_eq!(read(200, body), "rejected", "{body}");
+        assert_eq!(outcome_codes(200, body), "rejected", "{body}");
     }
     let busy = "<Error><Code>SlowDown</Code></Error>";
-    assert_eq!(read(200, busy), "unavailable");
+    assert_eq!(outcome_codes(200, busy), "unavailable");
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn i3_whole_request_fails_when_failed_messages_are_unidentified() {
         (207, "<multistatus/>", "auth"),
         (207, r#"[{"status": 201}]"#, "auth"),
     ] {
-        assert_eq!(read(status, body), expected, "{body}");
+        assert_eq!(outcome_codes(status, body), expected, "{body}");
     }
 }
 
@@ -171,7 +171,7 @@ fn plain_success_bodies_are_successes() {
         "<html><body>thanks</body></html>",
         r#"<result><error count="0"/></result>"#,
     ] {
-        assert_eq!(read(200, body), "all", "{body}");
+        assert_eq!(outcome_codes(200, body), "all", "{body}");
     }
 }
 
@@ -196,8 +196,12 @@ fn i3_truncated_response_reporting_errors_is_not_a_success() {
         (r#"{"took": 3, "errors": false, "items": [{"index""#, false),
         ("xxxxxxxx", false),
     ] {
-        let mut long = response(200, body);
-        long.truncated = true;
-        assert_eq!(long.detect_outcomes(&sent).is_err(), is_rejected, "{body}");
+        let mut truncated_response = response(200, body);
+        truncated_response.truncated = true;
+        assert_eq!(
+            truncated_response.detect_outcomes(&sent).is_err(),
+            is_rejected,
+            "{body}"
+        );
     }
 }
