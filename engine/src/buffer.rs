@@ -10,6 +10,7 @@
 
 pub(crate) mod checkpoint;
 mod file;
+pub(crate) mod migration;
 pub(crate) mod orphaned;
 pub(crate) mod ownership;
 pub(crate) mod progress;

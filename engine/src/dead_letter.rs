@@ -8,6 +8,7 @@
 //! [`sink_sync`] copies dead letters to a sink, [`coordinator`] holds the shared state of automatic
 //! replay, and [`crash_guard`] finds the messages to quarantine.
 
+mod absorb;
 pub(crate) mod coordinator;
 pub(crate) mod correction;
 pub(crate) mod crash_guard;

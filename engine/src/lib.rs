@@ -45,6 +45,7 @@ mod state;
 mod storage;
 mod validation;
 
+pub use buffer::migration::{MigrationError, MigrationSource, WorkflowManifest};
 pub use buffer::orphaned::{BufferBacklog, FencedBufferOutcome};
 pub use buffer::ownership::{OwnerFenced, PositionReplica, WorkflowOwnership};
 #[doc(hidden)]
@@ -74,6 +75,7 @@ pub use plan::{
 pub use primitives::tasks::TaskGroup;
 pub use runtime::{
     browse::{BrowseFilter, BrowsePage, BufferedMessage, ResendRequest, browse},
+    cluster_log::{ClusterLog, ClusterReleaseError},
     engine::Engine,
     options::EngineOptions,
     pipeline::{DrainOutcome, Workflow, WorkflowOutcome},

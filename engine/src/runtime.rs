@@ -5,6 +5,7 @@
 //! inspect workflows.
 
 pub(crate) mod browse;
+pub(crate) mod cluster_log;
 pub(crate) mod engine;
 pub(crate) mod options;
 pub(crate) mod pipeline;

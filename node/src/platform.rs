@@ -1,11 +1,12 @@
 //! A node with a metadata store: wires up the store, leases, worker and API, and shuts them down in
 //! order.
 //!
-//! Each module depends only on those before it: [`base`], [`metadata`], [`documents`], [`context`],
-//! [`cluster`], [`scheduler`], [`services`], [`server`], [`startup`].
+//! Each module depends only on those before it: [`base`], [`metadata`], [`documents`],
+//! [`cluster_buffer`], [`context`], [`cluster`], [`scheduler`], [`services`], [`server`], [`startup`].
 
 mod base;
 mod cluster;
+mod cluster_buffer;
 mod context;
 mod documents;
 mod metadata;
@@ -54,6 +55,7 @@ use cluster::{
     subscriptions::{self, StreamProxy},
     worker_gateway,
 };
+use cluster_buffer::ClusterBuffer;
 use context::{NodeMode, PlatformContext, history_store::NodeHistoryService};
 use documents::compatibility;
 use metadata::{NodeMetadata, leases};
@@ -79,6 +81,9 @@ pub(crate) use server::http_server::FrontendResources;
 
 /// How long the metadata store may take to transfer leadership and close.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long handing over the buffer groups may take, and closing their replicas.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs a node until a signal arrives.
 pub(crate) fn serve(
@@ -153,7 +158,10 @@ async fn run(
         metrics.registry(),
     );
     let engine = node::engine(config, &log, metrics, &guid);
+    let (has_worker, ttl) = (mode.has_worker(), config.lease_ttl);
+    let buffer = ClusterBuffer::new(&metadata, engine.clone(), directory.path(), has_worker, ttl);
     let core = Arc::new(PlatformContext {
+        cluster_buffer: Arc::new(buffer),
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
         engine,
         history: NodeHistoryService::new(directory.path()),
@@ -248,6 +256,7 @@ impl PlatformNode {
         );
         let startup = async {
             self.ready(config).await?;
+            self.start_cluster_buffer().await;
             level_reports::init(core).await;
             access_policy::enforce(core.registry(), &self.tasks).await;
             let claim = match &worker {
@@ -303,6 +312,15 @@ impl PlatformNode {
             () = self.tasks.cancelled().cancelled() => Err(CommandError::new(ErrorCode::Store, task_exited)),
             () = metadata.transport_failed().cancelled() => Err(CommandError::new(ErrorCode::Store, task_exited)),
         }
+    }
+
+    /// Starts this node's replicas of the cluster buffer. Its replica ID is published before its
+    /// compatibility level, so a node that knows all levels also knows all replicas.
+    async fn start_cluster_buffer(&self) {
+        let buffer = &self.core.cluster_buffer;
+        buffer.init(self.core.metadata.has_peers()).await;
+        self.tasks
+            .spawn("cluster buffer", buffer.clone().run(self.tasks.clone()));
     }
 
     /// Spawns the tasks that renew leases for as long as this node may hold any.
@@ -474,12 +492,26 @@ impl PlatformNode {
                 Some(signal.number())
             }
         };
+        let buffer = &self.core.cluster_buffer;
+        let handover =
+            tokio::time::timeout(deadline.remaining(HANDOVER_TIMEOUT), buffer.hand_over_all());
+        if forced.is_none() && handover.await.is_err() {
+            tracing::warn!(
+                "timed out handing over the buffer groups; the other nodes will elect new leaders"
+            );
+        }
         self.tasks.cancel();
         if tokio::time::timeout(deadline.remaining(SERVER_TIMEOUT), self.tasks.ended())
             .await
             .is_err()
         {
             tracing::warn!("aborted requests that were still in flight");
+        }
+        if tokio::time::timeout(deadline.remaining(HANDOVER_TIMEOUT), buffer.close())
+            .await
+            .is_err()
+        {
+            tracing::warn!("timed out closing the cluster buffer");
         }
         let limit = deadline.remaining(STORE_TIMEOUT);
         if tokio::time::timeout(limit, self.core.metadata.close())

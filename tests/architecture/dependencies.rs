@@ -67,6 +67,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-engine",
             "hermod-history",
             "hermod-proto",
+            "hermod-replication",
             "hermod-sdk",
             "hermod-storage",
             "hermod-testkit",
@@ -111,6 +112,11 @@ const PACKAGE_RULES: &[PackageRule] = &[
         package: "hermod-chaos",
         directory: "chaos",
         allowed_dependencies: &["hermod-proto", "hermod-sdk"],
+    },
+    PackageRule {
+        package: "hermod-replication",
+        directory: "replication",
+        allowed_dependencies: &["hermod-storage", "hermod-wal"],
     },
     PackageRule {
         package: "hermod-storage",

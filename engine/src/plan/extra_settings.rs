@@ -30,6 +30,8 @@ pub(crate) const BUFFER_SINK: &str = "buffer_sink_id";
 /// Number of replicas of the remote buffer.
 pub(crate) const BUFFER_COPIES: &str = "buffer_copies";
 
+/// Set if the workflow uses the cluster buffer.
+pub(crate) const CLUSTER_BUFFER: &str = "cluster_buffer";
 /// Workflow key: how long messages are retained after delivery to every sink.
 pub(crate) const KEEP: &str = "keep";
 
@@ -37,13 +39,14 @@ pub(crate) const KEEP: &str = "keep";
 pub(crate) const SCHEMA: &str = "schema";
 
 /// Workflow-level settings that are stored in the source step.
-pub(crate) const WORKFLOW_SETTINGS: [&str; 6] = [
+pub(crate) const WORKFLOW_SETTINGS: [&str; 7] = [
     SCHEMA,
     KEEP,
     PRIORITIZE_DEAD_LETTERS,
     DEAD_LETTER_SINK,
     BUFFER_SINK,
     BUFFER_COPIES,
+    CLUSTER_BUFFER,
 ];
 
 /// Pseudo sink type that marks a lookup source in a plan. No messages are read from it.
@@ -114,6 +117,11 @@ impl WorkflowPlan {
     /// Returns whether the workflow uses a remote buffer, which any owner can reach.
     pub(crate) fn has_remote_buffer(&self) -> bool {
         self.workflow_setting(BUFFER_SINK).is_some()
+    }
+
+    /// Returns whether the workflow's data is replicated across the nodes of the cluster.
+    pub fn uses_cluster_buffer(&self) -> bool {
+        self.workflow_setting(CLUSTER_BUFFER).is_some()
     }
 
     /// Removes and returns the lookup sources, which are listed among the sinks but receive no

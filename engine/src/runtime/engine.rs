@@ -1,5 +1,7 @@
 //! A node's engine: one write-ahead log, one set of metrics and any number of workflows.
 
+mod cluster;
+
 use std::{
     collections::{BTreeSet, HashMap},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -9,6 +11,7 @@ use hermod_sdk::{RemoteLogName, SinkHost, Text};
 use hermod_wal::Batch;
 
 use super::{
+    cluster_log::ClusterLog,
     options::EngineOptions,
     pipeline::{EngineResources, Pipeline, PipelineShared, Workflow},
     takeover::{self, StartError, WorkflowTakeover},
@@ -39,6 +42,8 @@ struct EngineInner {
     tasks: TaskGroup,
     running: Mutex<HashMap<Text, Arc<PipelineShared>>>,
     dead_letter_queues: Arc<DeadLetterRegistry>,
+    /// The replicated logs that this node may write to.
+    cluster_logs: Mutex<Vec<ClusterLog>>,
     /// Held while workflow gauges are updated or removed.
     gauges: Mutex<()>,
     /// Paused sinks, by workflow. A workflow that starts later starts with them paused.
@@ -59,6 +64,7 @@ impl Engine {
             tasks: TaskGroup::new(),
             running: Mutex::default(),
             dead_letter_queues: Arc::default(),
+            cluster_logs: Mutex::default(),
             gauges: Mutex::default(),
             paused: Mutex::default(),
         };
@@ -68,13 +74,13 @@ impl Engine {
     }
 
     /// Takes over a workflow and starts it. It runs until its source ends, it fails, or it is
-    /// stopped.
+    /// stopped. Without a cluster, the node's log is the only replica of a cluster buffer.
     ///
     /// # Errors
     /// Returns [`StartError`] if the takeover fails. An unreachable source or sink is not an error:
     /// it is reported in the status and retried.
     pub async fn start(&self, plan: WorkflowPlan) -> Result<Workflow, StartError> {
-        self.take_over(plan, None).await
+        self.take_over(plan, None, None).await
     }
 
     /// Takes over a workflow under a lease from the metadata store. A local backlog that another
@@ -87,13 +93,18 @@ impl Engine {
         plan: WorkflowPlan,
         ownership: WorkflowOwnership,
     ) -> Result<Workflow, StartError> {
-        self.take_over(plan, Some(ownership)).await
+        if plan.uses_cluster_buffer() {
+            // I1: it must not silently run on this node's log alone.
+            return Err(StartError::NoLog);
+        }
+        self.take_over(plan, Some(ownership), None).await
     }
 
     async fn take_over(
         &self,
         mut plan: WorkflowPlan,
         ownership: Option<WorkflowOwnership>,
+        cluster_log: Option<&ClusterLog>,
     ) -> Result<Workflow, StartError> {
         let lookups = plan.take_lookup_sources();
         let dead_letter_sink = plan.take_dead_letter_sink();
@@ -106,19 +117,26 @@ impl Engine {
             Some((sink, replicas)) => Some(self.open_remote_buffer(&plan, sink, replicas).await?),
             None => None,
         };
-        let log = remote_buffer.as_ref().map(|buffer| buffer.log.clone());
-        let log = log.or_else(|| self.log());
-        // The previous owner left everything in the remote buffer, so nothing in it is fenced.
+        let shared_log = remote_buffer.as_ref().map(|buffer| &buffer.log);
+        let shared_log = shared_log.or(cluster_log.map(|cluster_log| &cluster_log.log));
+        // The previous owner left everything in a shared log, so nothing in it is fenced.
         let ownership = ownership.map(|ownership| WorkflowOwnership {
-            since: if remote_buffer.is_some() {
-                0
-            } else {
-                ownership.since
-            },
+            since: shared_log.map_or(ownership.since, |_| 0),
             ..ownership
         });
+        let log = shared_log.cloned().or_else(|| self.log());
+        let queues = cluster_log.map_or(&self.inner.dead_letter_queues, |cluster_log| {
+            &cluster_log.dead_letter_queues
+        });
+        let dead_letters = match cluster_log {
+            Some(cluster_log) => cluster_log.dead_letters(&plan.id),
+            None => self.local_dead_letters(&plan.id),
+        };
         // Block replays, which could otherwise go into a buffer that is being retired.
-        let _guard = self.lock_dead_letters(&plan.id).await;
+        let _guard = match &dead_letters {
+            Some(dead_letters) => Some(dead_letters.lock_updates().await),
+            None => None,
+        };
         let takeover = match &log {
             Some(log) => {
                 let droppable_sinks = &options.drop_removed_sinks;
@@ -133,12 +151,12 @@ impl Engine {
         let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
             Some((sink, takeover::node_id(log).await?))
         } else {
-            if let Some(dead_letters) = self.dead_letters(&plan.id) {
+            if let Some(dead_letters) = &dead_letters {
                 dead_letters.clear_closed().await?;
             }
             None
         };
-        self.run(plan, takeover, log, remote_buffer, dead_letter_sink)
+        self.run(plan, takeover, log, queues, remote_buffer, dead_letter_sink)
     }
 
     /// Opens the log of a workflow that uses a remote buffer.
@@ -204,7 +222,8 @@ impl Engine {
         let takeover =
             takeover::take_over_orphan(&log, &plan, droppable_sinks, scope, epoch).await?;
         takeover.versions.connect(&lookups);
-        self.run(plan, takeover, Some(log), None, None)
+        let queues = &self.inner.dead_letter_queues;
+        self.run(plan, takeover, Some(log), queues, None, None)
     }
 
     /// Lists the buffers on this node's disk, both active and orphaned.
@@ -285,13 +304,20 @@ impl Engine {
 
     /// Blocks replays of a workflow's dead letters until the guard is dropped.
     async fn lock_dead_letters(&self, workflow: &str) -> Option<tokio::sync::OwnedMutexGuard<()>> {
-        let dead_letters = self.dead_letters(workflow)?;
+        let dead_letters = self.local_dead_letters(workflow)?;
         Some(dead_letters.lock_updates().await)
     }
 
     /// Returns a workflow's dead-letter queue if it exists in the log, whether or not the workflow
     /// is running.
     pub fn dead_letters(&self, workflow: &str) -> Option<DeadLetterQueue> {
+        match self.cluster_log(workflow) {
+            Some(cluster_log) => cluster_log.dead_letters(workflow),
+            None => self.local_dead_letters(workflow),
+        }
+    }
+
+    fn local_dead_letters(&self, workflow: &str) -> Option<DeadLetterQueue> {
         self.inner.dead_letter_queues.find(&self.log()?, workflow)
     }
 
@@ -314,12 +340,11 @@ impl Engine {
         plan: WorkflowPlan,
         takeover: WorkflowTakeover,
         log: Option<DataLog>,
+        queues: &DeadLetterRegistry,
         remote_buffer: Option<RemoteBufferLog>,
         dead_letter_sink: Option<(SinkPlan, u64)>,
     ) -> Result<Workflow, StartError> {
-        let dead_letters = log
-            .as_ref()
-            .map(|log| self.inner.dead_letter_queues.get_or_create(log, &plan.id));
+        let dead_letters = log.as_ref().map(|log| queues.get_or_create(log, &plan.id));
         let dead_letters = dead_letters.transpose()?;
         let options = self.inner.options.clone();
         if let Some(dead_letters) = dead_letters.as_ref().filter(|_| dead_letter_sink.is_some()) {

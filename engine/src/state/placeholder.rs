@@ -56,7 +56,10 @@ impl OperatorPlaceholder {
 /// disk. Such a workflow cannot move to another node transparently.
 pub fn has_local_state(workflow: &Map<String, Value>) -> bool {
     let buffer = workflow.get("buffer").and_then(|buffer| buffer.get("type"));
-    let is_remote = matches!(buffer.and_then(Value::as_str), Some("nats" | "kafka"));
+    let is_remote = matches!(
+        buffer.and_then(Value::as_str),
+        Some("cluster" | "nats" | "kafka")
+    );
     let nodes = workflow.get("nodes").and_then(Value::as_array);
     let kinds = nodes.into_iter().flatten();
     let mut kinds = kinds.filter_map(|node| node.get("type")?.as_str());

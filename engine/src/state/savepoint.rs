@@ -65,6 +65,7 @@ pub(crate) fn are_supported(plan: &WorkflowPlan) -> bool {
         && plan.source.rereadable
         && plan.push_inputs().is_empty()
         && !plan.has_remote_buffer()
+        && !plan.uses_cluster_buffer()
 }
 
 /// Creates savepoints while a workflow runs.

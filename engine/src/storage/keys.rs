@@ -21,6 +21,8 @@
 //! | `replayed/{workflow}` | register | sequence number after the last replayed dead letter in the buffer, u64 |
 //! | `store/{workflow}` | register | the metadata store whose lease issued the last epoch; absent without a store |
 //! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::state`]) |
+//! | `imported/{workflow}` | register | empty; in a replicated log, marks that the workflow's data is complete ([`crate::buffer::migration`]) |
+//! | `importing/{workflow}` | register | digest of a complete copy whose original has not been removed yet |
 //! | `node` | register | the node's random ID, u64 |
 //!
 //! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
@@ -32,6 +34,22 @@ pub(crate) const NODE: &str = "node";
 
 /// Prefix of the registers of all buffers, active or orphaned.
 pub(crate) const BUFFERS: &str = "buffer/";
+
+/// Returns the workflow or orphaned buffer that a stream or register belongs to. Row schemas belong
+/// to a stream instead.
+pub(crate) fn scope_of(name: &str) -> Option<&str> {
+    let mut parts = name.split('/');
+    parts.next().filter(|kind| *kind != "shape")?;
+    parts.next()
+}
+
+pub(crate) fn imported(workflow: &str) -> String {
+    format!("imported/{workflow}")
+}
+
+pub(crate) fn import_digest(workflow: &str) -> String {
+    format!("importing/{workflow}")
+}
 
 pub(crate) fn level(scope: &str) -> String {
     format!("level/{scope}")

@@ -39,7 +39,7 @@ pub(super) fn read(
     });
     keep.check_unread_keys(&UnparsedKeys::NONE, report);
     if matches!(buffer, BufferPlan::Ring { .. }) || extra_settings.contains_key(BUFFER_SINK) {
-        let message = "retaining delivered messages requires a buffer of type `file`";
+        let message = "retaining delivered messages requires a buffer of type `file` or `cluster`";
         report.error(pointer, message);
         return;
     }

@@ -17,7 +17,9 @@ use super::{
 use crate::plan::{
     AcknowledgmentLevel, BufferPlan, DeliveryPlan, DocumentSection, OnSlowSink, SinkPlan,
     UnparsedKeys, ValidationReport,
-    extra_settings::{BUFFER_COPIES, BUFFER_SINK, DEAD_LETTER_SINK, PRIORITIZE_DEAD_LETTERS},
+    extra_settings::{
+        BUFFER_COPIES, BUFFER_SINK, CLUSTER_BUFFER, DEAD_LETTER_SINK, PRIORITIZE_DEAD_LETTERS,
+    },
 };
 
 /// Valid number of messages in a ring. Each has a few hundred bytes of overhead (I9).
@@ -75,7 +77,7 @@ pub(super) fn read(
     let active = section.flag("active", report).unwrap_or(true);
     let mut extra_settings = Map::new();
     let buffer = read_buffer(section, &mut extra_settings, report);
-    let acknowledge = read_acknowledge(section, extra_settings.contains_key(BUFFER_SINK), report);
+    let acknowledge = read_acknowledge(section, &extra_settings, report);
     let mut delivery = DeliveryPlan::default();
     if matches!(buffer, BufferPlan::Ring { .. }) {
         delivery.on_slow_sink = OnSlowSink::Block;
@@ -124,33 +126,27 @@ fn read_dead_letter_settings(
 
 /// Parses the acknowledgment level. With a remote buffer, `replicated` takes the place of
 /// `durable`: a majority of its servers have the message, and they decide when to sync it.
+/// With the cluster buffer, both mean that a majority has fsynced it.
 fn read_acknowledge(
     section: &mut DocumentSection<'_>,
-    is_remote: bool,
+    extra_settings: &Map<String, Value>,
     report: &mut ValidationReport,
 ) -> Option<AcknowledgmentLevel> {
-    let durable = if is_remote {
-        REPLICATED
-    } else {
-        AcknowledgmentLevel::Durable.as_str()
-    };
+    let is_remote = extra_settings.contains_key(BUFFER_SINK);
+    let is_replicated = is_remote || extra_settings.contains_key(CLUSTER_BUFFER);
     let requested = section.value("acknowledge").and_then(Value::as_str);
     let requested = requested.map(|requested| requested.trim().to_ascii_lowercase());
     let message = match requested.as_deref() {
-        Some(REPLICATED) if !is_remote => {
-            "`replicated` requires a buffer of type `nats` or `kafka`; use `durable`"
+        Some(REPLICATED) if !is_replicated => {
+            "`replicated` requires a buffer of type `cluster`, `nats` or `kafka`; use `durable`"
         }
         Some("durable") if is_remote => {
             "a remote buffer confirms messages before they are on disk; use `replicated`"
         }
         _ => {
-            let options = [
-                (
-                    AcknowledgmentLevel::Delivered.as_str(),
-                    AcknowledgmentLevel::Delivered,
-                ),
-                (durable, AcknowledgmentLevel::Durable),
-            ];
+            let mut options = vec![("delivered", AcknowledgmentLevel::Delivered)];
+            options.extend((!is_remote).then_some(("durable", AcknowledgmentLevel::Durable)));
+            options.extend(is_replicated.then_some((REPLICATED, AcknowledgmentLevel::Durable)));
             return section.one_of("acknowledge", &options, report);
         }
     };
@@ -162,6 +158,7 @@ fn read_acknowledge(
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum BufferKind {
     File,
+    Cluster,
     Ring,
     Remote,
 }
@@ -176,6 +173,7 @@ fn read_buffer(
     };
     let kinds = [
         ("file", BufferKind::File),
+        ("cluster", BufferKind::Cluster),
         ("ring", BufferKind::Ring),
         ("nats", BufferKind::Remote),
         ("kafka", BufferKind::Remote),
@@ -186,7 +184,7 @@ fn read_buffer(
     if kind.is_none() && buffer.value("type").is_none() {
         report.error(
             buffer.pointer(),
-            "`type` is missing; use `file`, `ring`, `nats` or `kafka`",
+            "`type` is missing; use `file`, `cluster`, `ring`, `nats` or `kafka`",
         );
     }
     if kind == Some(BufferKind::Remote) {
@@ -200,7 +198,10 @@ fn read_buffer(
     else {
         return BufferPlan::FILE;
     };
-    if kind == Some(BufferKind::File) {
+    if kind == Some(BufferKind::Cluster) {
+        extra_settings.insert(CLUSTER_BUFFER.to_owned(), true.into());
+    }
+    if matches!(kind, Some(BufferKind::File | BufferKind::Cluster)) {
         let bytes_max = buffer.number("bytes", FILE_BYTES, report);
         buffer.check_unread_keys(&UnparsedKeys::NONE, report);
         return BufferPlan::File { bytes_max };

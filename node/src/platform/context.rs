@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::platform::ConnectorDirection;
+use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
 use hermod_engine::{Engine, TaskGroup};
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Store, StoreKey,
@@ -18,6 +18,7 @@ use serde_json::{Map, Value};
 
 use super::{
     base::{assignment::ShardingStrategy, node_id::hex},
+    cluster_buffer::{ClusterBuffer, placement},
     documents::{
         catalog,
         compatibility::{CONNECTORS, ClusterCompatibility},
@@ -46,6 +47,7 @@ pub(super) struct PlatformContext {
     pub(super) metadata: NodeMetadata,
     pub(super) engine: Engine,
     pub(super) log: Log,
+    pub(super) cluster_buffer: Arc<ClusterBuffer>,
     pub(super) dead_letters: LocalDeadLetters,
     pub(super) history: history_store::NodeHistoryService,
     pub(super) leases: Arc<LeaseKeeper>,
@@ -116,7 +118,25 @@ impl PlatformContext {
     /// data for it is superseded.
     pub(super) async fn runs_elsewhere(&self, workflow: &str) -> bool {
         let lease = self.lease(workflow).await;
-        lease.is_some_and(|lease| lease.node != self.owner.node)
+        // The leader of a buffer group has the current data, whoever ran the workflow last.
+        self.engine.cluster_log(workflow).is_none()
+            && lease.is_some_and(|lease| lease.node != self.owner.node)
+    }
+
+    /// Returns the log in which this node has a workflow's data.
+    pub(super) fn log_of(&self, workflow: &str) -> Log {
+        let cluster_log = self.engine.cluster_log(workflow);
+        cluster_log.map_or_else(|| self.log.clone(), |cluster_log| cluster_log.log().clone())
+    }
+
+    /// Returns the errors that a bundle has only because of what this cluster supports.
+    pub(super) fn check_cluster_support(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
+        let mut problems = self.compatibility.check_bundle(bundle);
+        problems.extend(placement::check_bundle(
+            bundle,
+            self.metadata.has_raft_store(),
+        ));
+        problems
     }
 
     /// Returns whether a request modifies the dead letters of a workflow that another node owns.

@@ -63,6 +63,8 @@ pub(super) struct NodeMetadata {
     pub(super) router: Arc<RpcRouter>,
     /// Sends calls to other nodes.
     pub(super) channel: Arc<dyn RpcChannel>,
+    /// Carries the cluster buffer on separate connections, so that it cannot delay the store.
+    pub(super) replication_channel: Arc<dyn RpcChannel>,
     /// Connections of the remote workers attached to this node.
     pub(super) relay: Arc<RelayChannel>,
     /// The address advertised to other nodes.
@@ -167,6 +169,10 @@ impl NodeMetadata {
             (None, Some(loopback)) => loopback.clone(),
             (None, None) => Arc::new(NoPeersChannel),
         };
+        let replication_channel: Arc<dyn RpcChannel> = match &transport {
+            Some(transport) => Arc::new(RpcConnectionPool::new(&transport.identity)),
+            None => Arc::new(NoPeersChannel),
+        };
         let address = transport
             .as_ref()
             .map(|transport| transport.address.clone());
@@ -212,6 +218,7 @@ impl NodeMetadata {
             router,
             channel: relay.clone(),
             relay,
+            replication_channel,
             address: address.map_or_else(OnceLock::new, OnceLock::from),
             http_port: OnceLock::new(),
             recorded_id: OnceLock::new(),
@@ -237,6 +244,7 @@ impl NodeMetadata {
             router,
             channel: relay.clone(),
             relay,
+            replication_channel: Arc::new(NoPeersChannel),
             address: OnceLock::new(),
             http_port: OnceLock::new(),
             recorded_id: OnceLock::new(),
@@ -267,6 +275,11 @@ impl NodeMetadata {
             Some(remote) => remote.key().await,
             None => Err("this node is not a remote worker".to_owned()),
         }
+    }
+
+    /// Returns whether the store is a Raft group, even if this node accesses it through another.
+    pub(super) fn has_raft_store(&self) -> bool {
+        self.raft.is_some() || (self.is_remote() && self.id().starts_with("raft "))
     }
 
     /// Returns whether this node is a remote worker that accesses the store through another node.

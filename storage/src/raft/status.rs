@@ -105,6 +105,14 @@ impl RaftStore {
         }
     }
 
+    /// Returns a member's address, or `None` if there is no such member.
+    pub fn member_address(&self, id: u64) -> Option<String> {
+        let metrics = self.node.raft.metrics();
+        let metrics = metrics.borrow();
+        let member = metrics.membership_config.membership().get_node(&id)?;
+        Some(member.address.clone())
+    }
+
     /// Removes a member. Can be called on any node. The member is not notified and must be stopped
     /// separately. If it is the leader, it transfers leadership first.
     ///

@@ -62,7 +62,13 @@ impl LocalDeadLetters {
 
     /// Returns the IDs of all workflows that have dead letters, open or closed.
     pub(super) fn workflows(&self) -> Vec<String> {
-        DeadLetterQueue::workflows(&self.log)
+        let mut workflows = DeadLetterQueue::workflows(&self.log);
+        for cluster_log in self.engine.iter().flat_map(Engine::cluster_logs) {
+            workflows.extend(DeadLetterQueue::workflows(cluster_log.log()));
+        }
+        workflows.sort();
+        workflows.dedup();
+        workflows
     }
 
     /// Runs a potentially long read on a blocking thread.

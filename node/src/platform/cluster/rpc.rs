@@ -1,5 +1,6 @@
 //! Requests that nodes send each other about their local data.
 
+pub(crate) mod buffer;
 pub(crate) mod job;
 
 use hermod_api::platform::{
@@ -65,6 +66,8 @@ pub(crate) enum NodeRuntimeRequest {
     Job(job::NodeJobRequest),
     /// A history query.
     History(NodeHistoryRequest),
+    /// A step of moving a workflow into or out of the cluster buffer.
+    BufferMigration(buffer::BufferMigrationRequest),
 }
 
 impl NodeRequest {

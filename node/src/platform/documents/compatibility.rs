@@ -13,13 +13,14 @@
 //! | 4 | VRL programs, error outputs, workflow tests, `rate_limit`, sink lanes, and all step types other than `condition`, `filter` and `mapping` | 0.2.0 |
 //! | 5 | `keep` | 0.2.0 |
 //! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | the release after `f3fb254` |
+//! | 7 | the cluster buffer | the release after `f3fb254` |
 
 mod checks;
 
 use std::sync::{PoisonError, RwLock};
 
 /// The level of this build.
-pub(crate) const NEWEST: u32 = 6;
+pub(crate) const NEWEST: u32 = 7;
 
 /// First level that supports the current source, sink and condition keys.
 pub(crate) const CONNECTORS: u32 = 2;
@@ -39,6 +40,9 @@ const OIDC_EMAIL_RULES: u32 = 6;
 
 /// First level that accepts `file_buffer` as an alias of the `file` buffer type.
 const FILE_BUFFER_ALIAS: u32 = 6;
+
+/// First level that hosts replicas of the cluster buffer.
+pub(crate) const CLUSTER_BUFFER: u32 = 7;
 
 /// The level of a member that publishes none.
 pub(crate) const FIRST: u32 = 1;

@@ -15,7 +15,7 @@ use std::{
 };
 
 use hermod_storage::{
-    LeaseGrant, LeaseOwner, OperationOutcome, OperationRejection, Store, StoreError,
+    Lease, LeaseGrant, LeaseOwner, OperationOutcome, OperationRejection, Store, StoreError,
     StoreErrorKind, StoreOperation, registry::workflow_id_from_lease,
 };
 use prometheus::{IntCounterVec, IntGaugeVec, Opts, Registry};
@@ -115,15 +115,50 @@ impl LeaseKeeper {
 
     /// Acquires a lease. Returns `None` if another node holds it.
     pub(crate) async fn acquire(&self, name: &str) -> Result<Option<AcquiredLease>, StoreError> {
+        self.acquire_after(name, Vec::new()).await
+    }
+
+    /// Acquires a lease without waiting for another node's to expire. The caller must know that its
+    /// holder has stopped (I5). Returns `None` if the lease has changed hands since it was read.
+    pub(crate) async fn preempt(&self, lease: &Lease) -> Result<Option<AcquiredLease>, StoreError> {
+        let holder = lease
+            .owner
+            .clone()
+            .filter(|owner| owner.node != self.owner.node);
+        let release = holder.clone().map(|owner| StoreOperation::Release {
+            lease: lease.name.clone(),
+            owner,
+            epoch: lease.epoch,
+        });
+        let mut acquired = self
+            .acquire_after(&lease.name, release.into_iter().collect())
+            .await?;
+        if let Some((acquired, holder)) = acquired.as_mut().zip(holder) {
+            acquired.grant.stolen_from = Some(holder.node);
+            self.metrics
+                .stolen
+                .with_label_values(&[&*self.worker])
+                .inc();
+        }
+        Ok(acquired)
+    }
+
+    /// Submits `operations`, followed by the request for a lease.
+    async fn acquire_after(
+        &self,
+        name: &str,
+        mut operations: Vec<StoreOperation>,
+    ) -> Result<Option<AcquiredLease>, StoreError> {
         let requested_at = boot_time();
         let acquire = StoreOperation::Acquire {
             lease: name.into(),
             owner: self.owner.clone(),
             ttl_ms: self.ttl.as_millis() as u64,
         };
-        let results = self.store.submit(vec![acquire]).await?;
+        operations.push(acquire);
+        let mut results = self.store.submit(operations).await?;
         self.has_abandoned.store(false, Ordering::Relaxed);
-        let grant = match results.into_iter().next() {
+        let grant = match results.pop() {
             Some(OperationOutcome::Granted(grant)) => grant,
             Some(OperationOutcome::Refused(OperationRejection::Held(_))) => return Ok(None),
             // The lease limit is reached or the name is invalid; retrying fixes neither.

@@ -57,6 +57,9 @@ const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
 /// another node. The rest stays in the buffer, or in a source that can be re-read.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The same for a workflow whose backlog moves with it, while its senders are kept waiting.
+const REPLICATED_HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Initial and maximum backoff before restarting a failed workflow.
 const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_mins(5));
 
@@ -154,6 +157,7 @@ impl WorkflowWorker {
         let stop_reporting = CancellationToken::new();
         tasks.spawn("reports", self.reporter.clone().run(stop_reporting.clone()));
         let mut watch = self.core.store().watch();
+        let mut leadership = self.core.cluster_buffer.leadership_changes();
         while !stop.is_cancelled() {
             let started = Instant::now();
             self.reconcile(&mut claim).await;
@@ -161,6 +165,7 @@ impl WorkflowWorker {
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = changed(&mut watch) => tokio::time::sleep(DEBOUNCE).await,
+                Ok(()) = leadership.changed() => {}
                 () = tokio::time::sleep(RECONCILE_INTERVAL) => {}
                 Some(outcome) = self.tasks.join_next_with_id() => self.on_task_done(outcome),
                 Some((id, epoch, exit)) = self.exits.1.recv() => self.on_end(id, epoch, exit),
@@ -243,10 +248,12 @@ impl WorkflowWorker {
             running.workflow.abort();
             self.backend.remove(&running.workflow);
             self.reporter.forget(&id);
-            let engine = self.core.engine.clone();
+            let core = self.core.clone();
             self.spawn_task(id.clone(), async move {
                 running.workflow.ended().await;
-                engine.forget(&id);
+                // The lease is still held if only the session of its buffer group has ended.
+                core.leases.release(&workflow_lease_name(&id)).await;
+                core.engine.forget(&id);
                 WorkerTaskOutcome::Stopped(id)
             });
         }
@@ -320,7 +327,10 @@ impl WorkflowWorker {
         }
     }
 
-    fn begin_stop(&mut self, id: String, running: OwnedWorkflow, timeout: Duration) {
+    fn begin_stop(&mut self, id: String, running: OwnedWorkflow, mut timeout: Duration) {
+        if running.desired.group.is_some() && self.core.cluster_buffer.has_successor(&id) {
+            timeout = timeout.min(REPLICATED_HANDOVER_TIMEOUT);
+        }
         let (core, backend, reporter) = (
             self.core.clone(),
             self.backend.clone(),

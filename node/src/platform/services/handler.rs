@@ -19,7 +19,7 @@ use crate::{
     admin::dead_letters::to_json,
     platform::{
         cluster::{
-            members,
+            buffer_migration, members,
             peers::{self, PeerNode},
             rpc::{NodeErrorResponse, NodeRequest, NodeRuntimeRequest, call_peer},
         },
@@ -100,6 +100,9 @@ impl NodeRequestHandler {
                 workflow,
                 selection,
             } => to_json(&retained::resend(core, &workflow, &selection).await?),
+            NodeRuntimeRequest::BufferMigration(request) => {
+                buffer_migration::handle(core, request).await
+            }
             NodeRuntimeRequest::Job(request) => self.jobs.handle(request).await,
             NodeRuntimeRequest::History(request) => core.history.handle(request).await,
         }

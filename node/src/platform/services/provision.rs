@@ -245,7 +245,7 @@ impl DocumentProvisioner<'_> {
 
     /// Rejects a document that uses features unknown to a member that is not yet upgraded.
     fn ensure_compatible(&self) -> Result<(), ProvisionError> {
-        let problems = self.core.compatibility.check_bundle(self.bundle);
+        let problems = self.core.check_cluster_support(self.bundle);
         if problems.is_empty() {
             return Ok(());
         }

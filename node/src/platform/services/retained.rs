@@ -25,7 +25,7 @@ pub(crate) async fn list_local(
         limit: query.limit,
         is_whole: query.is_whole,
     };
-    let (log, id) = (core.log.clone(), workflow.to_owned());
+    let (log, id) = (core.log_of(workflow), workflow.to_owned());
     // Blocks on disk I/O.
     let page = tokio::task::spawn_blocking(move || browse(&log, &id, &filter)).await;
     let page = page
@@ -111,7 +111,10 @@ pub(crate) async fn resend(
     // Match exactly the messages that a search for this text lists (I10).
     let matches_text =
         |message: &MessagePreview, text: &str| MessageView::of(message).masked().contains(text);
-    match running.resend(&core.log, &resend, matches_text).await {
+    match running
+        .resend(&core.log_of(workflow), &resend, matches_text)
+        .await
+    {
         Ok(Some((sent, next))) => Ok(ResendMessagesResponse { sent, next }),
         Ok(None) => Err(conflict(
             "the workflow uses an in-memory buffer, which retains no messages",

@@ -7,8 +7,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, OIDC_EMAIL_RULES, OutdatedMember,
-    RETENTION, SCHEMAS, STEPS,
+    CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, OIDC_EMAIL_RULES,
+    OutdatedMember, RETENTION, SCHEMAS, STEPS,
 };
 use crate::platform::documents::catalog;
 
@@ -140,9 +140,14 @@ impl ClusterCompatibility {
             found.extend(used.map(|name| problem(&member, &format!("/workflow/{name}"), name)));
         }
         let buffer = bundle.pointer(BUFFER_TYPE).and_then(Value::as_str);
-        let alias = buffer.filter(|kind| kind.trim().eq_ignore_ascii_case("file_buffer"));
-        if let Some((member, alias)) = self.member_below(FILE_BUFFER_ALIAS).zip(alias) {
-            found.push(problem(&member, BUFFER_TYPE, alias));
+        for (name, level) in [
+            ("file_buffer", FILE_BUFFER_ALIAS),
+            ("cluster", CLUSTER_BUFFER),
+        ] {
+            let used = buffer.filter(|kind| kind.trim().eq_ignore_ascii_case(name));
+            if let Some((member, used)) = self.member_below(level).zip(used) {
+                found.push(problem(&member, BUFFER_TYPE, used));
+            }
         }
         for (side, direction) in [
             ("sources", ConnectorDirection::Source),

@@ -22,9 +22,16 @@ use crate::platform::{
         node_id::hex,
         worker_record,
     },
+    cluster_buffer::{
+        LedGroup,
+        placement::{self, RequestedBuffer},
+    },
     context::{PlatformContext, workflow_lease_name},
-    documents::paths::EndpointDirectory,
-    scheduler::checkpoint::has_saved_state,
+    documents::{catalog, paths::EndpointDirectory},
+    scheduler::{
+        buffer_choice::{BufferCandidate, BufferChooser},
+        checkpoint::has_saved_state,
+    },
 };
 
 /// The revision of a missing object.
@@ -44,23 +51,30 @@ pub(super) struct DesiredWorkflow {
     pub(super) should_drain: bool,
     /// The reason it cannot run, if any.
     pub(super) problem: Option<String>,
+    /// Its buffer group, if it runs on the cluster buffer.
+    pub(super) group: Option<LedGroup>,
+    /// Whether its definition rules out the cluster buffer, rather than leaving the choice open.
+    pub(super) may_leave_cluster_buffer: bool,
 }
 
 impl DesiredWorkflow {
     /// Returns whether both are functionally identical to the engine.
     pub(super) fn is_same(&self, other: &Self) -> bool {
+        let session = |workflow: &Self| workflow.group.as_ref().map(|group| group.session);
         self.dependencies == other.dependencies
             && (self.revision == other.revision || self.document == other.document)
             && self.problem == other.problem
+            && session(self) == session(other)
     }
 
-    /// Returns whether another node holds an unexpired lease.
+    /// Returns whether the workflow has to wait for another node's lease.
     pub(super) fn is_held_elsewhere(&self, this_node: &LeaseOwner, now_ms: u64) -> bool {
         let owner = self
             .lease
             .as_ref()
             .and_then(|lease| lease.live_owner(now_ms));
-        owner.is_some_and(|owner| owner.node != this_node.node)
+        // The leader of a buffer group does not wait for the lease to expire.
+        self.group.is_none() && owner.is_some_and(|owner| owner.node != this_node.node)
     }
 
     /// Returns the node that last owned the workflow.
@@ -137,6 +151,15 @@ impl LiveWorkers {
     }
 }
 
+/// The state of the cluster that all assignments of one reconciliation are based on.
+struct ClusterView {
+    live: LiveWorkers,
+    /// The stateful workflows that another node can resume from a savepoint.
+    resumable: HashSet<String>,
+    buffers: BufferChooser,
+    now_ms: u64,
+}
+
 /// Reads the desired state from the store, caching parsed objects.
 pub(super) struct DesiredStateReader {
     core: Arc<PlatformContext>,
@@ -208,15 +231,19 @@ impl DesiredStateReader {
             .map(|lease| (lease.name.to_string(), lease))
             .collect();
         let resumable = self.resumable_workflows(&leases, now_ms).await;
+        let view = ClusterView {
+            live,
+            resumable,
+            buffers: BufferChooser::read(&self.core).await?,
+            now_ms,
+        };
         let mut desired = HashMap::new();
         for (id, cached) in &self.workflows {
             if !cached.active || self.is_completed(id, cached.revision.revision) {
                 continue;
             }
             let lease = leases.get(&workflow_lease_name(id));
-            if let Some(mut entry) =
-                self.desired_workflow(id, cached, &live, &resumable, lease, now_ms)
-            {
+            if let Some(mut entry) = self.desired_workflow(id, cached, &view, lease) {
                 entry.lease = lease.cloned();
                 desired.insert(id.clone(), entry);
             }
@@ -263,15 +290,12 @@ impl DesiredStateReader {
         resumable
     }
 
-    fn desired_workflow(
-        &self,
-        id: &str,
-        cached: &CachedWorkflowObject,
-        live: &LiveWorkers,
-        resumable: &HashSet<String>,
-        lease: Option<&Lease>,
-        now_ms: u64,
-    ) -> Option<DesiredWorkflow> {
+    /// Returns the revisions of a workflow's sources, sinks and schema, and the documents of the
+    /// workflow, its sources and its sinks.
+    fn dependencies_of<'a>(
+        &'a self,
+        cached: &'a CachedWorkflowObject,
+    ) -> (BTreeMap<ObjectKey, Revision>, Vec<&'a Map<String, Value>>) {
         let mut dependencies = BTreeMap::new();
         let mut documents = vec![&*cached.document];
         let mut keys = cached.references.keys();
@@ -297,23 +321,64 @@ impl DesiredStateReader {
                 .map_or(MISSING_REVISION, |dependency| dependency.last_changed);
             dependencies.insert(key, last_changed);
         }
+        (dependencies, documents)
+    }
+
+    fn has_push_source(&self, cached: &CachedWorkflowObject) -> bool {
+        let keys = cached.references.keys().into_iter();
+        let mut sources = keys
+            .filter(|key| key.kind == ObjectKind::Source)
+            .filter_map(|key| self.dependencies.get(&key));
+        sources.any(|source| catalog::push_path(&source.document).is_some())
+    }
+
+    fn desired_workflow(
+        &self,
+        id: &str,
+        cached: &CachedWorkflowObject,
+        view: &ClusterView,
+        lease: Option<&Lease>,
+    ) -> Option<DesiredWorkflow> {
+        let (dependencies, documents) = self.dependencies_of(cached);
         let pin = assignment::pin(documents);
-        let problem = match &pin {
+        let mut problem = match &pin {
             Err(conflict) => Some(conflict.to_string()),
             Ok(_) => self.paths.conflict(id),
         };
-        let is_assigned_here = match pin.unwrap_or_default() {
-            Some(worker) => worker == self.core.guid,
-            None => match (self.core.sharding, lease) {
+        let pin = pin.unwrap_or_default();
+        let owner = lease.and_then(|lease| lease.live_owner(view.now_ms));
+        let has_run = owner.is_some() || self.statuses.contains_key(id);
+        let requested = RequestedBuffer::of(&cached.document);
+        let may_leave_cluster_buffer = requested == RequestedBuffer::Other || pin.is_some();
+        let mut is_replicated = view.buffers.chooses_cluster(&BufferCandidate {
+            id,
+            requested,
+            is_pinned: pin.is_some(),
+            is_new_push_workflow: !has_run && self.has_push_source(cached),
+        });
+        let has_raft_store = self.core.metadata.has_raft_store();
+        let unsupported = placement::unsupported_reason(has_raft_store, pin.is_some());
+        if let Some(reason) = unsupported.filter(|_| is_replicated) {
+            // The worker that would otherwise run it reports the problem.
+            (problem, is_replicated) = (Some(reason.to_owned()), false);
+        }
+        let buffer = &self.core.cluster_buffer;
+        let group = is_replicated.then(|| {
+            buffer.require_group(id);
+            buffer.led_group(id)
+        });
+        let is_assigned_here = match (&group, pin) {
+            (Some(group), _) => group.is_some(),
+            (None, Some(worker)) => worker == self.core.guid,
+            (None, None) => match (self.core.sharding, lease) {
                 // The last owner has the operator state, so the workflow stays there unless the
                 // store has a copy.
-                (_, Some(lease)) if cached.has_local_state && !resumable.contains(id) => {
+                (_, Some(lease)) if cached.has_local_state && !view.resumable.contains(id) => {
                     lease.node == self.core.owner.node
                 }
                 (ShardingStrategy::Static(shard), _) => shard.contains(id),
                 (ShardingStrategy::Live, _) => {
-                    let owner = lease.and_then(|lease| lease.live_owner(now_ms));
-                    live.assign(id, owner) == Some(self.core.guid.as_str())
+                    view.live.assign(id, owner) == Some(self.core.guid.as_str())
                 }
             },
         };
@@ -324,6 +389,8 @@ impl DesiredStateReader {
             lease: None,
             should_drain: cached.should_drain,
             problem,
+            group: group.flatten(),
+            may_leave_cluster_buffer,
         })
     }
 

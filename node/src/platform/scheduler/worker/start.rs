@@ -1,13 +1,13 @@
 //! Starts one workflow: acquires its lease, builds its plan, loads its checkpoint and starts the
 //! engine.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
-use hermod_engine::WorkflowOwnership;
+use hermod_engine::{Workflow, WorkflowOwnership};
 use hermod_history::WorkflowStartRecord;
 use hermod_sdk::ConfigProblem;
 use hermod_storage::{
-    ObjectKey, ObjectPrecondition, ReadConsistency, StoreErrorKind, StoreOperation,
+    ObjectKey, ObjectPrecondition, ReadConsistency, StoreError, StoreErrorKind, StoreOperation,
     StoreTransaction,
 };
 use serde_json::json;
@@ -22,7 +22,11 @@ use super::{
 use crate::{
     node::ServerBackend,
     platform::{
-        cluster::peers,
+        cluster::{
+            buffer_migration::{self, BufferMoveError},
+            peers,
+        },
+        cluster_buffer::{GroupLease, LedGroup, placement},
         context::{PlatformContext, workflow_lease_name},
         documents::catalog,
         metadata::leases::AcquiredLease,
@@ -32,6 +36,9 @@ use crate::{
         },
     },
 };
+
+/// Delay before checking again whether a workflow's data can be moved.
+const PENDING_DELAY: Duration = Duration::from_millis(100);
 
 /// The dependencies needed to start a workflow.
 pub(super) struct WorkflowStarter {
@@ -45,8 +52,23 @@ pub(super) struct WorkflowStarter {
 impl WorkflowStarter {
     pub(super) async fn run(self, id: String, desired: DesiredWorkflow) -> WorkerTaskOutcome {
         let lease = workflow_lease_name(&id);
+        let group_lease = match desired.group.as_ref().map(LedGroup::enter) {
+            Some(None) => return WorkerTaskOutcome::LeaseUnavailable(id),
+            entered => entered.flatten(),
+        };
         let permit = self.limiter.lease().await;
-        let acquired = self.core.leases.acquire(&lease).await;
+        match self.move_data(&id, &desired).await {
+            Ok(()) => {}
+            Err(BufferMoveError::Pending) => {
+                drop(permit);
+                tokio::time::sleep(PENDING_DELAY).await;
+                return WorkerTaskOutcome::LeaseUnavailable(id);
+            }
+            Err(BufferMoveError::Failed(reason)) => {
+                return WorkerTaskOutcome::NotStarted(id, desired, reason);
+            }
+        }
+        let acquired = self.acquire(&lease, desired.group.as_ref()).await;
         drop(permit);
         let acquired = match acquired {
             Ok(Some(acquired)) => acquired,
@@ -62,13 +84,73 @@ impl WorkflowStarter {
         if acquired.lost.is_cancelled() {
             return WorkerTaskOutcome::LeaseUnavailable(id);
         }
-        match self.start(&id, &desired, &acquired).await {
+        match self.start(&id, &desired, &acquired, group_lease).await {
             Ok(running) => WorkerTaskOutcome::Started(id, Box::new(running)),
             Err(reason) => {
                 self.core.leases.release(&lease).await;
+                if desired
+                    .group
+                    .as_ref()
+                    .is_some_and(|group| group.ended.is_cancelled())
+                {
+                    return WorkerTaskOutcome::LeaseUnavailable(id);
+                }
                 WorkerTaskOutcome::NotStarted(id, desired, reason)
             }
         }
+    }
+
+    /// Moves the workflow's data into or out of the cluster buffer if its buffer type has changed.
+    async fn move_data(&self, id: &str, desired: &DesiredWorkflow) -> Result<(), BufferMoveError> {
+        let core = &self.core;
+        match &desired.group {
+            Some(group) if group.log.holds(id) => Ok(()),
+            Some(group) => buffer_migration::move_in(core, id, &group.log).await,
+            None => match placement::is_placed(core.registry(), id).await {
+                Ok(false) => Ok(()),
+                Ok(true) if desired.may_leave_cluster_buffer => {
+                    buffer_migration::move_out(core, id).await
+                }
+                Ok(true) | Err(_) => Err(BufferMoveError::Pending),
+            },
+        }
+    }
+
+    /// Acquires the workflow's lease. The leader of its buffer group takes it from its holder, whose
+    /// session has ended before this one began (I5).
+    async fn acquire(
+        &self,
+        name: &str,
+        group: Option<&LedGroup>,
+    ) -> Result<Option<AcquiredLease>, StoreError> {
+        let leases = &self.core.leases;
+        let Some(group) = group else {
+            return leases.acquire(name).await;
+        };
+        let current = self
+            .core
+            .store()
+            .lease(name, ReadConsistency::Local)
+            .await?;
+        if group.ended.is_cancelled() {
+            return Ok(None);
+        }
+        let acquired = match current {
+            Some(current) => leases.preempt(&current).await?,
+            None => leases.acquire(name).await?,
+        };
+        Ok(acquired.map(|acquired| {
+            // The workflow must stop as soon as either the session or the lease ends.
+            let lost = group.ended.child_token();
+            let (lease_lost, either_lost) = (acquired.lost, lost.clone());
+            self.core.tasks.spawn("lease watcher", async move {
+                either_lost
+                    .run_until_cancelled(lease_lost.cancelled())
+                    .await;
+                either_lost.cancel();
+            });
+            AcquiredLease { lost, ..acquired }
+        }))
     }
 
     async fn start(
@@ -76,11 +158,15 @@ impl WorkflowStarter {
         id: &str,
         desired: &DesiredWorkflow,
         acquired: &AcquiredLease,
+        group_lease: Option<GroupLease>,
     ) -> Result<OwnedWorkflow, String> {
         let core = &self.core;
         let bundle = core.registry().bundle_of(desired.document()).await;
         let encrypted = bundle.map_err(|error| error.to_string())?;
-        let bundle = core.decrypt_bundle(encrypted.clone())?;
+        let mut bundle = core.decrypt_bundle(encrypted.clone())?;
+        if desired.group.is_some() && bundle["workflow"]["buffer"].is_null() {
+            bundle["workflow"]["buffer"] = json!({"type": "cluster"});
+        }
         let (validated, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
         let plan = validated.map_err(|problems| format_errors(&problems))?.plan;
         let epoch = acquired.grant.epoch;
@@ -105,25 +191,18 @@ impl WorkflowStarter {
                 epoch,
             ),
         };
-        let started = core.engine.start_owned(plan, ownership).await;
+        let started = match &desired.group {
+            Some(group) => {
+                core.engine
+                    .start_replicated(plan, ownership, &group.log)
+                    .await
+            }
+            None => core.engine.start_owned(plan, ownership).await,
+        };
         let workflow = started.map_err(|error| error.to_string())?;
         self.backend.add(&workflow);
         self.warn_of_unknown_keys(id, &unknown_keys);
-        let (handle, exits, workflow_id) = (workflow.clone(), self.exits.clone(), id.to_owned());
-        let lost = acquired.lost.clone();
-        core.tasks.spawn("workflow exit watcher", async move {
-            let outcome = handle.ended().await;
-            // The receiver is only gone at shutdown.
-            drop(exits.send((workflow_id, epoch, outcome)).await);
-        });
-        // I5: aborting a workflow that lost its lease does not depend on the worker loop.
-        let handle = workflow.clone();
-        core.tasks.spawn("lost lease", async move {
-            tokio::select! {
-                () = lost.cancelled() => handle.abort(),
-                _ = handle.ended() => {}
-            }
-        });
+        self.watch(&workflow, acquired, group_lease);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
         let start_record = self.start_event(id, desired, acquired).await;
@@ -140,6 +219,36 @@ impl WorkflowStarter {
             running.drain(core);
         }
         Ok(running)
+    }
+
+    /// Spawns the tasks that report the workflow's end and abort it if its lease is lost.
+    fn watch(
+        &self,
+        workflow: &Workflow,
+        acquired: &AcquiredLease,
+        group_lease: Option<GroupLease>,
+    ) {
+        let (core, epoch) = (&self.core, acquired.grant.epoch);
+        let (handle, exits, workflow_id) = (
+            workflow.clone(),
+            self.exits.clone(),
+            workflow.id().to_string(),
+        );
+        let lost = acquired.lost.clone();
+        core.tasks.spawn("workflow exit watcher", async move {
+            let outcome = handle.ended().await;
+            drop(group_lease);
+            // The receiver is only gone at shutdown.
+            drop(exits.send((workflow_id, epoch, outcome)).await);
+        });
+        // I5: aborting a workflow that lost its lease does not depend on the worker loop.
+        let handle = workflow.clone();
+        core.tasks.spawn("lost lease", async move {
+            tokio::select! {
+                () = lost.cancelled() => handle.abort(),
+                _ = handle.ended() => {}
+            }
+        });
     }
 
     /// Warns, in the log and in the status, about keys that an earlier release stored and that have

@@ -32,7 +32,7 @@ impl WorkflowService for ApiBackend {
         // Validate encrypted values too, so that anything that can be saved can also run.
         let decrypted = self.core.decrypt_bundle(bundle.clone());
         let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
-        problems.extend(self.core.compatibility.check_bundle(bundle));
+        problems.extend(self.core.check_cluster_support(bundle));
         problems.extend(grpc_sources::warning(&self.server, bundle));
         problems
     }

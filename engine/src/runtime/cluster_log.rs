@@ -1,0 +1,119 @@
+//! A replicated log that holds the data of workflows with a cluster buffer.
+//!
+//! The engine does not replicate anything itself. The node passes in a [`Log`] whose batches are
+//! durable once a majority has them, and the engine uses it like the node's own log.
+
+use std::sync::Arc;
+
+use hermod_wal::{Batch, Log};
+
+use crate::{
+    buffer::{migration, orphaned},
+    dead_letter::{DeadLetterQueue, DeadLetterRegistry},
+    storage::{
+        keys,
+        log::{DataLog, LogError},
+    },
+};
+
+/// A cheaply cloneable handle to a replicated log that this node may write to.
+#[derive(Clone)]
+pub struct ClusterLog {
+    pub(crate) log: DataLog,
+    pub(crate) dead_letter_queues: Arc<DeadLetterRegistry>,
+}
+
+/// Reason why a workflow's data cannot be removed from the cluster buffer.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ClusterReleaseError {
+    /// Removing it would lose data (I3).
+    #[error(
+        "the cluster buffer still holds {messages} undelivered messages and {dead_letters} open \
+         dead letters of this workflow; run it with `buffer: {{type: cluster}}` until the messages \
+         are delivered, and replay or discard the dead letters"
+    )]
+    NotEmpty {
+        /// Messages that at least one sink has not received.
+        messages: u64,
+        /// Open dead letters.
+        dead_letters: u64,
+    },
+    /// The log rejected the removal.
+    #[error(transparent)]
+    Log(#[from] LogError),
+}
+
+impl ClusterLog {
+    pub(crate) fn new(log: Log) -> Self {
+        Self {
+            log: DataLog::new(log),
+            dead_letter_queues: Arc::default(),
+        }
+    }
+
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.dead_letter_queues, &other.dead_letter_queues)
+    }
+
+    /// Returns the log.
+    pub fn log(&self) -> &Log {
+        self.log.log()
+    }
+
+    /// Returns whether a workflow's data has been [imported](Self::import), so that it can run here.
+    pub fn holds(&self, workflow: &str) -> bool {
+        self.log().register(&keys::imported(workflow)).is_some()
+    }
+
+    pub(crate) fn dead_letters(&self, workflow: &str) -> Option<DeadLetterQueue> {
+        self.dead_letter_queues.find(&self.log, workflow)
+    }
+
+    /// Moves a stopped workflow's backlog, cursors, positions, dead letters and operator state here
+    /// from the log of its previous owner, if it had one. Sequence numbers are preserved, so sinks
+    /// continue where they left off. An interrupted import can be repeated.
+    ///
+    /// # Errors
+    /// Fails if the source cannot be read or this log cannot be written. No data is lost.
+    pub async fn import(
+        &self,
+        workflow: &str,
+        source: Option<&dyn migration::MigrationSource>,
+    ) -> Result<(), migration::MigrationError> {
+        self.dead_letter_queues.remove(workflow);
+        migration::import(&self.log, workflow, source).await
+    }
+
+    /// Removes the data of a stopped workflow that no longer uses the cluster buffer.
+    ///
+    /// # Errors
+    /// See [`ClusterReleaseError`].
+    pub async fn release(&self, workflow: &str) -> Result<(), ClusterReleaseError> {
+        let queue = self.dead_letters(workflow);
+        let _guard = match &queue {
+            Some(queue) => Some(queue.lock_updates().await),
+            None => None,
+        };
+        let log = self.log();
+        // An incomplete copy is worthless, and its original still exists.
+        if self.holds(workflow) || log.register(&keys::import_digest(workflow)).is_some() {
+            let messages = orphaned::backlog(log, workflow).map_or(0, |backlog| backlog.messages());
+            let dead_letters = queue.as_ref().map_or(0, DeadLetterQueue::count);
+            if messages > 0 || dead_letters > 0 {
+                return Err(ClusterReleaseError::NotEmpty {
+                    messages,
+                    dead_letters,
+                });
+            }
+        }
+        let removal = self.log.append(|| {
+            let mut batch = Batch::new();
+            migration::remove_workflow(log, workflow, &mut batch);
+            batch
+        });
+        removal.await?;
+        self.dead_letter_queues.remove(workflow);
+        Ok(())
+    }
+}

@@ -1,0 +1,211 @@
+//! Moves a workflow's data into and out of the cluster buffer, with the help of other nodes.
+
+use async_trait::async_trait;
+use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
+use bytes::Bytes;
+use futures_util::future::join_all;
+use hermod_api::platform::{PlatformError, PlatformErrorKind};
+use hermod_engine::{ClusterLog, MigrationError, MigrationSource, WorkflowManifest};
+use hermod_storage::ReadConsistency;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::{
+    peers::{self, PeerNode},
+    rpc::{NodeRuntimeRequest, buffer::BufferMigrationRequest, call_peer},
+};
+use crate::{
+    admin::dead_letters::to_json,
+    platform::{
+        cluster_buffer::placement,
+        context::{PlatformContext, workflow_lease_name},
+    },
+};
+
+/// Reason why a workflow's data has not been moved.
+pub(crate) enum BufferMoveError {
+    /// Another node has yet to stop the workflow or to take over a group, which takes a moment.
+    Pending,
+    Failed(String),
+}
+
+fn failed(reason: impl std::fmt::Display) -> BufferMoveError {
+    BufferMoveError::Failed(reason.to_string())
+}
+
+/// Moves a workflow's data from its previous owner's log into its buffer group. No lease is
+/// acquired until that is done, so the previous owner never considers its data orphaned.
+pub(crate) async fn move_in(
+    core: &PlatformContext,
+    workflow: &str,
+    log: &ClusterLog,
+) -> Result<(), BufferMoveError> {
+    let lease_name = workflow_lease_name(workflow);
+    let placed = placement::place(core.registry(), workflow).await;
+    placed.map_err(|_| BufferMoveError::Pending)?;
+    let lease = core
+        .store()
+        .lease(&lease_name, ReadConsistency::Latest)
+        .await;
+    let Some(lease) = lease.map_err(|_| BufferMoveError::Pending)? else {
+        return log.import(workflow, None).await.map_err(failed);
+    };
+    let is_local = lease.node == core.owner.node;
+    let owner = lease.live_owner(core.store().now_ms());
+    // A lease of this node's previous process says nothing about whether the workflow runs.
+    if owner.is_some_and(|owner| !is_local || *owner == core.owner) {
+        return Err(BufferMoveError::Pending);
+    }
+    let source = PreviousOwner {
+        core,
+        peer: peers::find(core, lease.node).await,
+        workflow,
+        since: lease.since,
+    };
+    // A node that has left the cluster took its data with it.
+    let exists = is_local || source.peer.is_some();
+    let imported = log.import(workflow, exists.then_some(&source as _)).await;
+    if let Err(error) = imported {
+        let node = peers::node_name(core, lease.node).await;
+        return Err(failed(format!(
+            "cannot move its backlog from node `{node}` to the cluster buffer: {error}; it starts \
+             once that succeeds, or once that node is removed from the cluster"
+        )));
+    }
+    tracing::info!(workflow, "moved the workflow's data to the cluster buffer");
+    Ok(())
+}
+
+/// Has the leader of a workflow's group remove its data, which it does only if nothing is lost.
+pub(crate) async fn move_out(
+    core: &PlatformContext,
+    workflow: &str,
+) -> Result<(), BufferMoveError> {
+    let request = BufferMigrationRequest::Release {
+        workflow: workflow.to_owned(),
+    };
+    let peers = peers::all(core).await;
+    let nodes = peers.iter().map(Some).chain([None]);
+    let responses = join_all(nodes.map(|peer| call::<bool>(core, peer, request.clone()))).await;
+    let mut result = Err(BufferMoveError::Pending);
+    for response in responses {
+        match response {
+            Ok(true) => result = Ok(()),
+            Err(error) if error.kind == PlatformErrorKind::Conflict => {
+                return Err(BufferMoveError::Failed(error.message));
+            }
+            Ok(false) | Err(_) => {}
+        }
+    }
+    result?;
+    let removed = placement::remove(core.registry(), workflow).await;
+    removed.map_err(|_| BufferMoveError::Pending)
+}
+
+/// Handles a request about this node's data.
+pub(crate) async fn handle(
+    core: &PlatformContext,
+    request: BufferMigrationRequest,
+) -> Result<Value, PlatformError> {
+    let engine = &core.engine;
+    let conflict =
+        |error: &dyn ToString| PlatformError::new(PlatformErrorKind::Conflict, error.to_string());
+    match request {
+        BufferMigrationRequest::Manifest { workflow, since } => {
+            let store = core.metadata.id();
+            let retired = engine.retire_if_fenced(&workflow, &store, since).await;
+            retired.map_err(|error| conflict(&error))?;
+            to_json(
+                &engine
+                    .export_manifest(&workflow)
+                    .map_err(|error| conflict(&error))?,
+            )
+        }
+        BufferMigrationRequest::Records { stream, from } => {
+            let records = engine.export_records(&stream, from).await;
+            let records = records.map_err(|error| conflict(&error))?;
+            to_json(
+                &records
+                    .iter()
+                    .map(|record| BASE64.encode(record))
+                    .collect::<Vec<_>>(),
+            )
+        }
+        BufferMigrationRequest::Remove { workflow, digest } => {
+            let removed = engine.remove_exported(&workflow, digest).await;
+            to_json(&removed.map_err(|error| conflict(&error))?)
+        }
+        BufferMigrationRequest::Release { workflow } => {
+            let group = core.cluster_buffer.led_group(&workflow);
+            let Some(group) = group.filter(|_| engine.workflow(&workflow).is_none()) else {
+                return to_json(&false);
+            };
+            group
+                .log
+                .release(&workflow)
+                .await
+                .map_err(|error| conflict(&error))?;
+            to_json(&true)
+        }
+    }
+}
+
+/// Sends a request to a peer, or handles it on this node.
+async fn call<T: DeserializeOwned>(
+    core: &PlatformContext,
+    peer: Option<&PeerNode>,
+    request: BufferMigrationRequest,
+) -> Result<T, PlatformError> {
+    match peer {
+        Some(peer) => call_peer(core, peer, NodeRuntimeRequest::BufferMigration(request)).await,
+        None => serde_json::from_value(handle(core, request).await?)
+            .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string())),
+    }
+}
+
+/// The node that last ran a workflow with a file buffer.
+struct PreviousOwner<'a> {
+    core: &'a PlatformContext,
+    /// `None` if it is this node.
+    peer: Option<PeerNode>,
+    workflow: &'a str,
+    /// The first epoch of its ownership.
+    since: u64,
+}
+
+impl PreviousOwner<'_> {
+    async fn call<T: DeserializeOwned>(
+        &self,
+        request: BufferMigrationRequest,
+    ) -> Result<T, MigrationError> {
+        let response = call(self.core, self.peer.as_ref(), request).await;
+        response.map_err(|error| MigrationError::Source(error.message))
+    }
+}
+
+#[async_trait]
+impl MigrationSource for PreviousOwner<'_> {
+    async fn manifest(&self) -> Result<WorkflowManifest, MigrationError> {
+        let (workflow, since) = (self.workflow.to_owned(), self.since);
+        self.call(BufferMigrationRequest::Manifest { workflow, since })
+            .await
+    }
+
+    async fn records(&self, stream: &str, from: u64) -> Result<Vec<Bytes>, MigrationError> {
+        let stream = stream.to_owned();
+        let encoded: Vec<String> = self
+            .call(BufferMigrationRequest::Records { stream, from })
+            .await?;
+        let records = encoded
+            .iter()
+            .map(|record| BASE64.decode(record).map(Bytes::from));
+        let records = records.collect::<Result<_, _>>();
+        records.map_err(|error| MigrationError::Source(error.to_string()))
+    }
+
+    async fn remove(&self, digest: [u8; 32]) -> Result<(), MigrationError> {
+        let workflow = self.workflow.to_owned();
+        self.call(BufferMigrationRequest::Remove { workflow, digest })
+            .await
+    }
+}

@@ -1,0 +1,163 @@
+//! What this node does while it leads a buffer group: it lends the group's log to the worker,
+//! adjusts the replicas, and hands over when another node should lead.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use hermod_engine::ClusterLog;
+use hermod_replication::{BufferGroup, GroupMember, GroupSession};
+use tokio::time::{Instant, sleep};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{TaskTracker, task_tracker::TaskTrackerToken},
+};
+
+use super::ClusterBuffer;
+
+/// Interval between checks of the replicas and of the preferred leader.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How long the preferred leader must have kept up before it takes the group back. Each handover
+/// pauses the group's workflows briefly, so a node that keeps restarting must not cause them.
+const STABLE_TIME: Duration = Duration::from_secs(30);
+
+/// A group that this node leads.
+#[derive(Clone)]
+pub(crate) struct LedGroup {
+    /// Identifies the session. A workflow must be restarted under a new one.
+    pub(crate) session: u64,
+    pub(crate) log: ClusterLog,
+    /// Canceled when this node no longer leads the group (I5).
+    pub(crate) ended: CancellationToken,
+    /// Counts the workflows that use the session. It is closed when a handover begins.
+    users: TaskTracker,
+}
+
+impl fmt::Debug for LedGroup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "LedGroup {{ session: {} }}", self.session)
+    }
+}
+
+/// Delays a handover for as long as it exists.
+pub(crate) type GroupLease = TaskTrackerToken;
+
+impl LedGroup {
+    /// Registers a workflow, unless the session has ended or is being handed over.
+    pub(crate) fn enter(&self) -> Option<GroupLease> {
+        // Take the token first, so that either this sees the handover or the handover waits for it.
+        let token = self.users.token();
+        (!self.users.is_closed() && !self.ended.is_cancelled()).then_some(token)
+    }
+}
+
+/// Serves each session of a group.
+pub(super) async fn run(
+    buffer: Arc<ClusterBuffer>,
+    number: usize,
+    group: BufferGroup,
+    local: GroupMember,
+) {
+    let mut sessions = group.sessions();
+    loop {
+        let Some(session) = next_session(&mut sessions).await else {
+            return;
+        };
+        let led = LedGroup {
+            session: session.id,
+            log: buffer.engine.attach_cluster_log(session.log),
+            ended: session.ended,
+            users: TaskTracker::new(),
+        };
+        buffer
+            .led
+            .send_modify(|all| drop(all.insert(number, led.clone())));
+        let lead = lead(&buffer, number, &group, local);
+        // A handover ends the session, and must then still transfer the leadership.
+        if let Some(successor) = led.ended.run_until_cancelled(lead).await {
+            hand_over(&buffer, number, &group, successor).await;
+        }
+        led.ended.cancel();
+        buffer
+            .led
+            .send_if_modified(|all| all.remove(&number).is_some());
+        buffer.engine.detach_cluster_log(&led.log);
+    }
+}
+
+async fn next_session(
+    sessions: &mut tokio::sync::watch::Receiver<Option<GroupSession>>,
+) -> Option<GroupSession> {
+    let is_open = |session: &Option<GroupSession>| {
+        session
+            .as_ref()
+            .is_some_and(|session| !session.ended.is_cancelled())
+    };
+    sessions.wait_for(is_open).await.ok()?.clone()
+}
+
+/// Adjusts the replicas until another node should lead, and returns that node.
+async fn lead(
+    buffer: &ClusterBuffer,
+    number: usize,
+    group: &BufferGroup,
+    local: GroupMember,
+) -> GroupMember {
+    let mut preferred_ready_since = None;
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        let topology = buffer.topology().await;
+        let desired = topology.desired_replicas(number);
+        if desired.is_empty() {
+            continue;
+        }
+        if let Err(error) = group.reconfigure(&desired).await {
+            tracing::warn!(group = number, %error, "cannot change the replicas of a buffer group; retrying");
+        }
+        let Some(successor) = topology.best_successor(number, &group.successors()) else {
+            preferred_ready_since = None;
+            continue;
+        };
+        if !topology.may_lead(number, local) {
+            return successor;
+        }
+        if desired.first() != Some(&successor) {
+            preferred_ready_since = None;
+        } else if preferred_ready_since
+            .get_or_insert_with(Instant::now)
+            .elapsed()
+            >= STABLE_TIME
+        {
+            return successor;
+        }
+    }
+}
+
+/// Withdraws a group from the worker, waits for its workflows to stop, and transfers the
+/// leadership. If that fails, this node opens a new session.
+pub(super) async fn hand_over(
+    buffer: &ClusterBuffer,
+    number: usize,
+    group: &BufferGroup,
+    to: GroupMember,
+) {
+    let mut withdrawn = None;
+    buffer
+        .led
+        .send_modify(|all| withdrawn = all.remove(&number));
+    let Some(led) = withdrawn else { return };
+    tracing::info!(
+        group = number,
+        "handing a buffer group over to another node"
+    );
+    led.users.close();
+    // I5: the successor starts at once, so nothing may still be running here.
+    if led
+        .ended
+        .run_until_cancelled(led.users.wait())
+        .await
+        .is_some()
+        && let Err(error) = group.hand_over(to).await
+    {
+        tracing::warn!(group = number, %error, "cannot hand over a buffer group");
+    }
+}

@@ -1,0 +1,36 @@
+//! Binary encoding of entries, checkpoints and RPCs: a format byte followed by postcard.
+
+use std::io;
+
+use serde::{Serialize, de::DeserializeOwned};
+
+/// Set in every format byte of this crate, and in none of the metadata store's. It tells their RPCs
+/// apart.
+const GROUP_FLAG: u8 = 0x80;
+
+/// The format version that is written, and the only one that can be read.
+const VERSION: u8 = 1;
+
+/// Returns whether this crate encoded the bytes, in any version.
+pub(crate) fn is_group_format(bytes: &[u8]) -> bool {
+    bytes.first().is_some_and(|format| format & GROUP_FLAG != 0)
+}
+
+pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
+    postcard::to_extend(value, vec![GROUP_FLAG | VERSION]).map_err(io::Error::other)
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
+    let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
+    match bytes.split_first() {
+        Some((format, body)) if *format == GROUP_FLAG | VERSION => {
+            postcard::from_bytes(body).map_err(|error| invalid(format!("malformed data: {error}")))
+        }
+        Some((format, _)) => Err(invalid(format!(
+            "cluster buffer format {} is not supported by this version, which reads format \
+             {VERSION}; upgrade Hermod",
+            format & !GROUP_FLAG
+        ))),
+        None => Err(invalid("the data is empty".to_owned())),
+    }
+}

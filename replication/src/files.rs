@@ -1,0 +1,257 @@
+//! A replica's directory: the segment files that entries are applied to, and their checkpoint.
+//!
+//! Applying an entry writes fixed bytes at fixed offsets, so it can be repeated, and a file may
+//! contain committed bytes from later entries without harm. That is why the files need no fsync
+//! between checkpoints, and why they can be copied while they are being written.
+//!
+//! All methods block on disk I/O.
+
+mod checkpoint;
+mod receive;
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, AtomicUsize, Ordering},
+    },
+};
+
+use hermod_wal::disk::{Disk, DiskFile, FileAccessMode};
+use tokio::sync::watch;
+
+use crate::{
+    state::GroupState,
+    sync::lock,
+    type_config::{CommandOutcome, GroupEntry, PaddedBytes, SegmentOp},
+};
+pub(crate) use receive::SegmentChunk;
+
+const SEGMENT_PREFIX: &str = "segment-";
+const INDEX_PREFIX: &str = "index-";
+
+/// Returns the file name of a segment, as in `docs/formats/log.md`.
+pub(crate) fn segment_name(segment: u64) -> String {
+    format!("{SEGMENT_PREFIX}{segment:016x}.wal")
+}
+
+/// Returns the number of the segment at a path, or `None` if it is another kind of file.
+pub(crate) fn segment_number(path: &Path) -> Option<u64> {
+    file_number(path.file_name()?.to_str()?, SEGMENT_PREFIX)
+}
+
+fn file_number(name: &str, prefix: &str) -> Option<u64> {
+    let digits = name.strip_prefix(prefix)?.strip_suffix(".wal")?;
+    u64::from_str_radix(digits, 16).ok()
+}
+
+/// The files of one replica.
+pub(crate) struct ReplicaFiles {
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) dir: PathBuf,
+    current: Mutex<CurrentFiles>,
+    /// The latest durable state.
+    checkpoint: watch::Sender<GroupState>,
+    /// Held while a checkpoint is written.
+    checkpoint_lock: Mutex<()>,
+    bytes_since_checkpoint: AtomicU64,
+    /// Number of outgoing transfers. While there are any, no file is deleted.
+    transfers: AtomicUsize,
+}
+
+/// The state that changes with every entry.
+struct CurrentFiles {
+    state: GroupState,
+    /// Segments that have been written since they were last synced.
+    dirty: BTreeMap<u64, Arc<dyn DiskFile>>,
+    incoming: receive::IncomingSegments,
+    /// Set when a write or sync has failed, or the replica has stopped. The files then do not match
+    /// `state`, or belong to a newer instance, and must not be written or synced again (I7).
+    is_closed: bool,
+}
+
+impl ReplicaFiles {
+    /// Opens or creates the directory, at its latest checkpoint.
+    ///
+    /// # Errors
+    /// `InvalidData` if the checkpoint is damaged or a segment is missing.
+    pub(crate) fn open(disk: Arc<dyn Disk>, dir: PathBuf) -> io::Result<Self> {
+        disk.create_dir(&dir)?;
+        let state = checkpoint::read(&*disk, &dir)?;
+        Ok(Self {
+            disk,
+            dir,
+            current: Mutex::new(CurrentFiles {
+                state: state.clone(),
+                dirty: BTreeMap::new(),
+                incoming: receive::IncomingSegments::default(),
+                is_closed: false,
+            }),
+            checkpoint: watch::Sender::new(state),
+            checkpoint_lock: Mutex::new(()),
+            bytes_since_checkpoint: AtomicU64::new(0),
+            transfers: AtomicUsize::new(0),
+        })
+    }
+
+    /// Returns the state after the last applied entry.
+    pub(crate) fn state(&self) -> GroupState {
+        lock(&self.current).state.clone()
+    }
+
+    /// Subscribes to the latest checkpoint. Does not block.
+    pub(crate) fn checkpoints(&self) -> watch::Receiver<GroupState> {
+        self.checkpoint.subscribe()
+    }
+
+    /// Returns the bytes written since the last checkpoint. Does not block.
+    pub(crate) fn bytes_since_checkpoint(&self) -> u64 {
+        self.bytes_since_checkpoint.load(Ordering::Relaxed)
+    }
+
+    /// Applies committed entries.
+    pub(crate) fn apply(&self, entries: Vec<GroupEntry>) -> io::Result<Vec<CommandOutcome>> {
+        self.modify(|current| {
+            let mut outcomes = Vec::with_capacity(entries.len());
+            for entry in entries {
+                let (outcome, ops) = current.state.apply(entry);
+                for op in &ops {
+                    current.incoming.invalidate(op.segment());
+                    self.apply_op(current, op)?;
+                }
+                outcomes.push(outcome);
+            }
+            Ok(outcomes)
+        })
+    }
+
+    /// Fails if an earlier write has failed.
+    pub(crate) fn ensure_open(&self) -> io::Result<()> {
+        self.modify(|_| Ok(()))
+    }
+
+    /// Waits for writes in progress, and rejects all later ones.
+    pub(crate) fn close(&self) {
+        let _checkpoint = lock(&self.checkpoint_lock);
+        lock(&self.current).is_closed = true;
+    }
+
+    /// Runs an operation that writes to the files, and closes them if it fails.
+    fn modify<T>(&self, write: impl FnOnce(&mut CurrentFiles) -> io::Result<T>) -> io::Result<T> {
+        let mut current = lock(&self.current);
+        if current.is_closed {
+            return Err(io::Error::other(
+                "an earlier write failed, or the replica has stopped",
+            ));
+        }
+        // Stays set if the operation panics.
+        current.is_closed = true;
+        let result = write(&mut current)?;
+        current.is_closed = false;
+        Ok(result)
+    }
+
+    fn apply_op(&self, current: &mut CurrentFiles, op: &SegmentOp) -> io::Result<()> {
+        match op {
+            SegmentOp::Create {
+                segment,
+                capacity,
+                preamble,
+            } => {
+                self.create_segment(*segment, *capacity)?;
+                self.write_segment(current, *segment, 0, preamble)
+            }
+            SegmentOp::Write {
+                segment,
+                offset,
+                data,
+            } => self.write_segment(current, *segment, *offset, data),
+            // The file is deleted once no checkpoint refers to it.
+            SegmentOp::Remove { .. } => Ok(()),
+        }
+    }
+
+    /// Ensures that a segment's file exists at its full size. Existing contents are kept.
+    fn create_segment(&self, segment: u64, capacity: u64) -> io::Result<()> {
+        let path = self.segment_path(segment);
+        let file = match self.disk.open(&path, FileAccessMode::Write) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let file = self.disk.open(&path, FileAccessMode::Fill)?;
+                match file.allocate(capacity) {
+                    Err(error) if error.kind() != io::ErrorKind::Unsupported => return Err(error),
+                    _ => file,
+                }
+            }
+            opened => opened?,
+        };
+        if file.bytes()? < capacity {
+            file.write_at(&[0], capacity - 1)?;
+        }
+        Ok(())
+    }
+
+    fn write_segment(
+        &self,
+        current: &mut CurrentFiles,
+        segment: u64,
+        offset: u64,
+        data: &PaddedBytes,
+    ) -> io::Result<()> {
+        static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
+        let file = if let Some(file) = current.dirty.get(&segment) {
+            file
+        } else {
+            let path = self.segment_path(segment);
+            let file = self.disk.open(&path, FileAccessMode::Write)?;
+            current.dirty.entry(segment).or_insert(file)
+        };
+        file.write_at(&data.bytes, offset)?;
+        let end = offset + data.padded_len();
+        for start in (end - data.zeros..end).step_by(ZEROS.len()) {
+            file.write_at(&ZEROS[..ZEROS.len().min((end - start) as usize)], start)?;
+        }
+        self.bytes_since_checkpoint
+            .fetch_add(data.padded_len(), Ordering::Relaxed);
+        Ok(())
+    }
+
+    pub(crate) fn segment_path(&self, segment: u64) -> PathBuf {
+        self.dir.join(segment_name(segment))
+    }
+
+    /// Prevents files from being deleted until the guard is dropped. Does not block.
+    pub(crate) fn pin(&self) -> PinnedFiles<'_> {
+        self.transfers.fetch_add(1, Ordering::AcqRel);
+        PinnedFiles(self)
+    }
+
+    /// Deletes the segments that precede the latest checkpoint's, and their indexes.
+    pub(crate) fn delete_obsolete(&self) -> io::Result<()> {
+        let oldest = self.checkpoint.borrow().segments.keys().next().copied();
+        let Some(oldest) = oldest.filter(|_| self.transfers.load(Ordering::Acquire) == 0) else {
+            return Ok(());
+        };
+        for file in self.disk.list(&self.dir)? {
+            let number = file_number(&file.name, SEGMENT_PREFIX)
+                .or_else(|| file_number(&file.name, INDEX_PREFIX));
+            if number.is_some_and(|number| number < oldest) {
+                match self.disk.remove(&self.dir.join(&file.name)) {
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                    _ => {}
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Keeps a replica's files from being deleted.
+pub(crate) struct PinnedFiles<'a>(&'a ReplicaFiles);
+
+impl Drop for PinnedFiles<'_> {
+    fn drop(&mut self) {
+        self.0.transfers.fetch_sub(1, Ordering::AcqRel);
+    }
+}

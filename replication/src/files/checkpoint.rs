@@ -1,0 +1,74 @@
+//! The checkpoint file: the state up to which a replica's segment files are durable.
+
+use std::{io, path::Path, sync::atomic::Ordering};
+
+use hermod_wal::disk::{Disk, FileAccessMode};
+
+use super::{ReplicaFiles, segment_name};
+use crate::{codec, state::GroupState, sync::lock};
+
+const FILE: &str = "checkpoint";
+const TEMP_FILE: &str = "checkpoint.tmp";
+
+/// Reads the checkpoint and checks that its segments exist. A new directory has the empty state.
+pub(super) fn read(disk: &dyn Disk, dir: &Path) -> io::Result<GroupState> {
+    let damaged = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
+    let file = match disk.open(&dir.join(FILE), FileAccessMode::Read) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(GroupState::default()),
+        opened => opened?,
+    };
+    let mut bytes = Vec::new();
+    file.read_into(&mut bytes, file.bytes()? as usize, 0)?;
+    let state: GroupState = match bytes.split_first_chunk::<4>() {
+        Some((checksum, body)) if *checksum == crc32fast::hash(body).to_le_bytes() => {
+            codec::decode(body)?
+        }
+        _ => return Err(damaged("the checkpoint has a wrong checksum".to_owned())),
+    };
+    let files = disk.list(dir)?;
+    let sizes: std::collections::HashMap<_, _> =
+        files.iter().map(|file| (&*file.name, file.bytes)).collect();
+    for (segment, capacity) in &state.segments {
+        let name = segment_name(*segment);
+        if sizes.get(&*name) != Some(capacity) {
+            return Err(damaged(format!("`{name}` is missing or truncated")));
+        }
+    }
+    Ok(state)
+}
+
+fn write(disk: &dyn Disk, dir: &Path, state: &GroupState) -> io::Result<()> {
+    let body = codec::encode(state)?;
+    let temp_path = dir.join(TEMP_FILE);
+    // It exists only after a crash.
+    drop(disk.remove(&temp_path));
+    let file = disk.open(&temp_path, FileAccessMode::Fill)?;
+    let checksum = crc32fast::hash(&body).to_le_bytes();
+    file.write_and_sync(&[&checksum[..], &body].concat(), 0)?;
+    // The segments' directory entries must be durable before a checkpoint that refers to them.
+    disk.sync_dir(dir)?;
+    disk.rename(&temp_path, &dir.join(FILE))?;
+    disk.sync_dir(dir)
+}
+
+impl ReplicaFiles {
+    /// Syncs the segment files and records that they contain `state`, which must already have been
+    /// applied. Entries can be applied in the meantime.
+    pub(crate) fn write_checkpoint(&self, state: &GroupState) -> io::Result<()> {
+        let _checkpoint = lock(&self.checkpoint_lock);
+        if state.next_index() <= self.checkpoint.borrow().next_index() {
+            return Ok(());
+        }
+        let dirty = self.modify(|current| Ok(std::mem::take(&mut current.dirty)))?;
+        self.bytes_since_checkpoint.store(0, Ordering::Relaxed);
+        let synced = dirty.values().try_for_each(|file| file.sync_data());
+        if let Err(error) = synced.and_then(|()| write(&*self.disk, &self.dir, state)) {
+            // I7: a second sync could succeed without writing anything. The replica restarts from
+            // the previous checkpoint instead, which writes the same bytes again.
+            lock(&self.current).is_closed = true;
+            return Err(error);
+        }
+        self.checkpoint.send_replace(state.clone());
+        Ok(())
+    }
+}

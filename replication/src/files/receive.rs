@@ -1,0 +1,124 @@
+//! Receives the segment files of a snapshot.
+//!
+//! Files are written in place, and only those that this replica lacks are sent. A copy may be newer
+//! than its snapshot but never older than what this replica has applied, so an interrupted transfer
+//! does no harm, and the next one resumes after the last complete segment.
+
+use std::{collections::BTreeMap, io};
+
+use serde::{Deserialize, Serialize};
+
+use super::{CurrentFiles, ReplicaFiles};
+use crate::{state::GroupState, sync::lock, type_config::PaddedBytes};
+
+/// Part of a segment file. The chunks of a segment are sent in order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct SegmentChunk {
+    /// The index after the snapshot's last entry.
+    pub(crate) snapshot: u64,
+    pub(crate) segment: u64,
+    pub(crate) capacity: u64,
+    /// Whether the segment is sealed, so that the copy also serves every later snapshot.
+    pub(crate) is_sealed: bool,
+    pub(crate) offset: u64,
+    pub(crate) data: PaddedBytes,
+}
+
+/// The progress of incoming transfers.
+#[derive(Default)]
+pub(super) struct IncomingSegments {
+    /// For each complete copy, the newest snapshot that it serves.
+    complete: BTreeMap<u64, u64>,
+    expected: Option<ChunkPosition>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ChunkPosition {
+    snapshot: u64,
+    segment: u64,
+    offset: u64,
+}
+
+impl IncomingSegments {
+    /// Forgets the copy of a segment, because older bytes may be written over it.
+    pub(super) fn invalidate(&mut self, segment: u64) {
+        self.complete.remove(&segment);
+        self.expected.take_if(|chunk| chunk.segment == segment);
+    }
+}
+
+impl CurrentFiles {
+    fn missing_segments(&self, snapshot: &GroupState) -> Vec<u64> {
+        if self.state.next_index() >= snapshot.next_index() {
+            return Vec::new();
+        }
+        let is_missing = |segment: &u64| {
+            let served = self.incoming.complete.get(segment);
+            !self.state.is_sealed(*segment)
+                && served.is_none_or(|served| *served < snapshot.next_index())
+        };
+        snapshot
+            .segments
+            .keys()
+            .copied()
+            .filter(is_missing)
+            .collect()
+    }
+}
+
+impl ReplicaFiles {
+    /// Returns the segments that must be copied before a snapshot can be installed.
+    pub(crate) fn missing_segments(&self, snapshot: &GroupState) -> Vec<u64> {
+        lock(&self.current).missing_segments(snapshot)
+    }
+
+    /// Writes a chunk. Returns `false` if it is out of order or outdated, and was ignored.
+    pub(crate) fn receive(&self, chunk: &SegmentChunk) -> io::Result<bool> {
+        let position = ChunkPosition {
+            snapshot: chunk.snapshot,
+            segment: chunk.segment,
+            offset: chunk.offset,
+        };
+        self.modify(|current| {
+            let is_expected = chunk.offset == 0 || current.incoming.expected == Some(position);
+            // A deposed leader's copy could erase bytes that this replica has applied since.
+            if !is_expected || chunk.snapshot <= current.state.next_index() {
+                return Ok(false);
+            }
+            if chunk.offset == 0 {
+                current.incoming.invalidate(chunk.segment);
+                self.create_segment(chunk.segment, chunk.capacity)?;
+            }
+            self.write_segment(current, chunk.segment, chunk.offset, &chunk.data)?;
+            let offset = chunk.offset + chunk.data.padded_len();
+            current.incoming.expected = Some(ChunkPosition { offset, ..position });
+            if offset >= chunk.capacity {
+                // Syncing each file bounds the dirty pages and open files of a large transfer (I9).
+                if let Some(file) = current.dirty.get(&chunk.segment) {
+                    file.sync_data()?;
+                }
+                current.dirty.remove(&chunk.segment);
+                let served = if chunk.is_sealed {
+                    u64::MAX
+                } else {
+                    chunk.snapshot
+                };
+                current.incoming.complete.insert(chunk.segment, served);
+            }
+            Ok(true)
+        })
+    }
+
+    /// Adopts the state of a snapshot whose segments have all been received, and makes it durable.
+    pub(crate) fn install(&self, snapshot: &GroupState) -> io::Result<()> {
+        self.modify(|current| {
+            if !current.missing_segments(snapshot).is_empty() {
+                return Err(io::Error::other("a segment of the snapshot is incomplete"));
+            }
+            current.state = snapshot.clone();
+            current.incoming = IncomingSegments::default();
+            Ok(())
+        })?;
+        self.write_checkpoint(snapshot)
+    }
+}

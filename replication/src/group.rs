@@ -1,0 +1,249 @@
+//! This node's replica of a buffer group, restarted whenever it fails.
+
+use std::{io, path::Path, sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use tokio::{
+    sync::{Notify, mpsc, oneshot, watch},
+    time::{Instant, sleep},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{
+    election,
+    error::ReplicationError,
+    membership,
+    replica::{Replica, ReplicaSetup},
+    rpc::GroupClient,
+    session::{GroupSession, ResignRequest, SessionDriver},
+    status::{self, GroupStatus},
+    type_config::{GroupId, GroupMember, is_voter, members, quorum_value},
+};
+
+/// Delay before a failed replica is started again. The others elect a leader in the meantime.
+const RESTART_DELAY: Duration = Duration::from_secs(3);
+
+/// A handle to this node's replica of a buffer group.
+#[derive(Clone)]
+pub struct BufferGroup(Arc<GroupShared>);
+
+struct GroupShared {
+    client: GroupClient,
+    /// The running replica, or the reason why there is none.
+    replica: watch::Sender<Result<Arc<Replica>, String>>,
+    session: watch::Sender<Option<GroupSession>>,
+    resignations: mpsc::Sender<ResignRequest>,
+    recovery_requested: Notify,
+}
+
+impl BufferGroup {
+    /// Starts the replica, which runs until `stop` is canceled.
+    pub(crate) fn spawn(setup: ReplicaSetup, tasks: &TaskTracker, stop: CancellationToken) -> Self {
+        let (resignations, requests) = mpsc::channel(1);
+        let shared = Arc::new(GroupShared {
+            client: setup.client.clone(),
+            replica: watch::Sender::new(Err("the replica is starting".to_owned())),
+            session: watch::Sender::new(None),
+            resignations,
+            recovery_requested: Notify::new(),
+        });
+        tasks.spawn(supervise(Arc::clone(&shared), setup, requests, stop));
+        Self(shared)
+    }
+
+    /// Returns the group's ID.
+    pub fn id(&self) -> GroupId {
+        self.0.client.group
+    }
+
+    pub(crate) fn replica(&self) -> Result<Arc<Replica>, ReplicationError> {
+        let replica = self.0.replica.borrow().clone();
+        replica.map_err(ReplicationError::Unavailable)
+    }
+
+    /// Subscribes to the session, which exists while this node leads the group with a quorum.
+    pub fn sessions(&self) -> watch::Receiver<Option<GroupSession>> {
+        self.0.session.subscribe()
+    }
+
+    /// Returns the current voters, as far as this node knows.
+    pub fn voters(&self) -> Vec<GroupMember> {
+        let Ok(replica) = self.replica() else {
+            return Vec::new();
+        };
+        let metrics = replica.metrics();
+        let membership = metrics.membership_config.membership();
+        let voters = members(membership).filter(|member| is_voter(membership, member.replica));
+        voters.collect()
+    }
+
+    /// Returns the voters that this node, as the leader, could hand over to now.
+    pub fn successors(&self) -> Vec<GroupMember> {
+        let replica = self.replica();
+        replica.map_or_else(|_| Vec::new(), |replica| membership::successors(&replica))
+    }
+
+    /// Asks all replicas for their state.
+    ///
+    /// # Errors
+    /// Returns why the local replica is not running.
+    pub async fn status(&self) -> Result<GroupStatus, ReplicationError> {
+        Ok(status::gather(&*self.replica()?).await)
+    }
+
+    /// If this node leads the group, makes one step toward the desired set of voters. Call it
+    /// repeatedly. The leader stays a voter until it has [handed over](Self::hand_over).
+    pub async fn reconfigure(&self, desired: &[GroupMember]) -> Result<(), ReplicationError> {
+        membership::reconfigure(&*self.replica()?, desired).await
+    }
+
+    /// Closes the session and transfers the leadership. Everything that was started under the
+    /// session must have stopped, because the successor does not wait.
+    ///
+    /// # Errors
+    /// Fails if this node has no session or the successor was not elected. In the latter case, this
+    /// node opens a new session.
+    pub async fn hand_over(&self, to: GroupMember) -> Result<(), ReplicationError> {
+        let _resigned = self.resign().await?;
+        membership::transfer(&*self.replica()?, to).await
+    }
+
+    /// Closes the session. No other is opened until the returned guard is dropped.
+    pub(crate) async fn resign(&self) -> Result<impl Send + use<>, ReplicationError> {
+        let no_session = || ReplicationError::unavailable("this node does not lead the group");
+        if self.0.session.borrow().is_none() {
+            return Err(no_session());
+        }
+        let (request, resigned) = oneshot::channel();
+        self.0
+            .resignations
+            .try_send(request)
+            .map_err(|_| no_session())?;
+        // The request stays queued if the replica has just failed.
+        let resigned = tokio::time::timeout(RESTART_DELAY, resigned).await;
+        resigned.ok().and_then(Result::ok).ok_or_else(no_session)
+    }
+
+    /// Returns whether this replica is the only voter left of a group that can never reach a quorum
+    /// again. `exists` tells whether a replica might still return.
+    pub fn is_last_survivor(&self, exists: impl Fn(GroupMember) -> bool) -> bool {
+        let Ok(replica) = self.replica() else {
+            return false;
+        };
+        let metrics = replica.metrics();
+        let membership = metrics.membership_config.membership();
+        let mut survivors = self.voters();
+        survivors.retain(|voter| exists(*voter));
+        survivors == [self.0.client.local]
+            && quorum_value(membership, |voter| voter == metrics.id) == Some(false)
+    }
+
+    /// Makes this replica the only voter, without the others' consent. Messages that only they had
+    /// are lost. They must be gone for good, or the group would have two leaders.
+    pub fn recover_as_sole_voter(&self) {
+        self.0.recovery_requested.notify_one();
+    }
+
+    /// Returns whether every one of these replicas responds and has no entry of the group.
+    pub async fn is_unknown_to(&self, replicas: &[GroupMember]) -> bool {
+        let client = &self.0.client;
+        let probes = replicas.iter().map(|member| async move {
+            let response = if *member == client.local {
+                self.replica().ok()?.probe().await.ok()?
+            } else {
+                client.probe(*member).await.ok()?
+            };
+            Some(response.last_log.is_none())
+        });
+        let responses = join_all(probes).await;
+        responses.into_iter().all(|is_empty| is_empty == Some(true))
+    }
+}
+
+/// How one instance of the replica ended.
+enum ReplicaExit {
+    Stopped,
+    RecoveryRequested,
+    Failed(io::Error),
+}
+
+/// Runs the replica, and starts it again after a failure such as a full disk. It then resumes from
+/// its last checkpoint, so one replica's fault does not stop the group (I13).
+async fn supervise(
+    shared: Arc<GroupShared>,
+    setup: ReplicaSetup,
+    mut resignations: mpsc::Receiver<ResignRequest>,
+    stop: CancellationToken,
+) {
+    let group = shared.client.group;
+    let (mut as_sole_voter, mut last_reason) = (false, String::new());
+    loop {
+        let exit = match Replica::start(&setup, std::mem::take(&mut as_sole_voter)).await {
+            Ok(replica) => run_replica(&shared, Arc::new(replica), &mut resignations, &stop).await,
+            Err(error) => ReplicaExit::Failed(error),
+        };
+        match exit {
+            ReplicaExit::Stopped => return,
+            ReplicaExit::RecoveryRequested => as_sole_voter = true,
+            ReplicaExit::Failed(error) => {
+                let reason = describe_failure(&setup.dir, error).to_string();
+                if reason != last_reason {
+                    tracing::error!(%group, reason, "this node's replica of a buffer group has stopped; retrying");
+                }
+                last_reason.clone_from(&reason);
+                drop(shared.replica.send_replace(Err(reason)));
+                if stop
+                    .run_until_cancelled(sleep(RESTART_DELAY))
+                    .await
+                    .is_none()
+                {
+                    return;
+                }
+            }
+        }
+    }
+}
+
+async fn run_replica(
+    shared: &GroupShared,
+    replica: Arc<Replica>,
+    resignations: &mut mpsc::Receiver<ResignRequest>,
+    stop: &CancellationToken,
+) -> ReplicaExit {
+    drop(shared.replica.send_replace(Ok(Arc::clone(&replica))));
+    let sessions = SessionDriver {
+        replica: &replica,
+        published: &shared.session,
+        resignations,
+        not_before: Instant::now(),
+    };
+    let exit = tokio::select! {
+        biased;
+        () = stop.cancelled() => ReplicaExit::Stopped,
+        () = shared.recovery_requested.notified() => ReplicaExit::RecoveryRequested,
+        error = replica.core_stopped() => ReplicaExit::Failed(error),
+        Err(error) = election::run(&replica) => ReplicaExit::Failed(error),
+        Err(error) = replica.maintain() => ReplicaExit::Failed(error),
+        never = sessions.run() => match never {},
+    };
+    drop(
+        shared
+            .replica
+            .send_replace(Err("the replica has stopped".to_owned())),
+    );
+    replica.stop().await;
+    exit
+}
+
+fn describe_failure(dir: &Path, error: io::Error) -> ReplicationError {
+    match (error.kind(), dir.parent()) {
+        (io::ErrorKind::InvalidData, Some(host_dir)) => ReplicationError::Damaged {
+            path: host_dir.to_owned(),
+            reason: error.to_string(),
+        },
+        _ => ReplicationError::Io {
+            path: dir.to_owned(),
+            error,
+        },
+    }
+}

@@ -1,0 +1,118 @@
+//! Handles RPCs from other replicas.
+
+use std::{
+    io,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use hermod_storage::channel::{RpcHandler, RpcRequest, RpcTopic};
+use openraft::raft::AppendEntriesResponse;
+
+use crate::{
+    codec,
+    host::ReplicaHost,
+    replica::Replica,
+    rpc::{AppendResponse, GroupMessage, GroupRequest},
+    state::GroupState,
+    sync::blocking,
+    timing::VOTER_LEASE,
+};
+
+/// Serves the buffer groups' RPCs. They use the same topics as the metadata store's Raft group and
+/// differ in their format byte, so all other calls are passed on to the store.
+pub struct ReplicationRpcHandler {
+    host: Weak<ReplicaHost>,
+    metadata_store: Arc<dyn RpcHandler>,
+}
+
+impl ReplicationRpcHandler {
+    /// The topics to route to this handler.
+    pub const TOPICS: &[RpcTopic] = &[RpcTopic::RaftAppend, RpcTopic::RaftSnapshot];
+
+    /// Creates a handler for a host's replicas.
+    pub fn new(host: &Arc<ReplicaHost>, metadata_store: Arc<dyn RpcHandler>) -> Self {
+        Self {
+            host: Arc::downgrade(host),
+            metadata_store,
+        }
+    }
+
+    fn find_replica(&self, request: &GroupRequest) -> Result<Arc<Replica>, String> {
+        let host = self.host.upgrade().ok_or("the node is stopping")?;
+        // A node that lost its directory must not answer for the replica that it used to be.
+        if host.member().replica != request.replica {
+            return Err("the replica no longer exists on this node".to_owned());
+        }
+        let group = host.group(request.group);
+        let group = group.ok_or("this node has not started the buffer group")?;
+        group.replica().map_err(|error| error.to_string())
+    }
+}
+
+#[async_trait]
+impl RpcHandler for ReplicationRpcHandler {
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
+        if !codec::is_group_format(&call.body) {
+            return self.metadata_store.handle(call, timeout).await;
+        }
+        let request: GroupRequest = codec::decode(&call.body).map_err(|error| error.to_string())?;
+        let replica = self.find_replica(&request)?;
+        let response = respond(&replica, request.message).await;
+        response.map(Bytes::from).map_err(|error| error.to_string())
+    }
+}
+
+async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>> {
+    let (raft, files) = (&replica.raft, Arc::clone(&replica.files));
+    match message {
+        GroupMessage::Append(request) => {
+            let result = raft
+                .append_entries(request)
+                .await
+                .map_err(io::Error::other)?;
+            if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
+                replica.liveness.record_leader();
+            }
+            codec::encode(&AppendResponse {
+                result,
+                available_bytes: replica.available_bytes(),
+            })
+        }
+        // I5: it may have confirmed a leader just before it restarted.
+        GroupMessage::Vote(_) if !replica.is_new && replica.liveness.uptime() <= VOTER_LEASE => {
+            Err(io::Error::other("the replica has just started"))
+        }
+        GroupMessage::Vote(request) => {
+            codec::encode(&raft.vote(request).await.map_err(io::Error::other)?)
+        }
+        GroupMessage::Probe => codec::encode(&replica.probe().await?),
+        GroupMessage::Elect => {
+            codec::encode(&raft.trigger().elect().await.map_err(io::Error::other)?)
+        }
+        GroupMessage::MissingSegments(state) => {
+            codec::encode(&missing_segments(replica, state).await?)
+        }
+        GroupMessage::Chunk(chunk) => {
+            if !blocking(move || files.receive(&chunk)).await? {
+                return Err(io::Error::other("the chunk is outdated or out of order"));
+            }
+            codec::encode(&())
+        }
+        GroupMessage::Install { vote, state } => {
+            let snapshot = state.to_snapshot()?;
+            if !missing_segments(replica, state).await?.is_empty() {
+                return Err(io::Error::other("a segment of the snapshot is incomplete"));
+            }
+            let installed = raft.install_full_snapshot(vote, snapshot).await;
+            codec::encode(&installed.map_err(io::Error::other)?)
+        }
+    }
+}
+
+async fn missing_segments(replica: &Replica, state: GroupState) -> io::Result<Vec<u64>> {
+    let files = Arc::clone(&replica.files);
+    blocking(move || Ok(files.missing_segments(&state))).await
+}

@@ -1,0 +1,194 @@
+//! All replicas on one node, and the directory that holds them.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
+
+use futures_util::future::join_all;
+use hermod_storage::channel::RpcChannel;
+use hermod_wal::{
+    Batch, Log, LogOptions,
+    disk::{Disk, NativeDisk},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{
+    error::ReplicationError,
+    group::BufferGroup,
+    replica::ReplicaSetup,
+    rpc::{GroupClient, NodeDirectory},
+    sync::{blocking, lock},
+    type_config::{GroupId, GroupMember},
+};
+
+/// The register that holds the replica ID.
+const REPLICA_ID: &str = "replica";
+
+/// Settings of a node's replicas.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct ReplicaHostOptions {
+    /// The directory, which is created if it does not exist.
+    pub dir: PathBuf,
+    /// The node's ID in the cluster.
+    pub node: u64,
+    /// The channel to other nodes. It should not share connections with the metadata store.
+    pub channel: Arc<dyn RpcChannel>,
+    /// Looks up the other nodes' addresses.
+    pub directory: Arc<dyn NodeDirectory>,
+    /// The file system. Defaults to the real one.
+    pub disk: Arc<dyn Disk>,
+    /// The segment size of the groups' logs, which also limits the size of a batch. Defaults to
+    /// 64 MiB.
+    pub segment_bytes: u32,
+}
+
+impl ReplicaHostOptions {
+    /// Returns the default settings.
+    pub fn new(
+        dir: PathBuf,
+        node: u64,
+        channel: Arc<dyn RpcChannel>,
+        directory: Arc<dyn NodeDirectory>,
+    ) -> Self {
+        Self {
+            segment_bytes: LogOptions::new(&dir).segment_bytes,
+            dir,
+            node,
+            channel,
+            directory,
+            disk: Arc::new(NativeDisk),
+        }
+    }
+}
+
+/// The replicas on one node. Their RPCs must be routed to a
+/// [`ReplicationRpcHandler`](crate::ReplicationRpcHandler).
+///
+/// Dropping it without calling [`close`](Self::close) stops them as a crash would.
+pub struct ReplicaHost {
+    options: ReplicaHostOptions,
+    member: GroupMember,
+    /// The Raft logs of all groups.
+    wal: Log,
+    groups: Mutex<BTreeMap<GroupId, BufferGroup>>,
+    tasks: TaskTracker,
+    stop: CancellationToken,
+}
+
+impl ReplicaHost {
+    /// Opens or creates the directory. No replica runs until it is [started](Self::start_group).
+    pub async fn open(options: ReplicaHostOptions) -> Result<Self, ReplicationError> {
+        let log_options = LogOptions {
+            segment_bytes: options.segment_bytes,
+            pending_bytes_max: 64 << 20,
+            spare_segments: 2,
+            ..LogOptions::new(options.dir.join("raft"))
+        };
+        let disk = Arc::clone(&options.disk);
+        let opened = blocking(move || open_raft_wal(log_options, disk)).await;
+        let (wal, replica) = opened.map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => ReplicationError::Damaged {
+                path: options.dir.clone(),
+                reason: error.to_string(),
+            },
+            _ => ReplicationError::Io {
+                path: options.dir.clone(),
+                error,
+            },
+        })?;
+        Ok(Self {
+            member: GroupMember {
+                replica,
+                node: options.node,
+            },
+            options,
+            wal,
+            groups: Mutex::default(),
+            tasks: TaskTracker::new(),
+            stop: CancellationToken::new(),
+        })
+    }
+
+    /// Returns this node's identity in all groups.
+    pub fn member(&self) -> GroupMember {
+        self.member
+    }
+
+    /// Starts this node's replica of a group, unless it is already running. All nodes must pass the
+    /// same founders, with the preferred leader first. A replica that is not one of them stays empty until the leader adds it.
+    pub fn start_group(&self, id: GroupId, founders: &[GroupMember]) -> BufferGroup {
+        let start = || {
+            let setup = ReplicaSetup {
+                client: GroupClient {
+                    group: id,
+                    local: self.member,
+                    channel: Arc::clone(&self.options.channel),
+                    directory: Arc::clone(&self.options.directory),
+                },
+                wal: self.wal.clone(),
+                disk: Arc::clone(&self.options.disk),
+                // The replica ID is part of the name, so that files which outlive the Raft log are
+                // never mistaken for a new replica's.
+                dir: (self.options.dir).join(format!("group-{id}-{:016x}", self.member.replica)),
+                founders: founders.to_vec(),
+                segment_bytes: self.options.segment_bytes,
+            };
+            BufferGroup::spawn(setup, &self.tasks, self.stop.clone())
+        };
+        lock(&self.groups).entry(id).or_insert_with(start).clone()
+    }
+
+    /// Returns a group that has been started.
+    pub fn group(&self, id: GroupId) -> Option<BufferGroup> {
+        lock(&self.groups).get(&id).cloned()
+    }
+
+    /// Closes all sessions, stops all replicas and closes the Raft log.
+    pub async fn close(&self) {
+        let groups: Vec<_> = lock(&self.groups).values().cloned().collect();
+        let resigned = join_all(groups.iter().map(BufferGroup::resign)).await;
+        self.stop.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+        drop(resigned);
+        let wal = self.wal.clone();
+        if let Err(error) = blocking(move || wal.close().map_err(io::Error::other)).await {
+            tracing::warn!(%error, "the Raft log of the cluster buffer was not closed cleanly");
+        }
+    }
+}
+
+impl Drop for ReplicaHost {
+    fn drop(&mut self) {
+        self.stop.cancel();
+    }
+}
+
+/// Opens the shared Raft log and returns it with the replica ID, which is generated on first use.
+fn open_raft_wal(options: LogOptions, disk: Arc<dyn Disk>) -> io::Result<(Log, u64)> {
+    let damaged = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
+    let wal = Log::open_on(options, disk).map_err(io::Error::other)?;
+    // I6: a replica with a hole in its log could vote without knowing what it has lost.
+    if let Some(damage) = wal.recovery().damage.first() {
+        let (segment, offset) = (damage.segment, damage.offset);
+        let reason = format!("its Raft log is corrupt in segment {segment} at offset {offset}");
+        return Err(damaged(reason));
+    }
+    if let Some(stored) = wal.register(REPLICA_ID) {
+        let id = stored.first_chunk().copied().map(u64::from_le_bytes);
+        return Ok((
+            wal,
+            id.ok_or_else(|| damaged("its ID is truncated".to_owned()))?,
+        ));
+    }
+    let id: u64 = rand::random();
+    let mut batch = Batch::new();
+    batch.set(REPLICA_ID, &id.to_le_bytes());
+    let written = wal.append(batch).and_then(hermod_wal::AppendTicket::wait);
+    written.map_err(io::Error::other)?;
+    Ok((wal, id))
+}

@@ -1,0 +1,332 @@
+//! The disk on which a leader opens its group's log. Changes to segments become Raft entries, and
+//! reach the local files only when those are applied.
+//!
+//! Spare files exist only in memory. Indexes and quarantined copies are ordinary local files.
+
+use std::{
+    collections::HashMap,
+    fmt, io,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, OnceLock, mpsc::SyncSender},
+};
+
+use hermod_wal::disk::{Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    files::{ReplicaFiles, segment_name, segment_number},
+    sync::lock,
+    type_config::{PaddedBytes, SegmentOp},
+};
+
+/// Maximum bytes of segment data per entry. A larger write takes several entries; if the leader
+/// fails in between, the next one finds a torn write, as after a power loss.
+pub(crate) const MAX_ENTRY_BYTES: usize = 1 << 20;
+
+/// Free space below which no further segment is started, unless an eighth of the file system is
+/// less. It is kept for the segments already handed out, the Raft logs and the metadata store (I8).
+const HEADROOM_BYTES: u64 = 1 << 30;
+
+/// Changes to commit as one entry. The sender is signaled once they have been applied locally, and
+/// dropped if their outcome is unknown.
+pub(crate) struct Proposal {
+    pub(crate) ops: Vec<SegmentOp>,
+    pub(crate) applied: SyncSender<()>,
+}
+
+/// Returns the free space that a quorum has, given the local free space.
+pub(crate) type QuorumSpace = Box<dyn Fn(u64) -> u64 + Send + Sync>;
+
+/// The disk of one session. Once the session has ended, every operation fails.
+#[derive(Clone)]
+pub(crate) struct LeaderDisk(Arc<LeaderDiskState>);
+
+struct LeaderDiskState {
+    files: Arc<ReplicaFiles>,
+    proposals: mpsc::Sender<Proposal>,
+    ended: CancellationToken,
+    quorum_space: QuorumSpace,
+    /// Changes since the last sync. Held while they are committed, which keeps them in order.
+    pending: Mutex<Vec<SegmentOp>>,
+    spares: Mutex<HashMap<PathBuf, Arc<LeaderFileState>>>,
+}
+
+impl fmt::Debug for LeaderDisk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("LeaderDisk")
+            .field(&self.0.files.dir)
+            .finish()
+    }
+}
+
+impl LeaderDisk {
+    pub(crate) fn new(
+        files: Arc<ReplicaFiles>,
+        proposals: mpsc::Sender<Proposal>,
+        ended: CancellationToken,
+        quorum_space: QuorumSpace,
+    ) -> Self {
+        Self(Arc::new(LeaderDiskState {
+            files,
+            proposals,
+            ended,
+            quorum_space,
+            pending: Mutex::default(),
+            spares: Mutex::default(),
+        }))
+    }
+
+    /// Returns the local disk, unless the session has ended and another leader may own the files.
+    fn local(&self) -> io::Result<&dyn Disk> {
+        if self.0.ended.is_cancelled() {
+            return Err(deposed());
+        }
+        Ok(&*self.0.files.disk)
+    }
+
+    fn push(&self, op: SegmentOp) {
+        lock(&self.0.pending).push(op);
+    }
+
+    /// Blocks until all pending changes are durable on a majority and applied locally (I1).
+    fn commit(&self) -> io::Result<()> {
+        let mut pending = lock(&self.0.pending);
+        self.local()?;
+        while !pending.is_empty() {
+            let mut bytes = 0;
+            let fitting = pending.iter().take_while(|op| {
+                bytes += op.encoded_bytes();
+                bytes <= MAX_ENTRY_BYTES
+            });
+            let count = fitting.count().max(1);
+            let (applied, outcome) = std::sync::mpsc::sync_channel(1);
+            let ops = pending.drain(..count).collect();
+            let is_sent = self.0.proposals.try_send(Proposal { ops, applied }).is_ok();
+            if !is_sent || outcome.recv().is_err() {
+                // I7: the entry may or may not be committed, so nothing may follow it.
+                self.0.ended.cancel();
+                return Err(deposed());
+            }
+        }
+        Ok(())
+    }
+
+    fn file(&self, state: Arc<LeaderFileState>) -> Arc<dyn DiskFile> {
+        Arc::new(LeaderFile {
+            disk: self.clone(),
+            state,
+        })
+    }
+
+    /// Turns a spare file, to which the header and table have been written, into a segment.
+    fn activate(&self, spare: &LeaderFileState, segment: u64) {
+        let contents = std::mem::take(&mut *lock(&spare.contents));
+        spare.segment.get_or_init(|| segment);
+        self.push(SegmentOp::Create {
+            segment,
+            capacity: contents.capacity,
+            preamble: contents.preamble,
+        });
+    }
+}
+
+fn deposed() -> io::Error {
+    io::Error::other("this node no longer leads the buffer group")
+}
+
+fn is_spare(path: &Path) -> bool {
+    let name = path.file_name().and_then(|name| name.to_str());
+    name.is_some_and(|name| name.starts_with("spare-") || name.starts_with("filling-"))
+}
+
+/// Sessions exclude each other, and the node locks its data directory.
+#[derive(Debug)]
+struct SessionLock;
+
+impl DiskLockGuard for SessionLock {}
+
+impl Disk for LeaderDisk {
+    fn create_dir(&self, dir: &Path) -> io::Result<()> {
+        self.local()?.create_dir(dir)
+    }
+
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
+        // The directory may also hold segments that have been removed but not yet deleted.
+        let mut entries = self.local()?.list(dir)?;
+        entries.retain(|entry| segment_number(Path::new(&entry.name)).is_none());
+        let segments = self.0.files.state().segments.into_iter();
+        entries.extend(segments.map(|(segment, bytes)| DiskDirEntry {
+            name: segment_name(segment),
+            bytes,
+        }));
+        Ok(entries)
+    }
+
+    fn lock(&self, _path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
+        Ok(Some(Box::new(SessionLock)))
+    }
+
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>> {
+        let local = self.local()?;
+        if let Some(segment) = segment_number(path) {
+            return Ok(self.file(Arc::new(LeaderFileState {
+                segment: segment.into(),
+                local: local.open(path, FileAccessMode::Read)?.into(),
+                contents: Mutex::default(),
+            })));
+        }
+        if !is_spare(path) {
+            return local.open(path, access);
+        }
+        if access == FileAccessMode::Fill {
+            if self.space(&self.0.files.dir)?.available_bytes == 0 {
+                return Err(io::ErrorKind::StorageFull.into());
+            }
+            lock(&self.0.spares).insert(path.to_owned(), Arc::default());
+        }
+        let spare = lock(&self.0.spares).get(path).cloned();
+        Ok(self.file(spare.ok_or(io::ErrorKind::NotFound)?))
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let local = self.local()?;
+        if segment_number(from).is_some() {
+            if is_spare(to) {
+                // Segment files are not recycled; the log removes the file instead.
+                return Err(io::ErrorKind::Unsupported.into());
+            }
+            return local.link(from, to).and_then(|()| self.remove(from));
+        }
+        if !is_spare(from) {
+            return local.rename(from, to);
+        }
+        let spare = lock(&self.0.spares).remove(from);
+        let spare = spare.ok_or(io::ErrorKind::NotFound)?;
+        match segment_number(to) {
+            Some(segment) => self.activate(&spare, segment),
+            None => drop(lock(&self.0.spares).insert(to.to_owned(), spare)),
+        }
+        Ok(())
+    }
+
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.local()?.link(from, to)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        let local = self.local()?;
+        match segment_number(path) {
+            Some(segment) => self.push(SegmentOp::Remove { segment }),
+            None if is_spare(path) => drop(lock(&self.0.spares).remove(path)),
+            None => local.remove(path)?,
+        }
+        Ok(())
+    }
+
+    fn sync_dir(&self, _dir: &Path) -> io::Result<()> {
+        self.commit()
+    }
+
+    /// Returns the space that the log may still use on a quorum of the replicas.
+    fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
+        let local = self.local()?.space(dir)?;
+        let headroom = HEADROOM_BYTES.min(local.total_bytes / 8);
+        Ok(DiskCapacity {
+            available_bytes: (self.0.quorum_space)(local.available_bytes).saturating_sub(headroom),
+            ..local
+        })
+    }
+
+    fn entropy(&self) -> u64 {
+        self.0.files.disk.entropy()
+    }
+}
+
+/// A segment, or a spare file that may become one.
+#[derive(Debug, Default)]
+struct LeaderFileState {
+    segment: OnceLock<u64>,
+    /// The segment's local file, opened for reading.
+    local: OnceLock<Arc<dyn DiskFile>>,
+    contents: Mutex<SpareContents>,
+}
+
+#[derive(Debug, Default)]
+struct SpareContents {
+    capacity: u64,
+    preamble: PaddedBytes,
+}
+
+#[derive(Debug)]
+struct LeaderFile {
+    disk: LeaderDisk,
+    state: Arc<LeaderFileState>,
+}
+
+impl LeaderFile {
+    fn local_file(&self) -> io::Result<&Arc<dyn DiskFile>> {
+        let local = self.disk.local()?;
+        if let Some(file) = self.state.local.get() {
+            return Ok(file);
+        }
+        let segment = self.state.segment.get().ok_or(io::ErrorKind::Unsupported)?;
+        let path = self.disk.0.files.segment_path(*segment);
+        let file = local.open(&path, FileAccessMode::Read)?;
+        Ok(self.state.local.get_or_init(|| file))
+    }
+}
+
+impl DiskFile for LeaderFile {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.local_file()?.read_at(buffer, offset)
+    }
+
+    fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> io::Result<()> {
+        self.local_file()?.read_into(buffer, bytes, offset)
+    }
+
+    fn allocate(&self, bytes: u64) -> io::Result<()> {
+        lock(&self.state.contents).capacity = bytes;
+        Ok(())
+    }
+
+    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.disk.local()?;
+        if let Some(&segment) = self.state.segment.get() {
+            let offsets = (offset..).step_by(MAX_ENTRY_BYTES);
+            for (part, offset) in bytes.chunks(MAX_ENTRY_BYTES).zip(offsets) {
+                self.disk.push(SegmentOp::Write {
+                    segment,
+                    offset,
+                    data: PaddedBytes::new(part),
+                });
+            }
+            return Ok(());
+        }
+        // A spare file is filled with zeros, and then receives its preamble in one write.
+        let data = PaddedBytes::new(bytes);
+        let mut contents = lock(&self.state.contents);
+        contents.capacity = contents.capacity.max(offset + data.padded_len());
+        match (data.bytes.is_empty(), offset) {
+            (true, _) => {}
+            (false, 0) => contents.preamble = data,
+            (false, _) => return Err(io::ErrorKind::Unsupported.into()),
+        }
+        Ok(())
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        match self.state.segment.get() {
+            Some(_) => self.disk.commit(),
+            None => Ok(()),
+        }
+    }
+
+    fn bytes(&self) -> io::Result<u64> {
+        match self.state.segment.get() {
+            Some(_) => self.local_file()?.bytes(),
+            None => Ok(lock(&self.state.contents).capacity),
+        }
+    }
+}

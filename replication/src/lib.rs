@@ -1,0 +1,55 @@
+//! Write-ahead logs replicated with Raft, for the cluster buffer.
+//!
+//! A *buffer group* is a Raft group whose state machine is the set of segment files of one
+//! [`hermod_wal::Log`]. The leader opens that log on a disk that turns every write into a Raft
+//! entry, so a batch is durable only once a majority of the replicas has fsynced it (I1):
+//!
+//! ```text
+//! Log::append ─ group commit ─ Raft entry ─ Raft logs of a majority ─ segment files of each replica
+//! ```
+//!
+//! - Segment files only ever receive committed bytes, so a new leader opens them as they are,
+//!   whatever the size of the backlog.
+//! - Applying an entry is idempotent and needs no fsync. A periodic checkpoint syncs the files, and
+//!   the Raft log is purged only up to a checkpoint.
+//! - The Raft logs of all groups on a node share one write-ahead log, and so one fsync.
+//! - A leader writes within a [`GroupSession`]. The session ends when a quorum has not confirmed the
+//!   leader for a fixed time, and a successor waits for that time to pass (I5).
+//!
+//! Consensus and replication are openraft's; its types do not leave this crate.
+#![expect(
+    clippy::result_large_err,
+    reason = "openraft's errors are large, and rare"
+)]
+
+mod codec;
+mod election;
+mod error;
+mod files;
+mod group;
+mod handler;
+mod host;
+mod leader_disk;
+mod liveness;
+mod membership;
+mod network;
+mod raft_log;
+mod replica;
+mod rpc;
+mod session;
+mod state;
+mod state_machine;
+mod status;
+mod sync;
+mod timing;
+mod transfer;
+mod type_config;
+
+pub use error::ReplicationError;
+pub use group::BufferGroup;
+pub use handler::ReplicationRpcHandler;
+pub use host::{ReplicaHost, ReplicaHostOptions};
+pub use rpc::{NodeAddress, NodeDirectory};
+pub use session::GroupSession;
+pub use status::{GroupStatus, ReplicaStatus};
+pub use type_config::{GroupId, GroupMember};

@@ -1,0 +1,110 @@
+//! Membership changes and leadership transfer, which only the leader performs.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use openraft::ChangeMembers;
+use tokio::time::timeout;
+
+use crate::{
+    error::ReplicationError,
+    replica::{Replica, replica_nodes},
+    rpc::GroupMessage,
+    timing::{PROBE_TIMEOUT, VOTER_LEASE},
+    type_config::{GroupMember, GroupMetrics, is_voter, members, next_index},
+};
+
+/// Maximum number of entries that a replica may lag behind and still count as caught up.
+const MAX_LAG: u64 = 32;
+
+/// Timeout for committing one membership change.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Returns by how many entries a follower lags, or `None` if it does not respond.
+fn lag(replica: &Replica, metrics: &GroupMetrics, follower: u64) -> Option<u64> {
+    let matched = (*metrics.replication.as_ref()?.get(&follower)?)?;
+    let end = metrics.last_log_index.map_or(0, |last| last + 1);
+    let is_following = replica.liveness.is_following(follower, metrics.vote);
+    is_following.then(|| end.saturating_sub(next_index(Some(matched))))
+}
+
+/// Returns the other voters that respond and have caught up.
+pub(crate) fn successors(replica: &Replica) -> Vec<GroupMember> {
+    let metrics = replica.metrics();
+    let membership = metrics.membership_config.membership();
+    let is_ready = |member: &GroupMember| {
+        is_voter(membership, member.replica)
+            && lag(replica, &metrics, member.replica).is_some_and(|lag| lag <= MAX_LAG)
+    };
+    members(membership).filter(is_ready).collect()
+}
+
+/// Makes one change toward the desired voters. A new replica is a learner until it has caught up,
+/// and no voter is removed before then. The leader never removes itself.
+pub(crate) async fn reconfigure(
+    replica: &Replica,
+    desired: &[GroupMember],
+) -> Result<(), ReplicationError> {
+    let metrics = replica.metrics();
+    if !replica.liveness.holds_lease(&metrics) {
+        return Ok(());
+    }
+    let membership = metrics.membership_config.membership();
+    let mut added = replica_nodes(desired);
+    let mut voters: BTreeSet<u64> = added.keys().copied().collect();
+    voters.insert(metrics.id);
+    added.retain(|id, _| membership.get_node(id).is_none());
+    let surplus: BTreeSet<u64> = membership
+        .learner_ids()
+        .filter(|id| !voters.contains(id))
+        .collect();
+    let is_ready = |id: &u64| {
+        is_voter(membership, *id) || lag(replica, &metrics, *id).is_some_and(|lag| lag <= MAX_LAG)
+    };
+    let responding = voters
+        .iter()
+        .filter(|id| **id == metrics.id || lag(replica, &metrics, **id).is_some());
+    let keeps_quorum = responding.count() > voters.len() / 2;
+    let is_current = matches!(&membership.get_joint_config()[..], [current] if *current == voters);
+    let change = if !added.is_empty() {
+        ChangeMembers::AddNodes(added)
+    } else if !is_current && keeps_quorum && voters.iter().all(is_ready) {
+        ChangeMembers::ReplaceAllVoters(voters)
+    } else if !surplus.is_empty() {
+        ChangeMembers::RemoveNodes(surplus)
+    } else {
+        return Ok(());
+    };
+    tracing::info!(group = %replica.client.group, ?change, "changing the replicas of a buffer group");
+    let changed = timeout(
+        CHANGE_TIMEOUT,
+        replica.raft.change_membership(change, false),
+    )
+    .await;
+    let changed = changed.map_err(ReplicationError::unavailable)?;
+    changed.map(drop).map_err(ReplicationError::unavailable)
+}
+
+/// Has a follower start an election once it has the whole log. This leader votes for it, so it wins
+/// without waiting for any lease. The session must be closed.
+pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), ReplicationError> {
+    let mut updates = replica.raft.metrics();
+    let caught_up = updates.wait_for(|metrics| lag(replica, metrics, to.replica) == Some(0));
+    if timeout(VOTER_LEASE, caught_up).await.is_err() {
+        return Err(ReplicationError::unavailable(
+            "the successor has not caught up",
+        ));
+    }
+    let elect = replica
+        .client
+        .call::<()>(to, GroupMessage::Elect, PROBE_TIMEOUT);
+    elect.await.map_err(ReplicationError::unavailable)?;
+    let local = replica.client.local.replica;
+    let deposed =
+        updates.wait_for(|metrics| metrics.current_leader.is_some_and(|leader| leader != local));
+    match timeout(2 * VOTER_LEASE, deposed).await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(_)) | Err(_) => Err(ReplicationError::unavailable(
+            "the successor was not elected",
+        )),
+    }
+}

@@ -1,0 +1,139 @@
+//! Transport for Raft's own messages.
+
+use std::{iter, sync::Arc, time::Duration};
+
+use hermod_storage::channel::RpcError;
+use openraft::{
+    Snapshot,
+    error::{
+        Fatal, InstallSnapshotError, NetworkError, RPCError, RaftError, ReplicationClosed,
+        StreamingError, Unreachable,
+    },
+    network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory},
+    raft::{
+        AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest,
+        InstallSnapshotResponse, SnapshotResponse, VoteRequest, VoteResponse,
+    },
+};
+
+use crate::{
+    files::ReplicaFiles,
+    liveness::{FollowerAck, PeerLiveness},
+    rpc::{AppendResponse, GroupClient, GroupMessage},
+    timing::boot_time,
+    transfer,
+    type_config::{GroupMember, GroupTypes, GroupVote, ReplicaNode},
+};
+
+/// Backoff before retrying an unreachable replica.
+const BACKOFF: Duration = Duration::from_millis(100);
+
+type RaftRpcError<E = openraft::error::Infallible> = RPCError<u64, ReplicaNode, RaftError<u64, E>>;
+
+/// Creates clients for the other replicas of a group.
+#[derive(Clone)]
+pub(crate) struct GroupNetwork {
+    pub(crate) client: GroupClient,
+    pub(crate) liveness: Arc<PeerLiveness>,
+    pub(crate) files: Arc<ReplicaFiles>,
+}
+
+impl RaftNetworkFactory<GroupTypes> for GroupNetwork {
+    type Network = ReplicaClient;
+
+    async fn new_client(&mut self, replica: u64, host: &ReplicaNode) -> ReplicaClient {
+        ReplicaClient {
+            network: self.clone(),
+            target: GroupMember {
+                replica,
+                node: host.node,
+            },
+        }
+    }
+}
+
+/// A client for one replica.
+pub(crate) struct ReplicaClient {
+    network: GroupNetwork,
+    target: GroupMember,
+}
+
+/// Reports every failure as unreachable, which makes openraft back off before it retries.
+fn unreachable(error: &RpcError) -> RaftRpcError {
+    Unreachable::new(error).into()
+}
+
+impl RaftNetwork<GroupTypes> for ReplicaClient {
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<GroupTypes>,
+        option: RPCOption,
+    ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
+        let GroupNetwork {
+            client, liveness, ..
+        } = &self.network;
+        let vote = request.vote;
+        if liveness.has_gone_silent(self.target.replica, vote) {
+            // A leader that can send but not receive would keep the others from electing a new one.
+            let probed = client.probe(self.target).await;
+            probed.map_err(|error| unreachable(&error))?;
+        }
+        let sent_at = boot_time();
+        let response = client.call(
+            self.target,
+            GroupMessage::Append(request),
+            option.hard_ttl(),
+        );
+        let response: AppendResponse = response.await.map_err(|error| unreachable(&error))?;
+        if !matches!(response.result, AppendEntriesResponse::HigherVote(_)) {
+            let ack = FollowerAck {
+                vote,
+                sent_at,
+                available_bytes: response.available_bytes,
+            };
+            liveness.record_ack(self.target.replica, ack);
+        }
+        Ok(response.result)
+    }
+
+    async fn vote(
+        &mut self,
+        request: VoteRequest<u64>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<u64>, RaftRpcError> {
+        let client = &self.network.client;
+        let response = client.call(self.target, GroupMessage::Vote(request), option.hard_ttl());
+        response.await.map_err(|error| unreachable(&error))
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: GroupVote,
+        snapshot: Snapshot<GroupTypes>,
+        cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _option: RPCOption,
+    ) -> Result<SnapshotResponse<u64>, StreamingError<GroupTypes, Fatal<u64>>> {
+        let GroupNetwork { client, files, .. } = &self.network;
+        let data = snapshot.snapshot.into_inner();
+        tokio::select! {
+            closed = cancel => Err(closed.into()),
+            sent = transfer::send_snapshot(client, files, self.target, vote, &data) => {
+                sent.map_err(|error| Unreachable::new(&error).into())
+            }
+        }
+    }
+
+    /// Never called: only the default [`full_snapshot`](Self::full_snapshot) uses it.
+    async fn install_snapshot(
+        &mut self,
+        _request: InstallSnapshotRequest<GroupTypes>,
+        _option: RPCOption,
+    ) -> Result<InstallSnapshotResponse<u64>, RaftRpcError<InstallSnapshotError>> {
+        let error = std::io::Error::from(std::io::ErrorKind::Unsupported);
+        Err(NetworkError::new(&error).into())
+    }
+
+    fn backoff(&self) -> Backoff {
+        Backoff::new(iter::repeat(BACKOFF))
+    }
+}

@@ -1,0 +1,356 @@
+//! A group's Raft log: one stream and two registers in the write-ahead log that all groups on a
+//! node share.
+
+use std::{
+    collections::VecDeque,
+    fmt::Debug,
+    io,
+    ops::{Bound, Range, RangeBounds},
+    sync::{Arc, Mutex},
+};
+
+use hermod_wal::{
+    AppendError, AppendTicket, Batch, Log, LogReadError, LogReadLimit, ReadVisibility, Seq,
+    StreamId,
+};
+use openraft::{
+    EntryPayload, LogState, OptionalSend, RaftLogReader,
+    storage::{LogFlushed, RaftLogStorage},
+};
+use serde::de::DeserializeOwned;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    codec,
+    state::GroupState,
+    sync::{blocking, lock},
+    type_config::{
+        GroupCommand, GroupEntry, GroupId, GroupLogId, GroupTypes, GroupVote, SegmentOp,
+        StorageError, StorageIoError,
+    },
+};
+
+/// Maximum bytes of entries sent to a follower at once, unless a single entry is larger.
+const MAX_REPLICATION_BYTES: usize = 1 << 20;
+
+/// Maximum bytes of recent entries cached in memory, unless a single entry is larger (I9).
+const MAX_CACHE_BYTES: usize = 4 << 20;
+
+/// The Raft log of one group. Clones refer to the same log.
+#[derive(Clone)]
+pub(crate) struct GroupRaftLog {
+    wal: Log,
+    group: GroupId,
+    stream: StreamId,
+    cache: Arc<Mutex<EntryCache>>,
+    checkpoints: watch::Receiver<GroupState>,
+    /// Canceled when the state machine fails.
+    failed: CancellationToken,
+}
+
+/// The newest entries, which are usually the ones being replicated and applied.
+#[derive(Default)]
+struct EntryCache {
+    entries: VecDeque<GroupEntry>,
+    bytes: usize,
+}
+
+fn entry_bytes(entry: &GroupEntry) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(GroupCommand::Write { ops, .. }) => {
+            256 + ops.iter().map(SegmentOp::encoded_bytes).sum::<usize>()
+        }
+        _ => 256,
+    }
+}
+
+impl EntryCache {
+    fn push(&mut self, entry: GroupEntry) {
+        self.bytes += entry_bytes(&entry);
+        self.entries.push_back(entry);
+        while self.bytes > MAX_CACHE_BYTES && self.entries.len() > 1 {
+            self.pop_oldest();
+        }
+    }
+
+    fn pop_oldest(&mut self) {
+        self.bytes -= self.entries.pop_front().as_ref().map_or(0, entry_bytes);
+    }
+
+    fn read(&self, range: &Range<u64>, max_bytes: usize) -> Option<Vec<GroupEntry>> {
+        let skip = range
+            .start
+            .checked_sub(self.entries.front()?.log_id.index)?;
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        for entry in self.entries.iter().skip(skip as usize) {
+            if entry.log_id.index >= range.end || bytes >= max_bytes {
+                return Some(entries);
+            }
+            bytes += entry_bytes(entry);
+            entries.push(entry.clone());
+        }
+        (entries.last()?.log_id.index + 1 == range.end).then_some(entries)
+    }
+}
+
+impl GroupRaftLog {
+    pub(crate) fn open(
+        wal: Log,
+        group: GroupId,
+        checkpoints: watch::Receiver<GroupState>,
+        failed: CancellationToken,
+    ) -> io::Result<Self> {
+        let stream = wal.stream(&format!("{group}/entries"));
+        Ok(Self {
+            stream: stream.map_err(io::Error::other)?,
+            wal,
+            group,
+            cache: Arc::default(),
+            checkpoints,
+            failed,
+        })
+    }
+
+    fn register_name(&self, name: &str) -> String {
+        format!("{}/{name}", self.group)
+    }
+
+    fn register<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
+        let value = self.wal.register(&self.register_name(name));
+        value.map(|value| codec::decode(&value)).transpose()
+    }
+
+    /// Returns the ID of the last purged entry.
+    pub(crate) fn purged(&self) -> io::Result<Option<GroupLogId>> {
+        self.register("purged")
+    }
+
+    /// Returns the indexes of the stored entries.
+    fn stored_range(&self) -> Range<u64> {
+        let bounds = self.wal.bounds(self.stream);
+        bounds.map_or(0..0, |bounds| bounds.first.0..bounds.next.0)
+    }
+
+    async fn enqueue(&self, build: impl Fn(&mut Batch)) -> io::Result<AppendTicket> {
+        loop {
+            let mut batch = Batch::new();
+            build(&mut batch);
+            match self.wal.append(batch) {
+                Err(AppendError::Busy) => self.wal.wait_for_capacity().await,
+                appended => return appended.map_err(io::Error::other),
+            }
+        }
+    }
+
+    /// Writes a small batch durably. It may use the space reserved for a full disk (I8).
+    async fn write_reserved(&self, build: impl Fn(&mut Batch)) -> io::Result<()> {
+        let ticket = self.enqueue(|batch| {
+            build(batch);
+            batch.reserved();
+        });
+        ticket.await?.await.map(drop).map_err(io::Error::other)
+    }
+
+    /// Appends entries, which are readable on return and durable once the ticket completes.
+    pub(crate) async fn append_entries(
+        &self,
+        entries: Vec<GroupEntry>,
+    ) -> io::Result<AppendTicket> {
+        let encoded = entries.iter().map(codec::encode);
+        let encoded = encoded.collect::<io::Result<Vec<_>>>()?;
+        let next = self.stored_range().end;
+        let first = entries.first().map_or(next, |entry| entry.log_id.index);
+        let ticket = self.enqueue(|batch| {
+            if first != next {
+                // Only an empty stream may start at another index; the log rejects a hole.
+                batch.start_at(self.stream, Seq(first));
+            }
+            for entry in &encoded {
+                batch.append(self.stream, entry);
+            }
+        });
+        let ticket = ticket.await?;
+        let mut cache = lock(&self.cache);
+        for entry in entries {
+            cache.push(entry);
+        }
+        Ok(ticket)
+    }
+
+    /// Reads the stored entries in a range: at least one, and more until they exceed `max_bytes`.
+    async fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<GroupEntry>> {
+        let stored = self.stored_range();
+        let range = range.start.max(stored.start)..range.end.min(stored.end);
+        if range.is_empty() {
+            return Ok(Vec::new());
+        }
+        if let Some(entries) = lock(&self.cache).read(&range, max_bytes) {
+            return Ok(entries);
+        }
+        let log = self.clone();
+        blocking(move || log.read_from_disk(&range, max_bytes)).await
+    }
+
+    fn read_from_disk(&self, range: &Range<u64>, max_bytes: usize) -> io::Result<Vec<GroupEntry>> {
+        let (mut entries, mut bytes, mut next) = (Vec::new(), 0, range.start);
+        while next < range.end && bytes < max_bytes {
+            let limit = LogReadLimit {
+                records: (range.end - next) as usize,
+                bytes: MAX_REPLICATION_BYTES,
+            };
+            let visibility = ReadVisibility::Appended;
+            let records = match self.wal.read(self.stream, Seq(next), limit, visibility) {
+                // Purged in the meantime, so the range now starts later.
+                Err(LogReadError::Trimmed { first }) if first.0 > next => {
+                    (entries, bytes, next) = (Vec::new(), 0, first.0);
+                    continue;
+                }
+                records => records.map_err(io::Error::other)?,
+            };
+            if records.is_empty() {
+                break;
+            }
+            for record in records {
+                entries.push(codec::decode(&record.payload)?);
+                bytes += record.payload.len();
+                next += 1;
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Returns the ID of the last entry, even if it has been purged.
+    pub(crate) async fn last_log_id(&self) -> io::Result<Option<GroupLogId>> {
+        let end = self.stored_range().end;
+        let last = self.read(end.saturating_sub(1)..end, 1).await?.pop();
+        Ok(last.map(|entry| entry.log_id).max(self.purged()?))
+    }
+
+    async fn purge_through(&mut self, id: GroupLogId) -> io::Result<()> {
+        // openraft purges without waiting for a snapshot to be installed. A crash in between would
+        // leave neither the entries nor their result.
+        let is_covered = |checkpoint: &GroupState| checkpoint.next_index() > id.index;
+        tokio::select! {
+            biased;
+            covered = self.checkpoints.wait_for(is_covered) => drop(covered.map_err(io::Error::other)?),
+            () = self.failed.cancelled() => return Err(io::Error::other("the state machine failed")),
+        }
+        let (name, value) = (self.register_name("purged"), codec::encode(&id)?);
+        let purge = self.write_reserved(|batch| {
+            batch.trim(self.stream, Seq(id.index + 1));
+            batch.set(&name, &value);
+        });
+        purge.await?;
+        let mut cache = lock(&self.cache);
+        let is_purged = |entry: &GroupEntry| entry.log_id.index <= id.index;
+        while cache.entries.front().is_some_and(is_purged) {
+            cache.pop_oldest();
+        }
+        Ok(())
+    }
+}
+
+fn read_error(error: &io::Error) -> StorageError {
+    StorageIoError::read_logs(error).into()
+}
+
+fn write_error(error: &io::Error) -> StorageError {
+    StorageIoError::write_logs(error).into()
+}
+
+impl RaftLogReader<GroupTypes> for GroupRaftLog {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: R,
+    ) -> Result<Vec<GroupEntry>, StorageError> {
+        let start = match range.start_bound() {
+            Bound::Included(start) => *start,
+            Bound::Excluded(start) => start + 1,
+            Bound::Unbounded => 0,
+        };
+        let end = match range.end_bound() {
+            Bound::Included(end) => end.saturating_add(1),
+            Bound::Excluded(end) => *end,
+            Bound::Unbounded => u64::MAX,
+        };
+        let entries = self.read(start..end, usize::MAX).await;
+        entries.map_err(|error| read_error(&error))
+    }
+
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> Result<Vec<GroupEntry>, StorageError> {
+        let entries = self.read(start..end, MAX_REPLICATION_BYTES).await;
+        entries.map_err(|error| read_error(&error))
+    }
+}
+
+impl RaftLogStorage<GroupTypes> for GroupRaftLog {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> Result<LogState<GroupTypes>, StorageError> {
+        let last_log_id = self.last_log_id().await;
+        Ok(LogState {
+            last_log_id: last_log_id.map_err(|error| read_error(&error))?,
+            last_purged_log_id: self.purged().map_err(|error| read_error(&error))?,
+        })
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &GroupVote) -> Result<(), StorageError> {
+        let name = self.register_name("vote");
+        let value = codec::encode(vote).map_err(|error| write_error(&error))?;
+        let saved = self.write_reserved(|batch| batch.set(&name, &value)).await;
+        saved.map_err(|error| write_error(&error))
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<GroupVote>, StorageError> {
+        let vote: Option<GroupVote> = self.register("vote").map_err(|error| read_error(&error))?;
+        // A restarted leader must win an election again. Its term and candidate are unchanged, so
+        // it still votes for no one else in that term.
+        Ok(vote.map(|vote| GroupVote {
+            committed: false,
+            ..vote
+        }))
+    }
+
+    async fn append<I>(
+        &mut self,
+        entries: I,
+        callback: LogFlushed<GroupTypes>,
+    ) -> Result<(), StorageError>
+    where
+        I: IntoIterator<Item = GroupEntry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let entries: Vec<_> = entries.into_iter().collect();
+        if entries.is_empty() {
+            callback.log_io_completed(Ok(()));
+            return Ok(());
+        }
+        let ticket = self.append_entries(entries).await;
+        let ticket = ticket.map_err(|error| write_error(&error))?;
+        // I1: an entry counts toward the quorum only after the group commit's fsync.
+        ticket.on_durable(|outcome| {
+            callback.log_io_completed(outcome.map(drop).map_err(io::Error::other));
+        });
+        Ok(())
+    }
+
+    async fn truncate(&mut self, id: GroupLogId) -> Result<(), StorageError> {
+        *lock(&self.cache) = EntryCache::default();
+        let rewind = self.write_reserved(|batch| batch.rewind(self.stream, Seq(id.index)));
+        rewind.await.map_err(|error| write_error(&error))
+    }
+
+    async fn purge(&mut self, id: GroupLogId) -> Result<(), StorageError> {
+        let purged = self.purge_through(id).await;
+        purged.map_err(|error| write_error(&error))
+    }
+}

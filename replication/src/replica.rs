@@ -1,0 +1,243 @@
+//! One running instance of a replica: its Raft core, log and files.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use hermod_wal::{Log, disk::Disk};
+use openraft::{CommittedLeaderId, EntryPayload, SnapshotPolicy, storage::RaftLogStorage as _};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    files::ReplicaFiles,
+    liveness::PeerLiveness,
+    network::GroupNetwork,
+    raft_log::GroupRaftLog,
+    rpc::{GroupClient, ProbeResponse},
+    state_machine::SegmentStateMachine,
+    sync::blocking,
+    timing::{APPEND_TIMEOUT, VOTER_LEASE},
+    type_config::{
+        GroupEntry, GroupLogId, GroupMember, GroupMembership, GroupMetrics, GroupRaft, GroupVote,
+        ReplicaNode, next_index,
+    },
+};
+
+/// Interval between checks of whether a checkpoint is due.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A checkpoint is written after one segment of data, or after this time.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How far a forced reconfiguration advances the term, so that it exceeds any term that the lost
+/// replicas reached on their own.
+const RECOVERY_TERM_STEP: u64 = 1 << 20;
+
+/// Everything needed to start a replica.
+#[derive(Clone)]
+pub(crate) struct ReplicaSetup {
+    pub(crate) client: GroupClient,
+    pub(crate) wal: Log,
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) dir: PathBuf,
+    pub(crate) founders: Vec<GroupMember>,
+    pub(crate) segment_bytes: u32,
+}
+
+/// A running replica.
+pub(crate) struct Replica {
+    pub(crate) client: GroupClient,
+    pub(crate) raft: GroupRaft,
+    pub(crate) log: GroupRaftLog,
+    pub(crate) files: Arc<ReplicaFiles>,
+    pub(crate) liveness: Arc<PeerLiveness>,
+    pub(crate) segment_bytes: u32,
+    pub(crate) founders: Vec<GroupMember>,
+    /// Whether the log was empty at the start, so that this replica had never followed a leader.
+    pub(crate) is_new: bool,
+    /// Free space on the local disk, as of the last maintenance.
+    available_bytes: AtomicU64,
+    failed: CancellationToken,
+}
+
+impl Replica {
+    /// Opens the replica's files and starts its Raft core. With `as_sole_voter`, it first
+    /// removes all other members without their consent.
+    ///
+    /// # Errors
+    /// `InvalidData` if its data is damaged.
+    pub(crate) async fn start(setup: &ReplicaSetup, as_sole_voter: bool) -> io::Result<Self> {
+        let (disk, dir) = (Arc::clone(&setup.disk), setup.dir.clone());
+        let opened = blocking(move || {
+            let files = ReplicaFiles::open(disk, dir)?;
+            Ok((files.disk.space(&files.dir)?, Arc::new(files)))
+        });
+        let (space, files) = opened.await?;
+        let (client, failed) = (setup.client.clone(), CancellationToken::new());
+        let checkpoints = files.checkpoints();
+        let checkpointed = checkpoints.borrow().next_index();
+        let log = GroupRaftLog::open(setup.wal.clone(), client.group, checkpoints, failed.clone())?;
+        if next_index(log.purged()?) > checkpointed {
+            let reason = "its checkpoint is missing or older than its Raft log";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+        }
+        if as_sole_voter {
+            force_sole_voter(log.clone(), client.local).await?;
+        }
+        let is_new = log.last_log_id().await?.is_none();
+        let liveness = Arc::new(PeerLiveness::new());
+        let network = GroupNetwork {
+            client: client.clone(),
+            liveness: Arc::clone(&liveness),
+            files: Arc::clone(&files),
+        };
+        let machine = SegmentStateMachine {
+            files: Arc::clone(&files),
+            failed: failed.clone(),
+        };
+        let config = Arc::new(openraft_config());
+        let raft = GroupRaft::new(client.local.replica, config, network, log.clone(), machine);
+        let raft = raft.await.map_err(io::Error::other)?;
+        Ok(Self {
+            client,
+            raft,
+            log,
+            files,
+            liveness,
+            segment_bytes: setup.segment_bytes,
+            founders: setup.founders.clone(),
+            is_new,
+            available_bytes: space.available_bytes.into(),
+            failed,
+        })
+    }
+
+    pub(crate) fn metrics(&self) -> GroupMetrics {
+        self.raft.metrics().borrow().clone()
+    }
+
+    pub(crate) fn available_bytes(&self) -> u64 {
+        self.available_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Returns this replica's view of the group.
+    pub(crate) async fn probe(&self) -> io::Result<ProbeResponse> {
+        let is_leader = self.liveness.holds_lease(&self.metrics());
+        let silence = self.liveness.leader_silence();
+        Ok(ProbeResponse {
+            has_leader: is_leader || silence.is_some_and(|silence| silence <= VOTER_LEASE),
+            is_leader,
+            last_log: self.log.last_log_id().await?,
+        })
+    }
+
+    /// Waits until the Raft core stops, and returns the reason.
+    pub(crate) async fn core_stopped(&self) -> io::Error {
+        let mut metrics = self.raft.metrics();
+        let stopped = metrics.wait_for(|metrics| metrics.running_state.is_err());
+        let fatal = stopped
+            .await
+            .ok()
+            .and_then(|metrics| metrics.running_state.clone().err());
+        // A panic only closes the channel.
+        fatal.map_or_else(
+            || io::Error::other("the Raft core panicked"),
+            io::Error::other,
+        )
+    }
+
+    /// Writes checkpoints, purges the Raft log and deletes obsolete segments, until that fails.
+    pub(crate) async fn maintain(&self) -> io::Result<std::convert::Infallible> {
+        let (mut last_checkpoint, mut last_checkpoint_at) = (None, Instant::now());
+        loop {
+            sleep(MAINTENANCE_INTERVAL).await;
+            let (snapshot, applied) = {
+                let metrics = self.metrics();
+                (metrics.snapshot, metrics.last_applied)
+            };
+            let is_new_checkpoint = snapshot != last_checkpoint;
+            if is_new_checkpoint {
+                last_checkpoint_at = Instant::now();
+                // The entries since the previous checkpoint are kept for followers that lag.
+                if let Some(previous) = std::mem::replace(&mut last_checkpoint, snapshot) {
+                    let purged = self.raft.trigger().purge_log(previous.index).await;
+                    purged.map_err(io::Error::other)?;
+                }
+            }
+            let max_bytes = u64::from(self.segment_bytes);
+            let is_due = self.files.bytes_since_checkpoint() >= max_bytes
+                || last_checkpoint_at.elapsed() >= CHECKPOINT_INTERVAL;
+            if is_due && applied > snapshot {
+                let triggered = self.raft.trigger().snapshot().await;
+                triggered.map_err(io::Error::other)?;
+            }
+            let files = Arc::clone(&self.files);
+            let space = blocking(move || {
+                if is_new_checkpoint {
+                    files.delete_obsolete()?;
+                }
+                files.ensure_open()?;
+                files.disk.space(&files.dir)
+            });
+            let available = space.await?.available_bytes;
+            self.available_bytes.store(available, Ordering::Relaxed);
+        }
+    }
+
+    /// Stops the Raft core, and waits until nothing writes to the files any more.
+    pub(crate) async fn stop(&self) {
+        self.failed.cancel();
+        // An error only repeats why the core has already stopped.
+        drop(self.raft.shutdown().await);
+        let files = Arc::clone(&self.files);
+        drop(tokio::task::spawn_blocking(move || files.close()).await);
+    }
+}
+
+pub(crate) fn replica_nodes(members: &[GroupMember]) -> BTreeMap<u64, ReplicaNode> {
+    let entry = |member: &GroupMember| (member.replica, ReplicaNode { node: member.node });
+    members.iter().map(entry).collect()
+}
+
+/// openraft 0.9 uses the heartbeat interval as the timeout for appending entries, and has no
+/// pre-vote. So its timers are off, [`election`](crate::election) triggers heartbeats and
+/// elections, and the intervals here are only timeouts.
+fn openraft_config() -> openraft::Config {
+    let voter_lease_ms = VOTER_LEASE.as_millis() as u64;
+    openraft::Config {
+        cluster_name: "hermod-buffer".into(),
+        enable_tick: false,
+        heartbeat_interval: APPEND_TIMEOUT.as_millis() as u64,
+        election_timeout_min: voter_lease_ms,
+        election_timeout_max: voter_lease_ms + 1,
+        // Checkpoints and purges are triggered by `Replica::maintain`.
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX / 2,
+        ..openraft::Config::default()
+    }
+}
+
+/// Appends a membership of one in a new term. Every entry in the local log then commits, including
+/// those that were acknowledged but not yet applied here.
+async fn force_sole_voter(mut log: GroupRaftLog, local: GroupMember) -> io::Result<()> {
+    let vote = log.read_vote().await.map_err(io::Error::other)?;
+    let term = vote.map_or(0, |vote| vote.leader_id.term) + RECOVERY_TERM_STEP;
+    let saved = log.save_vote(&GroupVote::new(term, local.replica)).await;
+    saved.map_err(io::Error::other)?;
+    let index = next_index(log.last_log_id().await?);
+    let membership = GroupMembership::new(vec![[local.replica].into()], replica_nodes(&[local]));
+    let entry = GroupEntry {
+        log_id: GroupLogId::new(CommittedLeaderId::new(term, local.replica), index),
+        payload: EntryPayload::Membership(membership),
+    };
+    let ticket = log.append_entries(vec![entry]).await?;
+    ticket.await.map(drop).map_err(io::Error::other)
+}

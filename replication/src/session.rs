@@ -1,0 +1,231 @@
+//! A leader's session: the time during which it has the group's log open for writing.
+
+use std::{convert::Infallible, io, sync::Arc, time::Duration};
+
+use hermod_wal::{Log, LogOptions};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::{Instant, sleep, sleep_until},
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    leader_disk::{LeaderDisk, MAX_ENTRY_BYTES, Proposal},
+    replica::Replica,
+    sync::blocking,
+    timing::{HEARTBEAT_INTERVAL, TAKEOVER_DELAY},
+    type_config::{CommandOutcome, GroupCommand, GroupVote},
+};
+
+/// Backoff after the log could not be opened.
+const REOPEN_BACKOFF: Duration = Duration::from_secs(1);
+
+/// A group's log, open on its leader.
+#[derive(Clone, Debug)]
+pub struct GroupSession {
+    /// Increases with each session of the group, on any node.
+    pub id: u64,
+    /// The log. A batch is durable once a majority of the replicas has fsynced it (I1).
+    pub log: Log,
+    /// Canceled when the session ends. The log then fails all operations, and everything that was
+    /// started under the session must stop at once, because a successor may take over (I5).
+    pub ended: CancellationToken,
+}
+
+/// Asks the leader to close its session, and not to open another until the guard that it sends back
+/// is dropped.
+pub(crate) type ResignRequest = oneshot::Sender<oneshot::Sender<Infallible>>;
+
+/// Opens a session whenever the replica leads, and publishes it.
+pub(crate) struct SessionDriver<'a> {
+    pub(crate) replica: &'a Replica,
+    pub(crate) published: &'a watch::Sender<Option<GroupSession>>,
+    pub(crate) resignations: &'a mut mpsc::Receiver<ResignRequest>,
+    /// The time by which every other replica's session has ended.
+    pub(crate) not_before: Instant,
+}
+
+/// Ends a session when dropped.
+struct SessionGuard<'a> {
+    ended: CancellationToken,
+    published: &'a watch::Sender<Option<GroupSession>>,
+    log: Option<Log>,
+}
+
+impl Drop for SessionGuard<'_> {
+    fn drop(&mut self) {
+        self.ended.cancel();
+        self.published
+            .send_if_modified(|session| session.take().is_some());
+        if let Some(log) = self.log.take() {
+            // Closing joins the log's threads. It fails, because the session has ended.
+            tokio::task::spawn_blocking(move || drop(log.close()));
+        }
+    }
+}
+
+impl SessionDriver<'_> {
+    pub(crate) async fn run(mut self) -> Infallible {
+        let replica = self.replica;
+        let group = replica.client.group;
+        loop {
+            let vote = self.wait_for_lease().await;
+            let resigned = tokio::select! {
+                () = lease_lost(replica, vote) => {
+                    tracing::warn!(%group, "this node lost the leadership or the quorum of a buffer group");
+                    continue;
+                }
+                resigned = self.serve() => resigned,
+            };
+            match resigned {
+                Ok(request) => {
+                    let (guard, released) = oneshot::channel();
+                    drop(request.send(guard));
+                    // Completes when the guard is dropped.
+                    drop(released.await);
+                }
+                Err(error) => {
+                    if replica.liveness.holds_lease(&replica.metrics()) {
+                        tracing::error!(%group, %error, "cannot serve a buffer group; retrying");
+                        sleep(REOPEN_BACKOFF).await;
+                    }
+                }
+            }
+        }
+    }
+
+    async fn wait_for_lease(&mut self) -> GroupVote {
+        let mut updates = self.replica.raft.metrics();
+        loop {
+            let metrics = updates.borrow_and_update().clone();
+            if self.replica.liveness.holds_lease(&metrics) {
+                return metrics.vote;
+            }
+            tokio::select! {
+                Ok(()) = updates.changed() => {}
+                () = sleep(HEARTBEAT_INTERVAL) => {}
+                // There is no session to close, which dropping the request tells its sender.
+                Some(_) = self.resignations.recv() => {}
+            }
+        }
+    }
+
+    /// Runs one session until it fails or is closed on request.
+    async fn serve(&mut self) -> io::Result<ResignRequest> {
+        let replica = self.replica;
+        let owner = replica.client.local.replica;
+        let elected_at = Instant::now();
+        // Covers the case that this attempt is abandoned after the entry has been committed.
+        let earlier = std::mem::replace(&mut self.not_before, elected_at + TAKEOVER_DELAY);
+        // Once this entry is applied, so is everything that earlier leaders acknowledged.
+        let opened = replica
+            .raft
+            .client_write(GroupCommand::OpenSession { replica: owner });
+        let opened = opened.await.map_err(io::Error::other)?;
+        if let CommandOutcome::Opened { previous_owner } = opened.data
+            && previous_owner.is_none_or(|previous| previous == owner)
+        {
+            self.not_before = earlier;
+        }
+        let session = opened.log_id.index;
+        let mut guard = SessionGuard {
+            ended: CancellationToken::new(),
+            published: self.published,
+            log: None,
+        };
+        let (proposals, queue) = mpsc::channel(1);
+        let disk = leader_disk(replica, proposals, guard.ended.clone());
+        let request = tokio::select! {
+            error = propose_all(replica, session, queue) => return Err(error),
+            request = self.publish_log(session, disk, &mut guard) => request?,
+        };
+        drop(guard);
+        let closed = replica
+            .raft
+            .client_write(GroupCommand::CloseSession { session });
+        closed.await.map_err(io::Error::other)?;
+        Ok(request)
+    }
+
+    /// Opens and publishes the log, and closes it when asked to resign.
+    async fn publish_log(
+        &mut self,
+        session: u64,
+        disk: LeaderDisk,
+        guard: &mut SessionGuard<'_>,
+    ) -> io::Result<ResignRequest> {
+        let options = LogOptions {
+            segment_bytes: self.replica.segment_bytes,
+            // Leaves room for the entry's own header, so that a group commit is one entry.
+            group_bytes_max: MAX_ENTRY_BYTES - (8 << 10),
+            spare_segments: 1,
+            ..LogOptions::new(&self.replica.files.dir)
+        };
+        let open = move || Log::open_on(options, Arc::new(disk)).map_err(io::Error::other);
+        let log = guard.log.insert(blocking(open).await?).clone();
+        // I5: the previous owner stops first.
+        sleep_until(self.not_before).await;
+        self.published.send_replace(Some(GroupSession {
+            id: session,
+            log: log.clone(),
+            ended: guard.ended.clone(),
+        }));
+        tracing::info!(group = %self.replica.client.group, session, "this node leads a buffer group");
+        let request = tokio::select! {
+            Some(request) = self.resignations.recv() => request,
+            () = guard.ended.cancelled() => return Err(io::Error::other("a write was not committed")),
+        };
+        self.published.send_replace(None);
+        blocking(move || log.close().map_err(io::Error::other)).await?;
+        Ok(request)
+    }
+}
+
+fn leader_disk(
+    replica: &Replica,
+    proposals: mpsc::Sender<Proposal>,
+    ended: CancellationToken,
+) -> LeaderDisk {
+    let (liveness, metrics) = (Arc::clone(&replica.liveness), replica.raft.metrics());
+    let quorum_space = move |local| liveness.quorum_available_bytes(&metrics.borrow(), local);
+    let files = Arc::clone(&replica.files);
+    LeaderDisk::new(files, proposals, ended, Box::new(quorum_space))
+}
+
+/// Commits the log's writes one at a time, until one fails.
+async fn propose_all(
+    replica: &Replica,
+    session: u64,
+    mut queue: mpsc::Receiver<Proposal>,
+) -> io::Error {
+    while let Some(Proposal { ops, applied }) = queue.recv().await {
+        let written = replica
+            .raft
+            .client_write(GroupCommand::Write { session, ops });
+        match written.await {
+            Ok(response) if response.data == CommandOutcome::Applied => {
+                // The writer blocks until it receives this, so it cannot be gone.
+                applied.try_send(()).unwrap_or_default();
+            }
+            Ok(_) => return io::Error::other("a newer session has fenced this one"),
+            Err(error) => return io::Error::other(error),
+        }
+    }
+    // The log could not be opened, which the caller reports.
+    std::future::pending().await
+}
+
+/// Waits until the replica no longer holds the lease that it had under `vote`.
+async fn lease_lost(replica: &Replica, vote: GroupVote) {
+    let mut role_changes = replica.raft.server_metrics();
+    loop {
+        let metrics = replica.metrics();
+        if metrics.vote != vote || !replica.liveness.holds_lease(&metrics) {
+            return;
+        }
+        tokio::select! {
+            Ok(()) = role_changes.changed() => {}
+            () = sleep(HEARTBEAT_INTERVAL) => {}
+        }
+    }
+}

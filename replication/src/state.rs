@@ -1,0 +1,104 @@
+//! The replicated state of a group, apart from the contents of its segments.
+
+use std::{
+    collections::BTreeMap,
+    io::{self, Cursor},
+};
+
+use openraft::{EntryPayload, Snapshot, SnapshotMeta};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    codec,
+    type_config::{
+        CommandOutcome, GroupCommand, GroupEntry, GroupLogId, GroupTypes, SegmentOp,
+        StoredGroupMembership, next_index,
+    },
+};
+
+/// The state after applying a prefix of the Raft log. It is what a checkpoint and a snapshot hold.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GroupState {
+    pub(crate) applied: Option<GroupLogId>,
+    pub(crate) membership: StoredGroupMembership,
+    session: Option<SessionRecord>,
+    /// The capacity of each segment, by number. Only the newest is ever written to.
+    pub(crate) segments: BTreeMap<u64, u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct SessionRecord {
+    id: u64,
+    owner: u64,
+}
+
+impl GroupState {
+    /// Applies an entry. Returns its result and the changes to make to the segment files.
+    pub(crate) fn apply(&mut self, entry: GroupEntry) -> (CommandOutcome, Vec<SegmentOp>) {
+        self.applied = Some(entry.log_id);
+        let current_session = self.session.map(|session| session.id);
+        let outcome = match entry.payload {
+            EntryPayload::Blank => CommandOutcome::Applied,
+            EntryPayload::Membership(membership) => {
+                self.membership = StoredGroupMembership::new(self.applied, membership);
+                CommandOutcome::Applied
+            }
+            EntryPayload::Normal(GroupCommand::OpenSession { replica }) => {
+                let previous = self.session.replace(SessionRecord {
+                    id: entry.log_id.index,
+                    owner: replica,
+                });
+                CommandOutcome::Opened {
+                    previous_owner: previous.map(|session| session.owner),
+                }
+            }
+            // I5: a write of an earlier session could overwrite what its successor has written.
+            EntryPayload::Normal(
+                GroupCommand::Write { session, .. } | GroupCommand::CloseSession { session },
+            ) if current_session != Some(session) => CommandOutcome::Fenced,
+            EntryPayload::Normal(GroupCommand::CloseSession { .. }) => {
+                self.session = None;
+                CommandOutcome::Applied
+            }
+            EntryPayload::Normal(GroupCommand::Write { ops, .. }) => {
+                for op in &ops {
+                    self.track_segment(op);
+                }
+                return (CommandOutcome::Applied, ops);
+            }
+        };
+        (outcome, Vec::new())
+    }
+
+    fn track_segment(&mut self, op: &SegmentOp) {
+        match op {
+            SegmentOp::Create {
+                segment, capacity, ..
+            } => drop(self.segments.insert(*segment, *capacity)),
+            SegmentOp::Remove { segment } => drop(self.segments.remove(segment)),
+            SegmentOp::Write { .. } => {}
+        }
+    }
+
+    /// Returns the index of the first entry that has not been applied.
+    pub(crate) fn next_index(&self) -> u64 {
+        next_index(self.applied)
+    }
+
+    /// Returns whether a segment exists and will never be written to again.
+    pub(crate) fn is_sealed(&self, segment: u64) -> bool {
+        self.segments.contains_key(&segment) && self.segments.range(segment + 1..).next().is_some()
+    }
+
+    /// Returns the state as a Raft snapshot. The segment files are transferred separately.
+    pub(crate) fn to_snapshot(&self) -> io::Result<Snapshot<GroupTypes>> {
+        Ok(Snapshot {
+            meta: SnapshotMeta {
+                last_log_id: self.applied,
+                last_membership: self.membership.clone(),
+                snapshot_id: self.next_index().to_string(),
+            },
+            snapshot: Box::new(Cursor::new(codec::encode(self)?)),
+        })
+    }
+}

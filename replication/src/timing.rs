@@ -1,0 +1,37 @@
+//! The timeouts of a buffer group, and the clock they are measured on.
+
+use std::time::Duration;
+
+/// Interval between the leader's heartbeats, and between checks of its lease.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How long a replica refuses to vote after it has heard from a leader. Also the timeout of a vote
+/// request.
+pub(crate) const VOTER_LEASE: Duration = Duration::from_millis(500);
+
+/// How long a follower waits for a silent leader before it asks the others about an election.
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(700);
+
+/// How long a leader keeps its session after sending the last request that a quorum confirmed.
+pub(crate) const OWNER_LEASE: Duration = Duration::from_millis(1200);
+
+/// How long a new leader waits before it serves, unless its predecessor closed its session.
+///
+/// I5: one of its voters was in the predecessor's last quorum, and did not vote for
+/// [`VOTER_LEASE`] after that. The margin covers the interval between lease checks and clock drift.
+pub(crate) const TAKEOVER_DELAY: Duration = OWNER_LEASE
+    .saturating_sub(VOTER_LEASE)
+    .saturating_add(HEARTBEAT_INTERVAL)
+    .saturating_add(Duration::from_millis(50));
+
+/// Timeout for appending entries on a follower, including its fsync.
+pub(crate) const APPEND_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Timeout for asking a replica about its state.
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
+
+/// Returns the time since boot, including time spent suspended (I5).
+pub(crate) fn boot_time() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    Duration::try_from(time).unwrap_or_default()
+}

@@ -1,0 +1,171 @@
+//! Type configuration of a buffer group, and the contents of its entries.
+
+use std::{fmt, io::Cursor};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+openraft::declare_raft_types!(
+    /// A Raft group that replicates one write-ahead log.
+    pub(crate) GroupTypes:
+        D = GroupCommand,
+        R = CommandOutcome,
+        NodeId = u64,
+        Node = ReplicaNode,
+        Entry = openraft::Entry<GroupTypes>,
+        SnapshotData = Cursor<Vec<u8>>,
+        Responder = openraft::impls::OneshotResponder<GroupTypes>,
+        AsyncRuntime = openraft::TokioRuntime,
+);
+
+pub(crate) type GroupRaft = openraft::Raft<GroupTypes>;
+pub(crate) type GroupEntry = openraft::Entry<GroupTypes>;
+pub(crate) type GroupLogId = openraft::LogId<u64>;
+pub(crate) type GroupVote = openraft::Vote<u64>;
+pub(crate) type GroupMembership = openraft::Membership<u64, ReplicaNode>;
+pub(crate) type StoredGroupMembership = openraft::StoredMembership<u64, ReplicaNode>;
+pub(crate) type GroupMetrics = openraft::RaftMetrics<u64, ReplicaNode>;
+pub(crate) type StorageError = openraft::StorageError<u64>;
+pub(crate) type StorageIoError = openraft::StorageIOError<u64>;
+
+/// Identifies a buffer group. It is random, so a group that is founded again is a different group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct GroupId(pub u64);
+
+impl fmt::Display for GroupId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// A replica, and the node that hosts it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct GroupMember {
+    /// The Raft ID. It is generated with the replica's directory, so a node that lost that
+    /// directory is a different member.
+    pub replica: u64,
+    /// The node's ID in the cluster.
+    pub node: u64,
+}
+
+/// What the membership records about a replica. Addresses are looked up by node ID.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReplicaNode {
+    pub(crate) node: u64,
+}
+
+/// The payload of a normal entry. Variants are encoded by index, so their order must not change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum GroupCommand {
+    /// Starts a session, identified by this entry's index, and fences all earlier ones (I5).
+    OpenSession { replica: u64 },
+    /// Changes segment files, unless the session has been fenced.
+    Write { session: u64, ops: Vec<SegmentOp> },
+    /// Ends a session whose owner has stopped all work, so that its successor need not wait.
+    CloseSession { session: u64 },
+}
+
+/// A change to a segment file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum SegmentOp {
+    /// Creates a zero-filled segment that starts with its header and table.
+    Create {
+        segment: u64,
+        capacity: u64,
+        preamble: PaddedBytes,
+    },
+    Write {
+        segment: u64,
+        offset: u64,
+        data: PaddedBytes,
+    },
+    Remove {
+        segment: u64,
+    },
+}
+
+impl SegmentOp {
+    pub(crate) fn segment(&self) -> u64 {
+        match self {
+            Self::Create { segment, .. }
+            | Self::Write { segment, .. }
+            | Self::Remove { segment } => *segment,
+        }
+    }
+
+    /// Returns the approximate encoded size.
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        32 + match self {
+            Self::Create { preamble: data, .. } | Self::Write { data, .. } => data.bytes.len(),
+            Self::Remove { .. } => 0,
+        }
+    }
+}
+
+/// Bytes followed by a run of zeros, which is stored as its length.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PaddedBytes {
+    pub(crate) bytes: Bytes,
+    pub(crate) zeros: u64,
+}
+
+impl PaddedBytes {
+    pub(crate) fn new(data: &[u8]) -> Self {
+        const BLOCK: [u8; 256] = [0; 256];
+        let zero_blocks = data
+            .rchunks(BLOCK.len())
+            .take_while(|block| *block == BLOCK);
+        let zeros = zero_blocks.count() * BLOCK.len();
+        Self {
+            bytes: Bytes::copy_from_slice(&data[..data.len() - zeros]),
+            zeros: zeros as u64,
+        }
+    }
+
+    /// Returns the length including the zeros.
+    pub(crate) fn padded_len(&self) -> u64 {
+        self.bytes.len() as u64 + self.zeros
+    }
+}
+
+/// The result of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum CommandOutcome {
+    Applied,
+    /// A session was opened. Holds the replica whose session was still open, if any.
+    Opened {
+        previous_owner: Option<u64>,
+    },
+    /// The command's session is no longer current, so it had no effect.
+    Fenced,
+}
+
+/// Returns the index after a log ID, or 0 if there is none.
+pub(crate) fn next_index(id: Option<GroupLogId>) -> u64 {
+    id.map_or(0, |id| id.index + 1)
+}
+
+/// Returns the highest value that a quorum of every voter set has reached.
+pub(crate) fn quorum_value<T: Ord>(
+    membership: &GroupMembership,
+    value_of: impl Fn(u64) -> T,
+) -> Option<T> {
+    let per_voter_set = membership.get_joint_config().iter().map(|voters| {
+        let mut values: Vec<T> = voters.iter().map(|voter| value_of(*voter)).collect();
+        values.sort_unstable();
+        values.into_iter().rev().nth(voters.len() / 2)
+    });
+    per_voter_set.min().flatten()
+}
+
+/// Returns all voters and learners.
+pub(crate) fn members(membership: &GroupMembership) -> impl Iterator<Item = GroupMember> {
+    membership.nodes().map(|(replica, host)| GroupMember {
+        replica: *replica,
+        node: host.node,
+    })
+}
+
+pub(crate) fn is_voter(membership: &GroupMembership, replica: u64) -> bool {
+    membership.voter_ids().any(|voter| voter == replica)
+}
