@@ -137,15 +137,11 @@ async fn run(
     let sharding = sharding_strategy(config)?;
     let config = &Box::pin(metadata::apply_pending_move(config, &directory)).await?;
     let metadata = NodeMetadata::open(config, &directory, &name).await?;
-    let raft_id = metadata.raft.as_ref().map(|raft_id| raft_id.id());
+    let raft_id = metadata.raft.as_ref().map(|raft| raft.id());
     let owner = identity::register_start(directory.path(), raft_id)?;
     let metrics = EngineMetrics::new();
-    log_metrics::register(
-        metrics.registry(),
-        &log,
-        directory.path(),
-        config.data_quota,
-    );
+    let (registry, data_dir) = (metrics.registry(), directory.path());
+    log_metrics::register(registry, &log, data_dir, config.data_quota);
     let guid = config.worker_guid();
     logging::register_metrics(metrics.registry()).map_err(startup_error)?;
     let worker_metrics =

@@ -17,10 +17,6 @@
 //!   leader for a fixed time, and a successor waits for that time to pass (I5).
 //!
 //! Consensus and replication are openraft's; its types do not leave this crate.
-#![expect(
-    clippy::result_large_err,
-    reason = "openraft's errors are large, and rare"
-)]
 
 mod codec;
 mod election;

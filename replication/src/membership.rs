@@ -74,14 +74,22 @@ pub(crate) async fn reconfigure(
     } else {
         return Ok(());
     };
-    tracing::info!(group = %replica.client.group, ?change, "changing the replicas of a buffer group");
+    let changes_voters = matches!(change, ChangeMembers::ReplaceAllVoters(_));
     let changed = timeout(
         CHANGE_TIMEOUT,
         replica.raft.change_membership(change, false),
     )
     .await;
     let changed = changed.map_err(ReplicationError::unavailable)?;
-    changed.map(drop).map_err(ReplicationError::unavailable)
+    changed.map_err(ReplicationError::unavailable)?;
+    if changes_voters {
+        let nodes: Vec<_> = desired
+            .iter()
+            .map(|member| format!("{:016x}", member.node))
+            .collect();
+        tracing::info!(group = %replica.client.group, nodes = nodes.join(", "), "a buffer group has new voters");
+    }
+    Ok(())
 }
 
 /// Has a follower start an election once it has the whole log. This leader votes for it, so it wins

@@ -59,7 +59,7 @@ impl Drop for SessionGuard<'_> {
             .send_if_modified(|session| session.take().is_some());
         if let Some(log) = self.log.take() {
             // Closing joins the log's threads. It fails, because the session has ended.
-            tokio::task::spawn_blocking(move || drop(log.close()));
+            tokio::task::spawn_blocking(move || log.close());
         }
     }
 }

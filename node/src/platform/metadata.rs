@@ -169,10 +169,7 @@ impl NodeMetadata {
             (None, Some(loopback)) => loopback.clone(),
             (None, None) => Arc::new(NoPeersChannel),
         };
-        let replication_channel: Arc<dyn RpcChannel> = match &transport {
-            Some(transport) => Arc::new(RpcConnectionPool::new(&transport.identity)),
-            None => Arc::new(NoPeersChannel),
-        };
+        let replication_channel = dedicated_channel(transport.as_ref());
         let address = transport
             .as_ref()
             .map(|transport| transport.address.clone());
@@ -409,6 +406,14 @@ impl NodeMetadata {
         stop: &CancellationToken,
     ) -> Result<StoreKey, CommandError> {
         key::obtain(self, config, directory.path(), stop).await
+    }
+}
+
+/// Returns a channel to the other nodes that has its own connections.
+fn dedicated_channel(transport: Option<&raft::ClusterTransport>) -> Arc<dyn RpcChannel> {
+    match transport {
+        Some(transport) => Arc::new(RpcConnectionPool::new(&transport.identity)),
+        None => Arc::new(NoPeersChannel),
     }
 }
 

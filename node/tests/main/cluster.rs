@@ -1,6 +1,7 @@
 //! Three-node cluster tests: any node forwards a pushed request to the owner, and the backlog of a
 //! failed node is not lost.
 
+mod buffer;
 mod dead_letters;
 mod lost_disks;
 mod operator_state;
@@ -26,7 +27,7 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::webhook_to_file,
-    http::SseStream,
+    http::{SseStream, TestHttpClient},
     platform::{PASSWORD, call, create_token, post},
     process::{HERMOD_BINARY, NodeProcess, command_for, run, run_json, text, wait_for},
 };
@@ -217,6 +218,26 @@ impl NodeProcessCluster {
         response.json()
     }
 
+    /// Changes one top-level key of a stored workflow.
+    fn set_workflow_key(&self, index: usize, workflow: &str, key: &str, value: Value) {
+        let (address, path) = (
+            self.running_node(index).address,
+            format!("/api/workflows/{workflow}"),
+        );
+        let mut document = self.get(self.running_node(index), &path);
+        document[key] = value;
+        let headers = format!(
+            "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: {}\r\n",
+            self.token,
+            document["etag"].as_str().unwrap()
+        );
+        let mut client = TestHttpClient::connect(address).unwrap();
+        let body = document.to_string();
+        let response = client.request("PUT", &path, &headers, body.as_bytes());
+        let response = response.unwrap();
+        assert_eq!(response.status, 200, "{}", text(&response.body));
+    }
+
     /// Waits until all nodes agree on which node runs the workflow, and returns its index.
     fn wait_for_owner(&self) -> usize {
         let owner = wait_for("all nodes to agree on an owner", || {
@@ -262,6 +283,7 @@ impl ClusterScenario {
         cluster.wait_for_fault_tolerance(1);
         let service = MockHttpService::default();
         let mut bundle = webhook_to_file();
+        bundle["workflow"]["buffer"] = json!({"type": "file"});
         let url = format!("http://127.0.0.1:{}/", service.start());
         bundle["sinks"][0] = json!({"id": "file", "type": "http", "config": {"url": url}});
         cluster.post("/api/workflows/import", &bundle);

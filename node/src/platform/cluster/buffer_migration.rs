@@ -99,7 +99,9 @@ pub(crate) async fn move_out(
     }
     result?;
     let removed = placement::remove(core.registry(), workflow).await;
-    removed.map_err(|_| BufferMoveError::Pending)
+    removed.map_err(|_| BufferMoveError::Pending)?;
+    tracing::info!(workflow, "the workflow no longer uses the cluster buffer");
+    Ok(())
 }
 
 /// Handles a request about this node's data.

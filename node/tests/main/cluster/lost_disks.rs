@@ -66,7 +66,7 @@ impl ClusterScenario {
     }
 
     /// Retries a message until it is accepted, as a real sender would.
-    fn send_with_retry(&mut self, to: usize, body: String) {
+    pub(super) fn send_with_retry(&mut self, to: usize, body: String) {
         let address = self.cluster.running_node(to).address;
         wait_for("a message to be accepted", || {
             (post(address, "in", body.as_bytes()) == 200).then_some(())

@@ -17,7 +17,7 @@ impl ClusterScenario {
     /// webhook.
     fn with_hourly_count(workflow: &Value, source: Option<Value>, extra_sinks: &[Value]) -> Self {
         let cluster = NodeProcessCluster::start();
-        cluster.wait_for_fault_tolerance(1);
+        cluster.wait_for_workers();
         let service = MockHttpService::default();
         let url = format!("http://127.0.0.1:{}/", service.start());
         let mut bundle = webhook_to_file();
@@ -76,7 +76,16 @@ fn aggregation_resumes_on_new_owner_with_remote_buffer() {
     let events = json!({"id": "events", "type": "nats", "config": events});
     let buffer =
         json!({"acknowledge": "replicated", "buffer": {"type": "nats", "sink_id": "events"}});
-    let mut scenario = ClusterScenario::with_hourly_count(&buffer, None, &[events]);
+    assert_aggregation_resumes(ClusterScenario::with_hourly_count(&buffer, None, &[events]));
+}
+
+#[test]
+fn aggregation_resumes_on_new_owner_with_cluster_buffer() {
+    let buffer = json!({"acknowledge": "replicated", "buffer": {"type": "cluster"}});
+    assert_aggregation_resumes(ClusterScenario::with_hourly_count(&buffer, None, &[]));
+}
+
+fn assert_aggregation_resumes(mut scenario: ClusterScenario) {
     scenario.send_numbers(1..21);
     let owner = scenario.cluster.wait_for_owner();
     scenario.cluster.nodes[owner].take().unwrap().kill();
@@ -142,7 +151,8 @@ fn aggregation_resumes_on_new_owner_with_replayable_source() {
 
 #[test]
 fn workflow_waits_for_node_that_holds_its_operator_state() {
-    let mut scenario = ClusterScenario::with_hourly_count(&json!({}), None, &[]);
+    let mut scenario =
+        ClusterScenario::with_hourly_count(&json!({"buffer": {"type": "file"}}), None, &[]);
     scenario.send_numbers(1..21);
     let owner = scenario.cluster.wait_for_owner();
     scenario.cluster.nodes[owner].take().unwrap().kill();

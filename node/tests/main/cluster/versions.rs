@@ -133,24 +133,12 @@ impl RoundRobinPoster {
 impl NodeProcessCluster {
     /// Pins a workflow to a worker and waits until it runs there.
     fn pin(&self, index: usize, workflow: &str, worker: &str) {
-        let (address, path) = (
-            self.running_node(index).address,
-            format!("/api/workflows/{workflow}"),
-        );
-        let mut document = self.get(self.running_node(index), &path);
-        document["worker_id"] = json!(worker);
-        let headers = format!(
-            "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: {}\r\n",
-            self.token,
-            document["etag"].as_str().unwrap()
-        );
-        let mut client = TestHttpClient::connect(address).unwrap();
-        let body = document.to_string();
-        let response = client.request("PUT", &path, &headers, body.as_bytes());
-        let response = response.unwrap();
-        assert_eq!(response.status, 200, "{}", text(&response.body));
+        self.set_workflow_key(index, workflow, "worker_id", json!(worker));
         wait_for("the workflow runs where it is pinned", || {
-            let status = self.get(self.running_node(index), &format!("{path}/status"));
+            let status = self.get(
+                self.running_node(index),
+                &format!("/api/workflows/{workflow}/status"),
+            );
             (status["node"] == worker && status["state"] == "running").then_some(())
         });
     }
