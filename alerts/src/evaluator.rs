@@ -72,9 +72,7 @@ impl AlertEvaluator {
                 }
                 let mut alert = Alert::from_violation(violation, since_ms);
                 // A silence carries over when the alert fires again.
-                let previous = alerts
-                    .get(&id)
-                    .and_then(|previous| previous.silenced_until_ms);
+                let previous = alerts.get(&id).and_then(|alert| alert.silenced_until_ms);
                 alert.silenced_until_ms = previous.filter(|until| now_ms < *until);
                 alert
             };

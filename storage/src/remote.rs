@@ -237,7 +237,7 @@ impl Store for RemoteStore {
         // A new session starts with a full reload, which includes all earlier writes.
         let mut feed_position = self.client.feed_position.subscribe();
         let caught_up = feed_position
-            .wait_for(|caught_up| caught_up.session != session || caught_up.offset >= offset);
+            .wait_for(|position| position.session != session || position.offset >= offset);
         if timeout(READ_YOUR_WRITES_TIMEOUT, caught_up).await.is_err() {
             let message = "the write was committed, but is not yet visible on this worker";
             return Err(StoreError::new(StoreErrorKind::Unknown, message));

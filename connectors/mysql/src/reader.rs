@@ -184,7 +184,7 @@ impl MysqlReader {
         let index = rows
             .iter()
             .map(|row| row.text(0))
-            .find(|index| is_unique_key(index));
+            .find(|name| is_unique_key(name));
         let columns = rows.iter().filter(|row| Some(row.text(0)) == index);
         Ok(columns.map(|row| row.text(1)).collect())
     }

@@ -214,8 +214,8 @@ impl SqlLookupSession {
             let key_index = row
                 .as_object_mut()
                 .and_then(|row| row.shift_remove(KEY_INDEX_COLUMN));
-            let key_index = key_index
-                .and_then(|key_index| key_index.to_string().trim_matches('"').parse().ok());
+            let key_index =
+                key_index.and_then(|number| number.to_string().trim_matches('"').parse().ok());
             if let Some(result) = key_index.and_then(|key_index: usize| results.get_mut(key_index))
             {
                 *result = if is_unreadable {

@@ -173,7 +173,7 @@ async fn rejects_only_unroutable_message() {
         (&RecordOutcome::Written, &RecordOutcome::Written)
     );
     let queued = client.list(&queue).await;
-    let queued: Vec<_> = queued.iter().map(|queued| queued.data.clone()).collect();
+    let queued: Vec<_> = queued.iter().map(|message| message.data.clone()).collect();
     assert_eq!(queued, [b"1", b"3"]);
 }
 

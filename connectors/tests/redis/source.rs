@@ -97,7 +97,7 @@ async fn discovers_streams_and_samples_newest_entries() {
     let streams = factory.discover().await.unwrap();
     let discovered = streams
         .iter()
-        .find(|discovered| discovered.name == stream)
+        .find(|candidate| candidate.name == stream)
         .unwrap();
     assert_eq!((&*discovered.kind, discovered.rows), ("stream", Some(4)));
     let sample = factory.sample(discovered, 2).await.unwrap();
@@ -113,7 +113,7 @@ async fn check_reports_unsafe_server_settings() {
     let findings = factory.check().await.unwrap();
     let reported: Vec<_> = findings
         .iter()
-        .map(|reported| (reported.weight, &*reported.text))
+        .map(|finding| (finding.weight, &*finding.text))
         .collect();
     assert!(
         reported[0].1.contains("may evict entire streams"),
@@ -128,7 +128,7 @@ async fn check_reports_unsafe_server_settings() {
     let findings = sink.check().await.unwrap();
     let reported = findings
         .iter()
-        .any(|reported| reported.mend.as_deref() == Some("CONFIG SET appendonly yes"));
+        .any(|finding| finding.mend.as_deref() == Some("CONFIG SET appendonly yes"));
     assert!(reported, "{findings:?}");
 }
 

@@ -413,7 +413,7 @@ fn find(
     }
     let step_type = TYPES.iter().find(|available| available.kind == kind);
     if step_type.is_none() {
-        let available: Vec<&str> = TYPES.iter().map(|available| available.kind).collect();
+        let available: Vec<&str> = TYPES.iter().map(|step_type| step_type.kind).collect();
         let candidates = ["source", "sink"]
             .into_iter()
             .chain(available.iter().copied());
@@ -449,7 +449,7 @@ fn transformation(
     if step_type.is_none() {
         let available: Vec<&str> = TYPES
             .iter()
-            .flat_map(|available| available.transformations)
+            .flat_map(|step_type| step_type.transformations)
             .copied()
             .collect();
         let available = available.join("`, `");

@@ -188,7 +188,7 @@ fn used_source(
         }
     }
     let plans = draft.steps_of_kind("source").map(|(index, step)| {
-        let declared = sources.iter().find(|declared| declared.id == step.ref_id)?;
+        let declared = sources.iter().find(|source| source.id == step.ref_id)?;
         let plan = SourcePlan {
             node: Text::from(step.id.as_str()),
             ..declared.plan.clone()?

@@ -21,7 +21,7 @@ pub(super) fn lookup_sources(
     let mut plans: Vec<SinkPlan> = Vec::new();
     for (index, id, query) in draft.lookup_queries() {
         let pointer = format!("/workflow/nodes/{index}/config");
-        let Some(declared) = sources.iter().find(|declared| declared.id == id) else {
+        let Some(declared) = sources.iter().find(|source| source.id == id) else {
             report.error(
                 format!("{pointer}/source"),
                 format!("source `{id}` does not exist"),

@@ -83,7 +83,7 @@ impl ServerErrorResponse<'_> {
         let details = details.collect();
         let known_code = ErrorCode::ALL
             .iter()
-            .find(|known_code| known_code.text() == code);
+            .find(|candidate| candidate.text() == code);
         let Some(known_code) = known_code.copied() else {
             let message = format!("`{}` returned {code}: {message}", self.server);
             return CommandError::new(ErrorCode::Control, message)

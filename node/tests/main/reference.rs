@@ -74,7 +74,7 @@ fn connector_pages_match_binary_output() {
     for page in find_files(&root().join("docs/connectors"), "md") {
         let name = page.file_stem().unwrap().to_string_lossy();
         let is_connector_page = name.starts_with("source-") || name.starts_with("sink-");
-        let is_known = connectors.iter().any(|(is_known, _)| *is_known == page);
+        let is_known = connectors.iter().any(|(name, _)| *name == page);
         assert!(
             is_known || !is_connector_page,
             "{} does not belong to any connector",

@@ -48,7 +48,7 @@ fn trace_is_propagated_and_exported_to_collector() {
     let wait_for_export = |target: &str, needle: &[u8]| {
         wait_for(target, || {
             let recorded = collector.seen();
-            let mut recorded = recorded.iter().filter(|recorded| recorded.target == target);
+            let mut recorded = recorded.iter().filter(|request| request.target == target);
             recorded
                 .find(|recorded| {
                     recorded

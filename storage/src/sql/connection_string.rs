@@ -91,9 +91,7 @@ pub(super) fn normalize(
         SqlStoreDialect::Postgres => &["postgres://", "postgresql://"],
         SqlStoreDialect::MySql => &["mysql://", "mariadb://"],
     };
-    let after_scheme = schemes
-        .iter()
-        .find_map(|after_scheme| text.strip_prefix(after_scheme));
+    let after_scheme = schemes.iter().find_map(|scheme| text.strip_prefix(scheme));
     let url = match (after_scheme, dialect) {
         (Some(rest), _) if !rest.is_empty() => Some(format!("{}{rest}", schemes[0])),
         (None, SqlStoreDialect::Postgres) => parse_libpq_format(text),

@@ -163,7 +163,7 @@ fn coalesce_rows<'a>(
             (&change.mapping.table, RowChangeKey::from_change(change));
         let find_group = |groups: &[TableChangeGroup<'a>]| {
             let mut groups = groups.iter();
-            groups.position(|find_group| ptr::eq(find_group.table, table))
+            groups.position(|group| ptr::eq(group.table, table))
         };
         // Two forms of a possibly equal key are written in sequence, so that the database decides
         // whether they match. The same goes for two versions of one row.

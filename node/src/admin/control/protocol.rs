@@ -111,7 +111,7 @@ impl ControlResponse {
             Self::Error { code, message } => {
                 let known_code = ErrorCode::ALL
                     .iter()
-                    .find(|known_code| known_code.text() == code);
+                    .find(|candidate| candidate.text() == code);
                 Err(CommandError::new(
                     known_code.copied().unwrap_or(ErrorCode::Control),
                     message,

@@ -84,7 +84,7 @@ fn i3_multi_node_replay_reports_remainder_on_killed_node() {
     assert_eq!(result["state"], "failed", "{result}");
     let changed_on = |node: usize| {
         let nodes = result["nodes"].as_array().unwrap().iter();
-        let mut nodes = nodes.filter(|changed_on| changed_on["node"] == NAMES[node]);
+        let mut nodes = nodes.filter(|entry| entry["node"] == NAMES[node]);
         nodes.next().unwrap()["changed"].as_u64().unwrap()
     };
     assert_eq!(changed_on(owner), 30, "{result}");

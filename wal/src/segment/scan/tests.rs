@@ -133,7 +133,7 @@ fn salvages_intact_records_from_damaged_frame() {
     bytes[FRAME_BYTES + 24 + 56 + 24 + 10] ^= 1;
     let salvaged: Vec<_> = salvage(seed, &bytes)
         .iter()
-        .map(|salvaged| (salvaged.op.seq.0, salvaged.valid))
+        .map(|record| (record.op.seq.0, record.valid))
         .collect();
     assert_eq!(salvaged, [(1, true), (2, false), (3, true)]);
     // Without the frame header, operations are located one by one. Flip two bits, because a single
@@ -141,7 +141,7 @@ fn salvages_intact_records_from_damaged_frame() {
     bytes[0] ^= 3;
     let salvaged: Vec<_> = salvage(seed, &bytes)
         .iter()
-        .map(|salvaged| salvaged.op.seq.0)
+        .map(|record| record.op.seq.0)
         .collect();
     assert_eq!(salvaged, [1, 3]);
 }

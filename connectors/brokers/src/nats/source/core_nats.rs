@@ -145,9 +145,7 @@ impl Source for NatsCoreSource {
             }
             messages.push(next);
         }
-        let position = messages
-            .last()
-            .and_then(|position| position.position.clone());
+        let position = messages.last().and_then(|last| last.position.clone());
         let no_position = || ConnectorError::new(ErrorKind::Internal, "a message has no position");
         Ok(ReadOutcome::Batch(SourceBatch {
             position: position.ok_or_else(no_position)?,

@@ -318,7 +318,7 @@ impl FileScheduler {
             }
         }
         let until_ns = self.watermarks.advance(started_ns, &grown, &unread);
-        let name_at = |rank: usize| scanned.get(rank).map(|(name_at, _)| name_at.clone());
+        let name_at = |rank: usize| scanned.get(rank).map(|(name, _)| name.clone());
         let in_round = unread.iter().filter(|(_, file)| file.ctime_ns <= until_ns);
         let in_round =
             in_round.map(|&(rank, _)| (rank.checked_sub(1).and_then(name_at), order[rank]));

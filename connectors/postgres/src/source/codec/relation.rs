@@ -121,7 +121,7 @@ impl PgTableSchema {
         let catalog_column = |stream_column: &PgStreamColumn| {
             catalog_columns
                 .iter()
-                .find(|catalog_column| catalog_column.name == stream_column.name)
+                .find(|candidate| candidate.name == stream_column.name)
         };
         let is_primary = |stream_column: &PgStreamColumn| {
             catalog_column(stream_column).is_some_and(|catalog_column| catalog_column.is_key)

@@ -168,7 +168,7 @@ impl HttpLookup {
         let path = format!("{base_path}{separator}{path}");
         request.url.set_path(&path);
         if !query.is_empty() {
-            let existing = request.url.query().map(|existing| format!("{existing}&"));
+            let existing = request.url.query().map(|query| format!("{query}&"));
             let query = format!("{}{query}", existing.unwrap_or_default());
             request.url.set_query(Some(&query));
         }

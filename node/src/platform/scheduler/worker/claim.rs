@@ -173,7 +173,7 @@ async fn find_holder(
 fn id_in_use_error(core: &PlatformContext, holder: &WorkerIdHolder) -> CommandError {
     let uptime = holder
         .since_ms
-        .map(|uptime| CoarseDuration::between(uptime, core.store().now_ms()));
+        .map(|since_ms| CoarseDuration::between(since_ms, core.store().now_ms()));
     let uptime = uptime.map_or_else(String::new, |duration| format!(" for {duration}"));
     let message = format!(
         "worker ID `{}` is in use: node `{}` is alive and has been using it{uptime}",
