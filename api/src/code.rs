@@ -289,7 +289,7 @@ impl ErrorCode {
             Self::StoreFull => "metadata store is full",
             Self::StoreDamaged => "metadata store error",
             Self::NoSuchObject => "object not found",
-            Self::SignIn => "not signed in",
+            Self::SignIn => "not logged in",
             Self::NodeUnavailable => "node is unreachable",
         }
     }

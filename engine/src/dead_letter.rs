@@ -80,8 +80,8 @@ impl fmt::Display for DeadLetterOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Sink(id) => write!(f, "sink {id}"),
-            Self::Node(id) => write!(f, "node {id}"),
-            Self::Log(location) => write!(f, "data log {location}"),
+            Self::Node(id) => write!(f, "step {id}"),
+            Self::Log(location) => write!(f, "write-ahead log, {location}"),
         }
     }
 }

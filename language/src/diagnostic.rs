@@ -4,6 +4,15 @@ use std::fmt;
 
 use vrl::diagnostic::{Diagnostic, DiagnosticList, Note, Severity};
 
+/// The compiler's titles for an expression whose failure is not handled. Its labels for these repeat
+/// each other, and quote the program as instrumented rather than as written.
+const UNHANDLED_ERRORS: &[&str] = &[
+    "unhandled error",
+    "unhandled fallible assignment",
+    "fallible predicate",
+    "fallible argument",
+];
+
 /// One compile error in a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -45,10 +54,16 @@ impl ProgramDiagnostic {
         let span = main_label.map_or((0, text.len()), |label| {
             (label.span.start(), label.span.end())
         });
+        if UNHANDLED_ERRORS.contains(&&*diagnostic.message) {
+            let expression = text.get(span.0..span.1).unwrap_or_default();
+            return Self::new(text, span, describe_unhandled_error(expression));
+        }
         let mut message = diagnostic.message.clone();
         for label in labels.iter().filter(|label| !label.message.is_empty()) {
             if !message.contains(&label.message) {
-                message.push_str("; ");
+                // Such a label continues the sentence of the previous one.
+                let continues = label.message.starts_with("but ");
+                message.push_str(if continues { ", " } else { "; " });
                 message.push_str(&label.message);
             }
         }
@@ -60,6 +75,42 @@ impl ProgramDiagnostic {
         }
         Self::new(text, span, message)
     }
+}
+
+/// Says why an expression can fail and how to handle that.
+fn describe_unhandled_error(expression: &str) -> String {
+    if let Some(function) = called_function(expression) {
+        return format!(
+            "unhandled error: `{function}` can fail; write `{function}!(…)` to fail the step when \
+             it does, or add a fallback: `{function}(…) ?? DEFAULT`"
+        );
+    }
+    let mut words = expression.split(|c: char| !(is_name_char(c) || c == '.'));
+    let first_word = words
+        .next()
+        .filter(|word| word.len() > 1 && word.starts_with('.'));
+    let field = first_word.unwrap_or(".field");
+    format!(
+        "unhandled error: this expression can fail, for example if a field has another type; \
+         convert the field first, as in `to_float!({field})` or `string!({field})`, or add a \
+         fallback: `(…) ?? DEFAULT`"
+    )
+}
+
+/// Returns the function's name if the whole expression is one call without `!`.
+fn called_function(expression: &str) -> Option<&str> {
+    let (name, arguments) = expression.split_once('(')?;
+    let mut depth = 1_usize;
+    let end = arguments.find(|c| {
+        depth = depth + usize::from(c == '(') - usize::from(c == ')');
+        depth == 0
+    })?;
+    let is_name = !name.is_empty() && name.chars().all(is_name_char);
+    (is_name && end + 1 == arguments.len()).then_some(name)
+}
+
+fn is_name_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_'
 }
 
 impl fmt::Display for ProgramDiagnostic {

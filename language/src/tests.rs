@@ -469,3 +469,23 @@ fn i9_yaml_aliases_stop_at_the_memory_limit() {
     let error = transform(program, &bomb).unwrap_err();
     assert!(error.contains("more than 128 MiB"), "{error}");
 }
+
+#[test]
+fn unhandled_errors_suggest_a_fix_once() {
+    for (text, fix) in [
+        (".total > 1000", "`to_float!(.total)`"),
+        (
+            "if .order.total > 5 { .a = 1 }",
+            "`to_float!(.order.total)`",
+        ),
+        (".a = .b + 1", "`to_float!(.b)`"),
+        (".a = parse_json(.raw)", "`parse_json!(…)`"),
+        (".a = upcase!(parse_json(.raw))", "`parse_json!(…)`"),
+        (".a = to_int!(.b) / to_int!(.c)", "`(…) ?? DEFAULT`"),
+    ] {
+        let error = compile_errors(text, ProgramPurpose::Change);
+        assert!(error.contains(fix), "{text}: {error}");
+        assert_eq!(error.matches("can fail").count(), 1, "{text}: {error}");
+        assert!(!error.contains("_counted"), "{text}: {error}");
+    }
+}

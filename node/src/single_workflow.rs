@@ -4,7 +4,9 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::{ErrorCode, Server, ServerLimits};
-use hermod_engine::{Engine, EngineMetrics, TaskGroup, Workflow, WorkflowOutcome, WorkflowPlan};
+use hermod_engine::{
+    Engine, EngineMetrics, TaskGroup, Workflow, WorkflowOutcome, WorkflowPlan, WorkflowRunState,
+};
 use hermod_wal::Log;
 use serde_json::Value;
 
@@ -54,6 +56,7 @@ pub(crate) fn serve(
     document: ValidatedBundle,
     reloads: ReloadReceiver,
 ) -> Result<ProcessExit, CommandError> {
+    logging::omit_engine_failure();
     node::block_on(run(config, document, reloads))
 }
 
@@ -123,11 +126,7 @@ async fn run(
         }
     };
     backend.stop();
-    let exit = node.shut_down(&mut signals).await;
-    match (run_error, exit) {
-        (Some(failure), ProcessExit::Success) => Err(failure),
-        (_, exit) => Ok(exit),
-    }
+    node.shut_down(&mut signals, run_error).await
 }
 
 /// Returns the plan to run. The document is not stored anywhere, so the log determines whether the
@@ -195,18 +194,35 @@ fn report_end(workflow: &Workflow, outcome: WorkflowOutcome) -> Option<CommandEr
             tracing::info!(workflow = %id, "workflow is stopped");
             None
         }
-        WorkflowOutcome::Failed { error } => {
-            let code = ErrorCode::WorkflowFailed;
-            tracing::error!(code = code.text(), workflow = %id, error, "workflow failed");
-            Some(CommandError::new(code, format!("workflow `{id}`: {error}")))
-        }
+        WorkflowOutcome::Failed { error } => Some(workflow_failure(id, &error)),
+    }
+}
+
+fn workflow_failure(id: &str, error: &str) -> CommandError {
+    let message = format!("workflow `{id}`: {error}");
+    CommandError::new(ErrorCode::WorkflowFailed, message)
+}
+
+/// Logs the workflow's failure unless the command exits with it, as when it fails while draining.
+fn log_unreported_failure(workflow: &Workflow, exit_error: Option<&CommandError>) {
+    let status = workflow.status();
+    if let (WorkflowRunState::Failed, Some(error)) = (status.state, status.reason)
+        && exit_error != Some(&workflow_failure(&status.id, &error))
+    {
+        let code = ErrorCode::WorkflowFailed.text();
+        tracing::error!(code, workflow = %status.id, error, "workflow failed");
     }
 }
 
 impl SingleWorkflowNode {
     /// Shuts the node down: stops ingest, delivers and flushes in-flight messages, writes the
     /// cursors, then stops the server and closes the log. A second signal aborts the delivery.
-    async fn shut_down(self, signals: &mut SignalListener) -> ProcessExit {
+    /// Otherwise the command fails with `run_error`, if there is one.
+    async fn shut_down(
+        self,
+        signals: &mut SignalListener,
+        run_error: Option<CommandError>,
+    ) -> Result<ProcessExit, CommandError> {
         let deadline = ShutdownDeadline::start(self.drain_timeout);
         // From here on, pushes are rejected, but probes and metrics are still served.
         let forced = tokio::select! {
@@ -237,12 +253,14 @@ impl SingleWorkflowNode {
             workflow,
             ..
         } = self;
+        let exit = match forced {
+            Some(signal) => Ok(ProcessExit::Forced(signal.number())),
+            None => run_error.map_or(Ok(ProcessExit::Success), Err),
+        };
+        log_unreported_failure(&workflow, exit.as_ref().err());
         drop((engine, workflow));
         data_log::close(log).await;
-        match forced {
-            Some(signal) => ProcessExit::Forced(signal.number()),
-            None => ProcessExit::Success,
-        }
+        exit
     }
 
     async fn abort(&self, signal: ShutdownSignal) {

@@ -16,7 +16,7 @@ use tokio_postgres::{
     tls::MakeTlsConnect,
 };
 
-use super::error::{connector_error, timed_out};
+use super::error::{connector_error, hints, timed_out};
 use crate::config::address::{PgConnectSettings, PgHost};
 
 /// Idle-in-transaction timeout. It aborts the transaction of an owner that is suspended while
@@ -210,29 +210,18 @@ fn connect_error(settings: &PgConnectSettings, server: &PgHost, error: Error) ->
         return connector_error(error);
     }
     let source = std::error::Error::source(&error);
-    let cause = source.and_then(|source| source.downcast_ref::<io::Error>());
-    let hint = match cause.map(io::Error::kind) {
-        Some(io::ErrorKind::ConnectionRefused) => {
-            "; check that the server is running and that the host and port are correct"
-        }
-        Some(io::ErrorKind::NotFound) => "; the socket directory has no socket for this port",
-        Some(io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {
-            "; the server closed the connection, so check that it is PostgreSQL and supports \
-             the configured `sslmode`"
-        }
-        _ => "",
-    };
-    let name = settings.options.get_dbname().map(|name| format!("/{name}"));
-    let message = format!(
-        "cannot connect to `{}{}`",
-        server.display_name(),
-        name.unwrap_or_default()
-    );
-    if let Some(cause) = cause.filter(|cause| cause.kind() == io::ErrorKind::ConnectionRefused) {
-        // The driver's own text adds nothing to the cause, and would be reported after the hint.
-        return ConnectorError::new(ErrorKind::Unavailable, format!("{message}: {cause}{hint}"));
+    // The driver identifies this error only by its text.
+    if source.is_some_and(|source| source.to_string() == "server does not support TLS") {
+        return hints::tls_unsupported(&server.display_name());
     }
-    ConnectorError::new(ErrorKind::Unavailable, format!("{message}{hint}")).with_source(error)
+    let database = settings.options.get_dbname().map(|name| format!("/{name}"));
+    let target = format!("{}{}", server.display_name(), database.unwrap_or_default());
+    // The driver's own text adds nothing to the cause.
+    if let Some(cause) = source.and_then(|source| source.downcast_ref::<io::Error>()) {
+        return hints::connect_failure(&target, cause);
+    }
+    let message = format!("cannot connect to `{target}`");
+    ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
 }
 
 async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), ConnectorError> {

@@ -62,6 +62,7 @@ async fn each_sslmode_encrypts_and_verifies_as_documented() {
     let impostor = tls_config(&server, "verify-full", &json!({"sslrootcert": untrusted}));
     let error = open_as(&impostor, super::context(1)).await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
+    assert!(error.report().contains("`tls.ca_file`"), "{error}");
     let weaker = tls_config(&server, "require", &json!({"sslrootcert": untrusted}));
     assert!(factory(&weaker).probe().await.is_err());
     // Connecting as `localhost` gets the same certificate, which was issued for another host name.
@@ -71,6 +72,7 @@ async fn each_sslmode_encrypts_and_verifies_as_documented() {
     let mut wrong_host = tls_config(&server, "verify-full", &verified);
     wrong_host["connection_string"] = server.url().replace("127.0.0.1", "localhost").into();
     let error = factory(&wrong_host).probe().await.unwrap_err();
+    assert!(error.report().contains("with a host name that"), "{error}");
     assert_eq!(error.kind(), ErrorKind::Unavailable);
 }
 
@@ -86,7 +88,8 @@ async fn prefer_falls_back_to_plaintext_and_require_does_not() {
     );
     config["sslmode"] = "require".into();
     let error = factory(&config).probe().await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Unavailable);
+    assert_eq!(error.kind_name(), "misconfigured");
+    assert!(error.report().contains("set `ssl = on`"), "{error}");
 }
 
 #[tokio::test]

@@ -9,17 +9,37 @@ use serde_json::Value;
 
 use super::escape;
 
-/// Describes an unknown key. Suggests the closest match in `known` and `unlisted`, or else lists
-/// `known`.
-pub(super) fn describe(key: &str, known: &[&str], unlisted: &[&str]) -> String {
-    match nearest(key, known.iter().chain(unlisted).copied()) {
-        Some(suggestion) => format!("unknown key `{key}`; did you mean `{suggestion}`?"),
-        None if known.is_empty() => format!("unknown key `{key}`"),
-        None => format!(
-            "unknown key `{key}`; valid keys are `{}`",
-            known.join("`, `")
-        ),
+/// Names that the manual or other products use for a key, each with that key.
+const SYNONYMS: &[(&str, &str)] = &[
+    ("steps", "nodes"),
+    ("processors", "nodes"),
+    ("transforms", "nodes"),
+    ("from", "source_id"),
+    ("source", "source_id"),
+    ("to", "target_id"),
+    ("target", "target_id"),
+];
+
+/// Describes an unknown key. Suggests a synonym or the closest match in `known` and `common`, or
+/// else lists them all.
+pub(super) fn describe(key: &str, known: &[&str], common: &[&str]) -> String {
+    let mut valid = [known, common].concat();
+    let synonym = SYNONYMS
+        .iter()
+        .find(|(name, meant)| *name == key && valid.contains(meant));
+    let synonym = synonym.map(|(_, meant)| *meant);
+    if let Some(suggestion) = synonym.or_else(|| nearest(key, valid.iter().copied())) {
+        return format!("unknown key `{key}`; did you mean `{suggestion}`?");
     }
+    if valid.is_empty() {
+        return format!("unknown key `{key}`");
+    }
+    valid.sort_unstable();
+    valid.dedup();
+    format!(
+        "unknown key `{key}`; valid keys are `{}`",
+        valid.join("`, `")
+    )
 }
 
 /// Adds every key in `value`, at any depth, that its JSON Schema does not list. `common` holds

@@ -7,7 +7,7 @@ mod writer;
 
 use std::collections::HashMap;
 
-use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
+use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, Span, Tag};
 use serde_json::{Map, Value};
 
 use super::{DocumentSyntaxError, LineIndex, child_pointer};
@@ -24,6 +24,7 @@ const NESTING_MAX: usize = hermod_sdk::NESTING_MAX + 1;
 /// Parses YAML text that contains exactly one document.
 pub(super) fn parse(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxError> {
     let mut builder = YamlValueBuilder {
+        text,
         events: Parser::new_from_str(text),
         anchors: HashMap::new(),
         lines: LineIndex::new(),
@@ -48,6 +49,7 @@ pub(super) fn parse(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxErro
 }
 
 struct YamlValueBuilder<'a> {
+    text: &'a str,
     events: Parser<'a, granit_parser::StrInput<'a>>,
     anchors: HashMap<usize, (Value, usize)>,
     lines: LineIndex,
@@ -58,7 +60,7 @@ impl<'a> YamlValueBuilder<'a> {
     fn next_event(&mut self) -> Result<(Event<'a>, Span), DocumentSyntaxError> {
         match self.events.next() {
             Some(Ok(next)) => Ok(next),
-            Some(Err(error)) => Err(syntax_error(&error)),
+            Some(Err(error)) => Err(syntax_error(self.text, &error)),
             None => Err(DocumentSyntaxError {
                 line: None,
                 pointer: String::new(),
@@ -238,11 +240,39 @@ fn core_tag(tag: &Tag) -> Option<&str> {
     (tag.handle() == "tag:yaml.org,2002:").then(|| tag.suffix())
 }
 
-fn syntax_error(error: &ScanError) -> DocumentSyntaxError {
-    DocumentSyntaxError::at(
-        error.marker().line(),
-        format!("invalid YAML: {}", error.info()),
-    )
+/// Rewords the parser's errors for common mistakes, which it describes in terms of its grammar.
+fn syntax_error(text: &str, error: &ScanError) -> DocumentSyntaxError {
+    const TAB: &str = "this line is indented with a tab; indent with spaces";
+    let (line, parser_message) = (error.marker().line(), error.info());
+    let (line, message) = match error.kind() {
+        ErrorKind::TabInBlockIndentation
+        | ErrorKind::TabInIndentation
+        | ErrorKind::TabAtBlockScalarStart => (line, TAB),
+        // The parser points at the value that precedes the tab.
+        ErrorKind::TabInPlainScalar => (next_tab_indented_line(text, line).unwrap_or(line), TAB),
+        ErrorKind::ExpectedBlockMappingKey => (
+            line,
+            "expected a key; check that this line is indented like the other keys of its object",
+        ),
+        ErrorKind::ExpectedBlockSequenceEntry => (
+            line,
+            "expected a list item; check that this line is indented like the other items of its list",
+        ),
+        ErrorKind::MappingValueNotAllowed => (
+            line,
+            "unexpected `:`; check this line's indentation, and quote any value that contains `: `",
+        ),
+        _ => (line, parser_message.as_str()),
+    };
+    DocumentSyntaxError::at(line, format!("invalid YAML: {message}"))
+}
+
+/// Returns the number of the first nonblank line after `line` that has a tab in its indentation.
+fn next_tab_indented_line(text: &str, line: usize) -> Option<usize> {
+    let is_tab_indented =
+        |text: &str| text.trim_start_matches(' ').starts_with('\t') && !text.trim().is_empty();
+    let offset = text.lines().skip(line).position(is_tab_indented)?;
+    Some(line + offset + 1)
 }
 
 #[cfg(test)]
@@ -308,6 +338,22 @@ mod tests {
         ] {
             let error = parse(text).unwrap_err();
             assert_eq!(error.line, line, "{text:?}: {error:?}");
+        }
+    }
+
+    #[test]
+    fn indentation_errors_name_the_line_and_the_fix() {
+        for (text, line, fix) in [
+            ("a:\n  b: c\n\td: 1\n", 3, "indent with spaces"),
+            ("a:\n  b: c\n\t\n\n \td: 1\n", 5, "indent with spaces"),
+            ("a:\n\tb: 1\n", 2, "indent with spaces"),
+            ("a:\n  b:\n    - {c: 1}\n   d: 1\n", 4, "indented like"),
+            ("a:\n  b: c\n    d: 1\n", 3, "this line's indentation"),
+            ("a: b: c\n", 1, "quote any value"),
+        ] {
+            let error = parse(text).unwrap_err();
+            assert_eq!(error.line, Some(line), "{text:?}: {error:?}");
+            assert!(error.message.contains(fix), "{text:?}: {error:?}");
         }
     }
 

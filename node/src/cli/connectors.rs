@@ -148,11 +148,11 @@ impl ConnectorListing {
         parts.join(", ")
     }
 
-    /// Summarizes the guarantees and the servers that the connector was verified with.
+    /// Summarizes the guarantees and the servers that the connector was tested against.
     fn guarantees_and_verification(&self) -> String {
         let verified = self
             .verified_with
-            .map(|servers| format!("; verified with {servers}"));
+            .map(|servers| format!("; tested against {servers}"));
         self.guarantees() + &verified.unwrap_or_default()
     }
 
@@ -191,7 +191,7 @@ fn print_table(connectors: &[ConnectorListing]) {
         })
         .collect();
     output::table(
-        ["SIDE", "TYPE", "GUARANTEES", "VERIFIED WITH", "SUMMARY"],
+        ["SIDE", "TYPE", "GUARANTEES", "TESTED AGAINST", "SUMMARY"],
         &rows,
     );
 }

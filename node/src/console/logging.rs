@@ -1,5 +1,6 @@
 //! Logging to standard error, as text or JSON.
 
+mod engine_failure;
 mod queue;
 mod ring;
 mod streams;
@@ -20,15 +21,25 @@ use crate::{
     config::{LogFormat, NodeConfig},
     error::CommandError,
 };
+use engine_failure::EngineFailureFilter;
 use ring::RingLayer;
 use streams::StderrWriter;
 
+pub(crate) use engine_failure::omit_engine_failure;
 pub(crate) use streams::{
     FlushOnExit, error_line, queue_for_stdout, register_metrics, start_queues,
 };
 
 /// Number of recent log lines kept for the API.
 const RING_LINES: usize = 2000;
+
+/// Libraries that repeat errors that Hermod logs itself, each with the directive that quiets it.
+const NOISY_LIBRARIES: &[(&str, &str)] = &[
+    // Logs every step, and five times a second while a node is down.
+    ("openraft", "openraft=off"),
+    // Warns about every failed connection attempt.
+    ("krafka", "krafka::network::pool=off"),
+];
 
 /// Handle for replacing the filter of the running logger.
 static FILTER: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
@@ -53,6 +64,7 @@ pub(crate) fn start(config: &NodeConfig) -> LogRing {
     };
     let started = tracing_subscriber::registry()
         .with(filter)
+        .with(EngineFailureFilter)
         .with(lines)
         .with(RingLayer(ring.clone()))
         .try_init();
@@ -69,15 +81,17 @@ pub(crate) fn set_filter(text: &str) {
     }
 }
 
-/// Builds the filter. `openraft` is silenced unless named explicitly, because it logs every step,
-/// and five times a second while a node is down. The node itself logs errors that stop the store.
+/// Builds the filter, adding the directive of each library in [`NOISY_LIBRARIES`] that `text` does
+/// not name.
 fn filter(text: &str) -> EnvFilter {
-    const QUIET: &str = "openraft=off";
-    let text = if text.contains("openraft") {
-        text.to_owned()
-    } else {
-        format!("{QUIET},{text}")
-    };
+    let unnamed = NOISY_LIBRARIES
+        .iter()
+        .filter(|(library, _)| !text.contains(library));
+    let directives: Vec<_> = unnamed
+        .map(|(_, directive)| *directive)
+        .chain([text])
+        .collect();
+    let text = directives.join(",");
     EnvFilter::try_new(text).unwrap_or_else(|_| EnvFilter::new("info"))
 }
 

@@ -324,6 +324,10 @@ fn i3_mapping_preserves_number_precision_and_rejects_duplicate_keys() {
     let list = run_json(directory, LIST);
     let dead_letter = &list["letters"][0];
     assert_eq!(dead_letter["at"], "node map");
+    for command in ["list", "groups"] {
+        let table = text(&run(directory, &["dlq", command]).stdout);
+        assert!(table.contains("step map"), "{table}");
+    }
     assert!(
         dead_letter["reason"].as_str().unwrap().contains("`/a/k`"),
         "{dead_letter}"

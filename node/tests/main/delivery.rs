@@ -256,6 +256,7 @@ fn run_fails_on_missing_file_but_succeeds_without_new_data() {
             stderr.contains("HMD-0010") && stderr.contains("in"),
             "{stderr}"
         );
+        assert_eq!(stderr.matches("source `hook`").count(), 1, "{stderr}");
         let file = directory.path().join("in.ndjson");
         std::fs::write(&file, "{}\n").unwrap();
         for file_exists in [true, true, false] {

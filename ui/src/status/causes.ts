@@ -1,3 +1,4 @@
+import { summaryText } from "../text/summary";
 import { blockedSinks, type Status } from "./states";
 
 /** An error that blocks a workflow, and its location. */
@@ -7,6 +8,8 @@ export interface BlockingError {
   readonly id: string;
   /** The error from the external system or the node. */
   readonly reason: string;
+  /** The kind of a source's or sink's error, such as `auth` or `misconfigured`. */
+  readonly errorKind?: string;
   /** The error code, if any. */
   readonly code?: string;
   /** The time of the first failure since the last success. */
@@ -18,6 +21,7 @@ export interface BlockingError {
 interface ComponentStatus {
   readonly id: string;
   readonly blocked?: string | null;
+  readonly error_kind?: string | null;
   readonly blocked_since_ms?: number;
   readonly blocked_latest_ms?: number;
   readonly failures?: number;
@@ -29,6 +33,7 @@ function toBlockingError(kind: BlockingError["at"], componentStatus: ComponentSt
     at: kind,
     id,
     reason: blocked ?? "",
+    ...(componentStatus.error_kind ? { errorKind: componentStatus.error_kind } : {}),
     ...(since ? { sinceMs: since } : {}),
     ...(latest ? { latestMs: latest } : {}),
     ...(failures ? { failures } : {}),
@@ -48,4 +53,11 @@ export function causes(status: Status): BlockingError[] {
   if (errors.length === 0 && status.reason != null && state === "running")
     errors.push({ at: "workflow", id, reason: status.reason });
   return errors;
+}
+
+/** Puts the kind before an error that only a user can fix. Other errors are returned unchanged. */
+export function withErrorKind(reason: string, errorKind: string | null | undefined): string {
+  if (errorKind !== "auth" && errorKind !== "misconfigured") return reason;
+  const label = summaryText.errorKinds[errorKind];
+  return reason.startsWith(label) ? reason : `${label}: ${reason}`;
 }

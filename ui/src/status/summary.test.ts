@@ -137,6 +137,15 @@ describe("blocking errors", () => {
     ]);
   });
 
+  test.each([
+    ["auth", "4 min 0 s: authentication failed: the cause"],
+    ["misconfigured", "4 min 0 s: misconfigured: the cause"],
+    ["unavailable", "4 min 0 s: the cause"],
+  ])("the summary of an error of kind %s", (kind, expected) => {
+    const sinks = [{ ...sink("a", 1, "the cause"), error_kind: kind }];
+    expect(summarize({ status: status({ sinks }), active: true, nowMs: now }).detail).toContain(expected);
+  });
+
   test("a failed workflow has an error code", () => {
     expect(causes(status({ state: "failed", reason: "bad", epoch: 3 }))[0]?.code).toBe("HMD-0010");
     expect(causes(status({ state: "failed", reason: "bad" }))[0]?.code).toBe("HMD-0011");

@@ -1,6 +1,6 @@
 import { ago, formatDuration } from "../format/time";
 import { summaryText as text } from "../text/summary";
-import { causes } from "./causes";
+import { causes, withErrorKind } from "./causes";
 import { healthOf, waitingMessages, type HealthInput, type Health, type Status } from "./states";
 
 /** A one-line status summary of a workflow, for whoever is on call. */
@@ -37,7 +37,8 @@ function describeFailure(status: Status, { nowMs, nameOf }: HealthInput): string
   const duration = first.sinceMs === undefined ? undefined : formatDuration(nowMs - first.sinceMs);
   const name = nameOf?.(first.at, first.id) ?? first.id;
   const displayName = name === first.id ? name : text.quoted(name);
-  return text.failure(first.at, displayName, others.length, duration, first.reason);
+  const reason = withErrorKind(first.reason, first.errorKind);
+  return text.failure(first.at, displayName, others.length, duration, reason);
 }
 
 /** Describes the paused sinks. */

@@ -26,7 +26,7 @@ export const deadLetterText = {
   atSink: "sink",
   inWorkflow: "in",
   origin: (kind: string, name: string) =>
-    kind === "log" ? `write-ahead log, ${name}` : `${kind} ${name}`.trim() || "–",
+    kind === "log" ? `write-ahead log, ${name}` : `${kind === "node" ? "step" : kind} ${name}`.trim() || "–",
   failedAt: "Failed at",
   kind: "Type",
   reason: "Reason",

@@ -14,7 +14,10 @@ export const liveText = {
     deadLetters: (deadLetters: number) =>
       `${plural(deadLetters, "open dead letter")}: not delivered, kept for replay`,
     deadLetterCauses: "Dead letter causes",
-    deadLettersAt: (deadLetters: string, kind: string, name: string) => `${deadLetters} at ${kind} “${name}”`,
+    deadLettersAt: (deadLetters: string, kind: string, name: string) =>
+      kind === "log"
+        ? `${deadLetters} in the write-ahead log, ${name}`
+        : `${deadLetters} at ${kind === "node" ? "step" : kind} “${name}”`,
     deadLettersSince: "first seen",
     noReason: "no reason given",
   },

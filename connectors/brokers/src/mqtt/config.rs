@@ -35,7 +35,7 @@ pub struct MqttAccess {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub client_id: Option<String>,
-    /// TLS certificates, for when the system trust store is not sufficient.
+    /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,

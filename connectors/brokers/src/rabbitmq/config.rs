@@ -29,7 +29,7 @@ pub struct RabbitmqAccess {
     /// Virtual host. Defaults to the one in the URL, or `/`.
     #[serde(default)]
     pub vhost: Option<String>,
-    /// TLS settings, for when the system trust store is not sufficient.
+    /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,

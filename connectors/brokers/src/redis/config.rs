@@ -29,7 +29,7 @@ pub struct RedisServer {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub db: Option<u32>,
-    /// TLS certificates, for when the system trust store is not sufficient. With a `host:port`
+    /// TLS settings, for a custom CA or a client certificate. With a `host:port`
     /// address, setting this enables TLS.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]

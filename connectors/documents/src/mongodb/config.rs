@@ -47,7 +47,7 @@ pub struct MongodbServer {
     /// The database to read from or write to.
     #[schemars(example = &"shop")]
     pub database: String,
-    /// TLS certificates, for when the system trust store is not sufficient. Setting this, even to
+    /// TLS settings, for a custom CA or a client certificate. Setting this, even to
     /// `{}`, enables TLS, as does `tls=true` in `uri`.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]

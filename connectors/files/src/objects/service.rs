@@ -76,7 +76,7 @@ pub struct ObjectTransportConfig {
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 1, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
-    /// TLS settings, for when the system trust store is not sufficient.
+    /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,

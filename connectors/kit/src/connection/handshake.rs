@@ -3,7 +3,7 @@
 use std::{io, sync::Arc};
 
 use hermod_sdk::ConnectorError;
-use rustls::pki_types::ServerName;
+use rustls::{CertificateError, pki_types::ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
@@ -20,6 +20,22 @@ pub fn connect_error(address: &str, hint: &str, error: io::Error) -> ConnectorEr
     ConnectorError::new(connect_error_kind(&error), message)
         .denied()
         .with_source(error)
+}
+
+/// Returns the hint for a rejected server certificate. It starts with a semicolon.
+pub fn certificate_hint(problem: &CertificateError) -> &'static str {
+    use CertificateError as E;
+    match problem {
+        E::NotValidForName | E::NotValidForNameContext { .. } => {
+            "; connect with a host name that the server's certificate lists"
+        }
+        E::Expired | E::ExpiredContext { .. } | E::NotValidYet | E::NotValidYetContext { .. } => {
+            "; renew the server's certificate, or correct this host's clock"
+        }
+        _ => {
+            "; the server's certificate is not trusted: set `tls.ca_file` to the CA that signed it"
+        }
+    }
 }
 
 /// Performs the TLS handshake with `host`, which errors show as `address`. `plaintext_hint` is the
@@ -42,9 +58,7 @@ pub async fn connect_tls(
         let cause = error.get_ref();
         let cause = cause.and_then(|cause| cause.downcast_ref::<rustls::Error>());
         let hint = match cause {
-            Some(rustls::Error::InvalidCertificate(_)) => {
-                "; the server's certificate is not trusted: set `tls.ca_file` to the CA that signed it"
-            }
+            Some(rustls::Error::InvalidCertificate(problem)) => certificate_hint(problem),
             // The server replied in another protocol or closed the connection.
             Some(rustls::Error::InvalidMessage(_)) | None => plaintext_hint,
             Some(_) => "",

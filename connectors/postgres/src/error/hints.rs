@@ -1,5 +1,40 @@
 //! Hints for resolving PostgreSQL errors.
 
+use std::io;
+
+use hermod_connectors_kit::connection::handshake::certificate_hint;
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+/// Creates the error for a failed connection to `server`: the cause, followed by what to check.
+pub(crate) fn connect_failure(server: &str, cause: &io::Error) -> ConnectorError {
+    let tls_error = cause
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<rustls::Error>());
+    let hint = match (tls_error, cause.kind()) {
+        (Some(rustls::Error::InvalidCertificate(problem)), _) => certificate_hint(problem),
+        (_, io::ErrorKind::ConnectionRefused) => {
+            "; check that the server is running and that the host and port are correct"
+        }
+        (_, io::ErrorKind::NotFound) => "; the socket directory has no socket for this port",
+        (_, io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {
+            "; the server closed the connection, so check that it is PostgreSQL and supports \
+             the configured `sslmode`"
+        }
+        _ => "",
+    };
+    let message = format!("cannot connect to `{server}`: {cause}{hint}");
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
+
+/// Creates the error for a server that declines TLS although `sslmode` requires it.
+pub(crate) fn tls_unsupported(server: &str) -> ConnectorError {
+    let message = format!(
+        "`{server}` does not support TLS, which `sslmode` requires; set `ssl = on` on the server, \
+         or `sslmode: disable` to connect without encryption"
+    );
+    ConnectorError::new(ErrorKind::Auth, message)
+}
+
 /// Returns the hint for a SQLSTATE.
 ///
 /// Source: PostgreSQL manual, appendix A.

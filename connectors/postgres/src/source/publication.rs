@@ -3,6 +3,7 @@
 mod admission;
 pub(crate) mod guard;
 pub(crate) mod metadata;
+mod missing_table;
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
@@ -89,14 +90,12 @@ pub(crate) async fn resolve_tables(
             ))
             .await?;
         if rows.is_empty() {
-            missing.push(format!("`{text}`"));
+            missing.push(missing_table::describe(catalog, text, &parsed).await?);
         }
         resolved.extend(rows.into_iter().filter_map(parse_table));
     }
     if !missing.is_empty() {
-        let missing = missing.join(", ");
-        let message = format!("cannot capture {missing}: no such table, or not a logged table");
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        return Err(ConnectorError::new(ErrorKind::Auth, missing.join("; ")));
     }
     resolved.sort();
     resolved.dedup();

@@ -38,6 +38,17 @@ const SERVER_QUERY: &str = "SELECT current_setting('wal_level'), \
 const PUBLICATION_QUERY: &str = "SELECT EXISTS (SELECT 1 FROM pg_publication WHERE pubname = $), \
     CASE WHEN NOT has_database_privilege(current_database(), 'CREATE') THEN current_database() END";
 
+/// Phrases of server errors, each with a phrase of the finding that states the same problem. An error
+/// that matches none, such as a translated one, is reported along with the findings.
+const RESTATED_ERRORS: &[(&str, &str)] = &[
+    ("wal_level", "`wal_level`"),
+    ("to start walsender", "REPLICATION attribute"),
+    ("to start WAL sender", "REPLICATION attribute"),
+    ("permission denied for table", "SELECT privilege"),
+    ("permission denied for database", "create a publication"),
+    ("must be owner of table", "create a publication"),
+];
+
 /// Checks all prerequisites of CDC and returns every problem found.
 pub(crate) async fn inspect(
     config: &PostgresCdcConfig,
@@ -98,7 +109,7 @@ async fn check_identities(
     {
         if !problems
             .iter()
-            .any(|existing| existing.text == problem.text)
+            .any(|existing| existing.table_name == problem.table_name)
         {
             problems.push(problem);
         }
@@ -109,8 +120,8 @@ async fn check_identities(
     Ok(findings.collect())
 }
 
-/// Adds the fixes that the preflight checks suggest, as listed by the connection test, to an error
-/// that needs user action.
+/// Restates an error that needs user action as the list of unmet prerequisites, followed by the
+/// statements that fix them.
 pub(crate) async fn with_remedies(
     config: &PostgresCdcConfig,
     error: ConnectorError,
@@ -119,13 +130,27 @@ pub(crate) async fn with_remedies(
         return error;
     }
     // If connecting fails, the original error is all there is to report.
-    let finding = inspect(config).await.unwrap_or_default();
-    let faults = finding
-        .iter()
-        .filter(|finding| finding.weight == FindingSeverity::Fault);
-    let fixes =
-        faults.filter_map(|finding| Some(format!("{}: {}", finding.text, finding.mend.as_ref()?)));
-    let fixes: Vec<_> = fixes.collect();
+    let mut faults = inspect(config).await.unwrap_or_default();
+    let original = error.report();
+    faults
+        .retain(|fault| fault.weight == FindingSeverity::Fault && !original.contains(&fault.text));
+    if faults.is_empty() {
+        return error;
+    }
+    let mut problems: Vec<_> = faults.iter().map(|fault| fault.text.clone()).collect();
+    let is_restated = RESTATED_ERRORS.iter().any(|(server_phrase, fault_phrase)| {
+        original.contains(server_phrase) && problems.iter().any(|text| text.contains(fault_phrase))
+    });
+    if !is_restated {
+        problems.insert(0, original);
+    }
+    if problems.len() > 1 {
+        for (problem, number) in problems.iter_mut().zip(1..) {
+            problem.insert_str(0, &format!("({number}) "));
+        }
+    }
+    let error = error.reworded(format!("cannot start CDC: {}", problems.join("; ")));
+    let fixes: Vec<_> = faults.into_iter().filter_map(|fault| fault.mend).collect();
     if fixes.is_empty() {
         return error;
     }
@@ -295,12 +320,14 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
     let mut add = |severity, message: &str, fix: String| {
         findings.push(PreflightFinding::new(severity, message).with_remedy(fix));
     };
-    if level? != "logical" {
-        let message = "`wal_level` must be `logical` for the WAL to include row changes; changing it requires \
-         a server restart";
+    let level = level?;
+    if level != "logical" {
+        let message = format!(
+            "`wal_level` is `{level}`, but must be `logical` (restart PostgreSQL after changing it)"
+        );
         add(
             FindingSeverity::Fault,
-            message,
+            &message,
             "ALTER SYSTEM SET wal_level = 'logical'".to_owned(),
         );
     }
@@ -310,7 +337,7 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
     ] {
         if available?.parse::<i64>().ok()? <= 0 {
             let message = format!(
-                "the `{setting}` limit has been reached; raising it requires a server restart"
+                "the `{setting}` limit has been reached (restart PostgreSQL after raising it)"
             );
             add(
                 FindingSeverity::Fault,
@@ -430,15 +457,14 @@ async fn check_publication(
         let tables = not_owned.join(", ");
         let publication_name = config.publication_name.as_deref().map(name);
         let publication = publication_name.unwrap_or_else(|| "hermod".to_owned());
-        let verb = if not_owned.len() == 1 {
-            "belongs"
-        } else {
-            "belong"
+        let next_step = match config.publication_name {
+            Some(_) => "",
+            None => ", then set `publication_name: hermod`",
         };
         (
             format!(
-                "{tables} {verb} to another role, which must create the publication; then set \
-                 `publication_name` to its name"
+                "the user `{user}` does not own {tables}, so ask the owner to create a \
+                 publication{next_step}"
             ),
             format!("CREATE PUBLICATION {publication} FOR TABLE {tables}"),
         )

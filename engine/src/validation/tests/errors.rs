@@ -61,6 +61,18 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "must be `true` or `false`",
         ),
         (
+            "/workflow/steps",
+            json!([]),
+            "/workflow/steps",
+            "unknown key `steps`; did you mean `nodes`?",
+        ),
+        (
+            "/workflow/something",
+            json!(1),
+            "/workflow/something",
+            "`tags`, `tests`, `tests_must_pass`, `worker_id`",
+        ),
+        (
             "/workflow/require",
             json!({"confirm": "durable"}),
             "/workflow/require/confirm",

@@ -62,7 +62,7 @@ fn print_list(list: &DlqListPage) {
                 entry.first_failed.clone(),
                 entry.time.clone(),
                 state(&entry.state, entry.replay_of.is_some()),
-                entry.origin.clone(),
+                origin(&entry.origin),
                 entry.kind.clone(),
                 entry.total_attempts.to_string(),
                 output::truncate(&entry.id, 40),
@@ -114,7 +114,7 @@ fn print_all(list: &DlqListPage) {
                 entry.first_failed.clone(),
                 entry.time.clone(),
                 state(&entry.state, entry.replay_of.is_some()),
-                entry.origin.clone(),
+                origin(&entry.origin),
                 entry.kind.clone(),
                 entry.total_attempts.to_string(),
                 output::truncate(&entry.id, 40),
@@ -163,7 +163,10 @@ pub(super) fn groups(causes: &ExtendedDeadLetterGroups) {
             [
                 group.count.to_string(),
                 group.more.again.to_string(),
-                output::truncate(&format!("{} {}", group.origin.at, group.origin.id), 40),
+                output::truncate(
+                    &origin(&format!("{} {}", group.origin.at, group.origin.id)),
+                    40,
+                ),
                 group.kind.clone(),
                 hermod_api::rfc3339_ms(group.first_ms as i64),
                 hermod_api::rfc3339_ms(group.last_ms as i64),
@@ -187,6 +190,19 @@ pub(super) fn groups(causes: &ExtendedDeadLetterGroups) {
     if !causes.complete {
         output::error_line("warning: the list of causes is incomplete");
     }
+}
+
+/// Rewords a machine-readable origin, such as `node large`, in the manual's terms.
+pub(super) fn origin(origin: &str) -> String {
+    let terms = [
+        ("node ", "step "),
+        ("log ", "write-ahead log, "),
+        ("data log ", "write-ahead log, "),
+    ];
+    let reworded = terms
+        .iter()
+        .find_map(|(prefix, term)| Some(format!("{term}{}", origin.strip_prefix(prefix)?)));
+    reworded.unwrap_or_else(|| origin.to_owned())
 }
 
 fn print_damage(damaged: &[String]) {

@@ -382,7 +382,7 @@ fn row(dead_letter: &ExtendedDeadLetter) -> [String; 10] {
         hermod_api::rfc3339_ms(first_ms.unwrap_or(dead_letter.at_ms) as i64),
         hermod_api::rfc3339_ms(dead_letter.at_ms as i64),
         print::state(&dead_letter.state, original.is_some()),
-        truncate(&origin, 40),
+        truncate(&print::origin(&origin), 40),
         dead_letter.kind.clone(),
         attempts.to_string(),
         truncate(&dead_letter.message_id, 40),

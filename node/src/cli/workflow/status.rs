@@ -1,6 +1,6 @@
 //! Shows and watches workflow status.
 
-use std::ops::ControlFlow;
+use std::{iter::once, ops::ControlFlow};
 
 use hermod_api::platform::WorkflowStatus;
 use reqwest::Method;
@@ -36,7 +36,7 @@ pub(super) fn show(
             .map(listed_status)
             .collect();
         client_args.print(&json!({"data": statuses}), |response| {
-            print_all(&response["data"], cell);
+            print_all(&response["data"], |status| cell(&summary(status)));
         });
         return Ok(());
     };
@@ -46,7 +46,8 @@ pub(super) fn show(
         None => listed_status(&workflow),
     };
     client_args.print(&status, |status| {
-        print_all(&Value::Array(vec![status.clone()]), full_cell);
+        print_all(&Value::Array(vec![status.clone()]), heading);
+        print_source(&status["source"]);
         print_sinks(&status["sinks"]);
     });
     Ok(())
@@ -116,7 +117,7 @@ fn format_status_line(status: &Value) -> String {
     let mut line = format!(
         "{:<24}  {:<10}  {}",
         hermod_api::rfc3339_ms(parsed.at_ms as i64),
-        cell(&status["state"]),
+        state_label(&status["state"]),
         parsed.workflow,
     );
     for (name, value) in [("node", &status["node"]), ("buffered", &status["buffered"])] {
@@ -147,7 +148,7 @@ fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
         .map(|status| {
             let state = match &status["state"] {
                 Value::Null => "never ran".to_owned(),
-                state => cell(state),
+                state => state_label(state),
             };
             [
                 cell(&status["workflow"]),
@@ -156,20 +157,71 @@ fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
                 cell(&status["version"]),
                 cell(&status["buffered"]),
                 cell(&status["dead_letters"]),
-                format_reason(reason(status)),
+                format_reason(status),
             ]
         })
         .collect();
     output::table(HEADERS, &rows);
 }
 
-/// Returns why a workflow is not running normally. A workflow at its quota is running, but its
-/// source is blocked.
-fn reason(status: &Value) -> &Value {
-    match &status["reason"] {
-        Value::Null => &status["source"]["blocked"],
-        reason => reason,
+/// Formats a workflow's state for a table.
+pub(super) fn state_label(state: &Value) -> String {
+    match state.as_str() {
+        Some("probing") => "connecting".to_owned(),
+        _ => cell(state),
     }
+}
+
+/// Formats the kind of a source's or sink's error, if it is known.
+fn error_kind_label(connector: &Value) -> Option<&str> {
+    connector["error_kind"].as_str().map(|kind| match kind {
+        "auth" => "authentication failed",
+        other => other,
+    })
+}
+
+/// Returns the label and the error of the source or sink that explains why a workflow is not
+/// running normally. A workflow at its quota is running, but its source is blocked.
+fn blocking_error(status: &Value) -> Option<(String, &str)> {
+    if status["state"] == "failed" {
+        return None;
+    }
+    let sinks = status["sinks"].as_array().into_iter().flatten();
+    let mut connectors =
+        once(("source", &status["source"])).chain(sinks.map(|sink| ("sink", sink)));
+    connectors.find_map(|(side, connector)| {
+        let error = connector["blocked"].as_str()?;
+        let kind = error_kind_label(connector).unwrap_or("blocked");
+        let label = format!("{side} `{}`: {kind}", cell(&connector["id"]));
+        let reason = status["reason"].as_str();
+        reason
+            .is_none_or(|reason| reason.contains(error))
+            .then_some((label, error))
+    })
+}
+
+/// Returns the reason for a list of workflows, which shows no sources or sinks.
+fn summary(status: &Value) -> Value {
+    match blocking_error(status) {
+        Some((label, error)) => format!("{label}: {error}").into(),
+        None => status["reason"].clone(),
+    }
+}
+
+/// Returns the reason for a single workflow, without the errors that the following tables show.
+fn heading(status: &Value) -> String {
+    blocking_error(status).map_or_else(|| full_cell(&status["reason"]), |(label, _)| label)
+}
+
+/// Prints the source if it is blocked.
+fn print_source(source: &Value) {
+    if source["blocked"].is_null() {
+        return;
+    }
+    let [id, kind, error] = ["id", "type", "blocked"].map(|name| full_cell(&source[name]));
+    let row = [id, kind, error_kind_cell(source), error];
+    output::line("");
+    output::table(["SOURCE", "TYPE", "ERROR KIND", "BLOCKED"], &[row]);
 }
 
 fn print_sinks(sinks: &Value) {
@@ -179,9 +231,54 @@ fn print_sinks(sinks: &Value) {
     let rows: Vec<_> = sinks
         .iter()
         .map(|sink| {
-            ["id", "type", "backlog", "lagging", "blocked"].map(|name| full_cell(&sink[name]))
+            let [id, kind, backlog, lagging, error] =
+                ["id", "type", "backlog", "lagging", "blocked"].map(|name| full_cell(&sink[name]));
+            [id, kind, backlog, lagging, error_kind_cell(sink), error]
         })
         .collect();
     output::line("");
-    output::table(["SINK", "TYPE", "BACKLOG", "LAGGING", "BLOCKED"], &rows);
+    output::table(
+        [
+            "SINK",
+            "TYPE",
+            "BACKLOG",
+            "LAGGING",
+            "ERROR KIND",
+            "BLOCKED",
+        ],
+        &rows,
+    );
+}
+
+fn error_kind_cell(connector: &Value) -> String {
+    cell(&json!(error_kind_label(connector)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reason_tells_misconfiguration_from_failed_authentication() {
+        for (kind, label) in [
+            (json!("auth"), "sink `db`: authentication failed"),
+            (json!("misconfigured"), "sink `db`: misconfigured"),
+            (Value::Null, "sink `db`: blocked"),
+        ] {
+            for reason in [Value::Null, json!("sink `db`: the cause")] {
+                let sink = json!({"id": "db", "blocked": "the cause", "error_kind": kind});
+                let status = json!({"state": "probing", "reason": reason, "sinks": [sink]});
+                assert_eq!(heading(&status), label);
+                assert_eq!(summary(&status), format!("{label}: the cause"));
+            }
+        }
+    }
+
+    #[test]
+    fn unrelated_reason_is_kept() {
+        let source = json!({"id": "in", "blocked": "an older error"});
+        let status = json!({"state": "running", "reason": "the lease is lost", "source": source});
+        assert_eq!(heading(&status), "the lease is lost");
+        assert_eq!(summary(&status), "the lease is lost");
+    }
 }

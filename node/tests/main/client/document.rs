@@ -11,6 +11,28 @@ use crate::{
 };
 
 #[test]
+fn status_shows_the_kind_of_an_error_and_its_cause_once() {
+    let fixture = ClientFixture::signed_in();
+    let mut document = bundle();
+    let address = format!("127.0.0.1:{}", hermod_testkit::free_port());
+    let config = json!({"connection_string": format!("postgres://u@{address}/d"), "table": "t"});
+    document["sinks"][0]["type"] = json!("postgres");
+    document["sinks"][0]["config"] = config;
+    document["sources"][0]["type"] = json!("file");
+    document["sources"][0]["config"] = json!({"local_path": "in.ndjson"});
+    fixture.write("orders.json", &document);
+    fixture.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
+    let table = wait_for("the sink's error", || {
+        let table = fixture.ok(&["workflow", "status", "orders"]);
+        table.contains("unavailable").then_some(table)
+    });
+    assert!(table.contains("connecting"), "{table}");
+    assert_eq!(table.matches(&address).count(), 1, "{table}");
+    let status = fixture.json(&["workflow", "status", "orders"]);
+    assert_eq!(status["state"], "probing");
+}
+
+#[test]
 fn creates_starts_watches_and_stops_workflow() {
     let fixture = ClientFixture::signed_in();
     fixture.write("orders.json", &bundle());

@@ -5,7 +5,7 @@ import { ago } from "../../format/time";
 import { CodeLink } from "../../components/CodeLink";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
-import type { BlockingError } from "../../status/causes";
+import { withErrorKind, type BlockingError } from "../../status/causes";
 import { liveText } from "../../text/live";
 
 const text = liveText.causes;
@@ -36,7 +36,7 @@ export function Causes({
                 {text.location[cause.at]} {nameOf(cause.at, cause.id)}
               </b>
               {": "}
-              <ServerMessage>{cause.reason}</ServerMessage>
+              <ServerMessage>{withErrorKind(cause.reason, cause.errorKind)}</ServerMessage>
             </Text>
           )}
           <Group gap="sm">

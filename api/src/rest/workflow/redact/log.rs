@@ -30,6 +30,7 @@ const EVENTS: &[&str] = &[
     "workflow running",
     "workflow stopped",
     "workflow failed",
+    "workflow will be restarted",
     "workflow is stopped",
     "workflow provisioned",
     "workflow completed",

@@ -21,8 +21,8 @@ const CLASSES: &[(&str, &[&str])] = &[
     // The message for a full buffer names unreachable sinks as a possible cause.
     ("the disk, the data quota or the buffer is full", &["buffer is full"]),
     ("the server is unreachable", &["unreachable", "no route to host", "error connecting", "is running and that the host", "is the server running"]),
-    ("the TLS connection failed", &["certificate", "handshake"]),
-    ("authentication failed or permission was denied", &["authentication", "permission denied", "access denied", "unauthorized", "not authorized"]),
+    ("the TLS connection failed", &["certificate", "handshake", "does not support tls"]),
+    ("authentication failed or permission was denied", &["authentication", "permission denied", "access denied", "unauthorized", "not authorized", "replication attribute", "select privilege", "create a publication"]),
     ("the disk, the data quota or the buffer is full", &["`data_quota`", "no space left", "not enough space", "not enough disk space", "cannot spool", "log is full", "pausing the source", "the source is paused", "no room", "the source waits"]),
     ("the data violates a constraint", &["violates", "duplicate entry", "constraint"]),
     ("a message is too large", &["too large", " mib"]),

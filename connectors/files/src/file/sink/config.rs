@@ -33,7 +33,7 @@ pub struct FileSinkSettings {
     #[schemars(length(min = 1, max = 1), extend("x-group" = "CSV"))]
     pub delimiter: String,
     /// CSV: whether to prefix an apostrophe to strings that a spreadsheet would evaluate as
-    /// formulas, which prevents CSV injection. The `file` source removes the prefix again, and
+    /// formulas, which prevents CSV injection. The `file` source removes the prefix, and
     /// numbers are unaffected. Disabled for existing sinks that were saved without this key.
     #[serde(default)]
     #[schemars(extend("x-group" = "CSV", "x-new" = true))]

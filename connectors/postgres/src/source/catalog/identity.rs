@@ -28,6 +28,8 @@ pub(crate) struct IdentityProblem {
     /// Whether the publication lists that table explicitly, as opposed to covering its schema or
     /// all tables.
     pub(crate) is_named: bool,
+    /// The quoted name of the table itself.
+    pub(crate) table_name: String,
     pub(crate) text: String,
     /// SQL that fixes it.
     pub(crate) fix: String,
@@ -58,7 +60,9 @@ pub(crate) async fn assess(
         let members = format!("SELECT unnest('{{{}}}'::oid[])", ids.join(","));
         leaves = load(catalog, publication, &members).await?;
     }
-    let problems = leaves.iter().filter_map(|leaf| leaf.problem(publication));
+    let problems = leaves
+        .iter()
+        .filter_map(|leaf| leaf.problem(publication, false));
     Ok(IdentityAssessment {
         problems: problems.collect(),
         needs_generated: leaves.iter().any(LeafTable::needs_generated),
@@ -72,7 +76,9 @@ pub(crate) async fn audit(
 ) -> Result<Vec<IdentityProblem>, ConnectorError> {
     let members = members_query(catalog).await?;
     let leaves = load(catalog, publication, &members).await?;
-    let problems = leaves.iter().filter_map(|leaf| leaf.problem(publication));
+    let problems = leaves
+        .iter()
+        .filter_map(|leaf| leaf.problem(publication, true));
     Ok(problems.collect())
 }
 

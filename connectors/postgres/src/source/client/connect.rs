@@ -22,6 +22,7 @@ use super::{
     error::PgWireError,
     transport::PgTransport,
 };
+use crate::error::hints;
 use crate::{
     config::address::{PgConnectSettings, PgHost},
     source::PostgresCdcConfig,
@@ -179,11 +180,7 @@ impl PgCdcEndpoint {
             if mode == SslMode::Prefer {
                 return Ok(PgTransport::Plain(stream));
             }
-            let message = format!(
-                "`{}` does not support TLS, which `sslmode` requires",
-                server.display_name()
-            );
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(hints::tls_unsupported(&server.display_name()));
         }
         let mut tls = self.settings.tls.clone();
         // Reuse the driver's TLS connector, which holds the configured roots and client
@@ -271,22 +268,7 @@ fn startup_error(server: &PgHost, wire_error: PgWireError) -> ConnectorError {
 }
 
 fn connect_error(server: &PgHost, error: io::Error) -> ConnectorError {
-    let hint = match error.kind() {
-        io::ErrorKind::ConnectionRefused => {
-            "; check that the server is running and that the host and port are correct"
-        }
-        io::ErrorKind::NotFound => "; the socket directory has no socket for this port",
-        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
-            "; the server closed the connection, so check that it is PostgreSQL and supports \
-             the configured `sslmode`"
-        }
-        _ => "",
-    };
-    let message = format!(
-        "cannot connect to `{}`: {error}{hint}",
-        server.display_name()
-    );
-    ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+    hints::connect_failure(&server.display_name(), &error).with_source(error)
 }
 
 fn connect_timeout_error(server: &PgHost, limit: Duration) -> ConnectorError {

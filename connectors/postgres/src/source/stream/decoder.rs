@@ -484,6 +484,8 @@ fn skips_publication(notice: &[u8]) -> bool {
 
 fn publication_too_new(response: &PgErrorResponse) -> ConnectorError {
     gap(format!(
-        "the publication was created after the changes to be read: {response}"
+        "the publication was created after the changes that the replication slot holds, so they \
+         cannot be decoded ({response}); if another consumer uses this slot, choose another \
+         `slot_name`"
     ))
 }

@@ -58,6 +58,39 @@ async fn unconfigured_server_reports_every_required_statement() {
             r#"CREATE PUBLICATION hermod FOR TABLE "public"."t""#,
         ]
     );
+    let error = PostgresCdcSource::probe(&config).await.unwrap_err();
+    assert_eq!(error.kind_name(), "auth");
+    assert_eq!(
+        error.to_string(),
+        "cannot start CDC: (1) `wal_level` is `replica`, but must be `logical` (restart PostgreSQL after changing it); \
+         (2) the user `guest` lacks the REPLICATION attribute; \
+         (3) the user `guest` lacks the SELECT privilege on \"public\".\"t\"; \
+         (4) the user `guest` does not own \"public\".\"t\", so ask the owner to create a publication, \
+         then set `publication_name: hermod`"
+    );
+    assert_eq!(error.remedy(), Some(&*fixes.join("; ")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn table_that_cannot_be_captured_is_reported_once_with_the_reason() {
+    for (table, expected) in [
+        ("custmers", "does not exist (did you mean"),
+        ("nothing_like_it", "does not exist; create it"),
+        ("scratch", "is UNLOGGED"),
+        ("recent", "is a view"),
+        ("keyless", "publishing it would make PostgreSQL reject"),
+    ] {
+        let fixture = CdcFixture::new(
+            shared(),
+            &[table],
+            "CREATE TABLE customers (id int PRIMARY KEY); CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY); \
+             CREATE VIEW recent AS SELECT * FROM customers; CREATE TABLE keyless (n int)",
+        );
+        let error = fixture.open(None).await.err().unwrap();
+        let report = error.report();
+        assert_eq!(error.kind_name(), "misconfigured", "{report}");
+        assert_eq!(report.matches(expected).count(), 1, "{report}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -109,7 +109,7 @@ pub struct HttpOptions {
     /// How to authenticate with the service.
     #[serde(default)]
     pub auth: Option<AuthSettings>,
-    /// TLS certificates, for when the system trust store is not sufficient.
+    /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,

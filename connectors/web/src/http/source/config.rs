@@ -54,31 +54,31 @@ pub enum HttpPagination {
     Link {},
     /// The response body contains the URL of the next page.
     Next {
-        /// Dotted path of the URL, such as `paging.next`.
+        /// For `next`: the dotted path of the next page's URL, such as `paging.next`.
         path: String,
     },
     /// The response body contains a cursor for the next page.
     Cursor {
-        /// Dotted path of the cursor, such as `meta.next_cursor`.
+        /// For `cursor`: the dotted path of the cursor, such as `meta.next_cursor`.
         path: String,
-        /// The query parameter that carries the cursor. A name that starts with `/` is a JSON
-        /// pointer into `body`.
+        /// For `cursor`: the query parameter that carries the cursor. A name that starts with `/`
+        /// is a JSON pointer into `body`.
         parameter: String,
     },
     /// Pages are requested by number. Records can be skipped if others are deleted or changed
     /// during a poll, so prefer any other strategy.
     Number {
-        /// The query parameter that carries the page number. A name that starts with `/` is a JSON
-        /// pointer into `body`.
+        /// For `number`: the query parameter that carries the page number. A name that starts with
+        /// `/` is a JSON pointer into `body`.
         parameter: String,
-        /// The number of the first page.
+        /// For `number`: the number of the first page.
         #[serde(default = "one")]
         first: u64,
     },
     /// Pages are requested by offset, the number of records to skip.
     Offset {
-        /// The query parameter that carries the offset. A name that starts with `/` is a JSON
-        /// pointer into `body`.
+        /// For `offset`: the query parameter that carries the offset. A name that starts with `/`
+        /// is a JSON pointer into `body`.
         parameter: String,
     },
 }

@@ -9,6 +9,7 @@ import { Facts } from "../../../components/Facts";
 import { LinkAnchor } from "../../../components/LinkAnchor";
 import { ServerMessage } from "../../../components/ServerMessage";
 import { Ago } from "../../../components/Time";
+import { withErrorKind } from "../../../status/causes";
 import { HealthBadge } from "../../../status/HealthBadge";
 import { liveText } from "../../../text/live";
 import { useNodeValue } from "./useValues";
@@ -39,7 +40,8 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
     ]);
   }
   if (componentStatus?.blocked != null) {
-    facts.push([text.reason, <ServerMessage key="reason">{componentStatus.blocked}</ServerMessage>]);
+    const reason = withErrorKind(componentStatus.blocked, componentStatus.error_kind);
+    facts.push([text.reason, <ServerMessage key="reason">{reason}</ServerMessage>]);
     facts.push([text.since, <Ago key="since" ms={componentStatus.blocked_since_ms} />]);
     facts.push([text.consecutiveFailures, grouped(componentStatus.failures)]);
   }

@@ -111,17 +111,22 @@ impl LeafTable {
         self.violation(self.identity(), false) == Some(IdentityViolation::StoredColumn)
     }
 
-    pub(crate) fn problem(&self, publication: &str) -> Option<IdentityProblem> {
+    /// Returns the table's problem, worded for a table that is published or is about to be.
+    pub(crate) fn problem(&self, publication: &str, is_published: bool) -> Option<IdentityProblem> {
         let publishes_generated = self.is_planned || self.publishes_generated;
         let violation = self.violation(self.identity(), publishes_generated)?;
         let (table_name, reason) = (table(&self.schema, &self.name), self.reason(violation));
+        let consequence = if is_published {
+            "PostgreSQL rejects UPDATE and DELETE on it while it is published"
+        } else {
+            "publishing it would make PostgreSQL reject UPDATE and DELETE on it"
+        };
         Some(IdentityProblem {
             member: self.member,
             member_name: table(&self.member_schema, &self.member_name),
             is_named: self.is_named,
-            text: format!(
-                "{table_name} {reason}, so PostgreSQL rejects the application's UPDATE and DELETE while the table is published"
-            ),
+            text: format!("{table_name} {reason}, so {consequence}"),
+            table_name,
             fix: self.fix(publication, publishes_generated),
         })
     }
