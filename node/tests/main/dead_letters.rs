@@ -325,7 +325,7 @@ fn i3_mapping_preserves_number_precision_and_rejects_duplicate_keys() {
     let dead_letter = &list["letters"][0];
     assert_eq!(dead_letter["at"], "node map");
     for command in ["list", "groups"] {
-        let table = text(&run(directory, &["dlq", command]).stdout);
+        let table = String::from_utf8(run(directory, &["dlq", command]).stdout).unwrap();
         assert!(table.contains("step map"), "{table}");
     }
     assert!(
