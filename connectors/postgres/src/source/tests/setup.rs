@@ -522,8 +522,8 @@ async fn missing_tables_are_reported_along_with_other_findings() {
     assert!(mentions(&format!("`{name}.a`")) && mentions(&format!("`{name}.b`")));
     assert!(mentions("neither a primary key"), "{findings:?}");
     let error = fixture.open(None).await.err().unwrap().to_string();
-    assert!(
-        error.contains(&format!("`{name}.a`, `{name}.b`")),
-        "{error}"
-    );
+    for table in ["a", "b"] {
+        let problem = format!("table `{name}.{table}` does not exist");
+        assert_eq!(error.matches(&problem).count(), 1, "{error}");
+    }
 }
