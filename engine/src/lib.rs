@@ -57,6 +57,7 @@ pub use dead_letter::{
 pub use delivery::OBJECT_SINK_KIND;
 pub use graph::{StepTypeInfo, node_types};
 pub use import::{ImportOutcome, ImportRemark, ImportRemarkKind, import};
+pub use ingest::idempotency::IdempotencyStatus;
 pub use ingest::ingress::{Ingress, SubmitError};
 pub use observe::counters::{EdgeCount, GraphCounts, LastError, StepCount};
 pub use observe::flow::{BreakerState, SinkFlow};

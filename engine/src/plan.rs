@@ -6,6 +6,7 @@
 
 pub(crate) mod extra_settings;
 mod graph;
+mod idempotency;
 mod lane_key;
 mod lanes;
 mod report;
@@ -24,6 +25,7 @@ pub(crate) use extra_settings::{
 };
 pub use graph::{EdgeDocument, GraphDocument, StepDocument};
 pub use hermod_sdk::nearest;
+pub(crate) use idempotency::IdempotencyPlan;
 pub(crate) use lane_key::{LaneKey, LaneRoute};
 pub(crate) use lanes::{LANES_MAX, LanePlan, lanes_unsupported_reason};
 pub(crate) use report::ValidationReport;

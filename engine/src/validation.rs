@@ -13,6 +13,7 @@ mod delivery;
 mod dry_run;
 mod graph;
 mod group;
+mod idempotency;
 mod keys;
 mod lanes;
 mod lookup_source;

@@ -17,6 +17,7 @@ mod dead_letters;
 mod delivery;
 mod formats;
 mod generated_docs;
+mod idempotency;
 mod isolation;
 mod kit;
 mod lanes;

@@ -374,3 +374,31 @@ async fn checkpoint_keeps_positions_of_partitions_idle_since_restart() {
     let parts: Vec<_> = position.parts().map(ToString::to_string).collect();
     assert_eq!(parts, ["a", "b"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i1_retry_is_stored_again_after_its_fenced_backlog_is_discarded() {
+    let ((_dir, log), store) = (temp_log(), MemoryCheckpointStore::default());
+    let (engine, sink) = (engine(Some(&log)), MemorySink::new());
+    let start = async |epoch| {
+        let plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
+        let started = engine.start_owned(plan, store.ownership(epoch, epoch));
+        let workflow = started.await.unwrap();
+        let is_running = || workflow.state() == WorkflowRunState::Running;
+        wait_until("the workflow is running", is_running).await;
+        workflow
+    };
+    let workflow = start(100).await;
+    sink.set_paused(true);
+    let ingress = workflow.ingress().unwrap();
+    let (first, ()) = tokio::join!(ingress.submit(numbered_messages(1)), async {
+        let is_stored = || engine.backlogs()[0].messages() == 1;
+        wait_until("the message is durable", is_stored).await;
+        workflow.abort();
+    });
+    first.unwrap_err();
+    sink.set_paused(false);
+    let workflow = start(300).await;
+    let ingress = workflow.ingress().unwrap();
+    ingress.submit(numbered_messages(1)).await.unwrap();
+    assert_eq!(workflow.status().next, 1);
+}

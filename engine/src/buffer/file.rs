@@ -74,6 +74,24 @@ impl FileBuffer {
         position_entry: Option<(&str, &Position)>,
         bypass_quota: bool,
     ) -> Result<(AppendTicket, u64), LogError> {
+        let enqueued = self.enqueue_with(messages, |batch| {
+            if let Some((key, position)) = position_entry {
+                // I2: the position is written atomically with the messages that precede it.
+                source_position::put(batch, key, position);
+            }
+            if bypass_quota {
+                batch.reserved();
+            }
+        });
+        enqueued.await
+    }
+
+    /// Enqueues messages in one atomic batch, together with whatever `extend` adds to it.
+    pub(crate) async fn enqueue_with(
+        &self,
+        messages: &[Message],
+        extend: impl Fn(&mut Batch),
+    ) -> Result<(AppendTicket, u64), LogError> {
         let bytes: usize = messages.iter().map(|message| message.size() + 64).sum();
         let ticket = self
             .log
@@ -87,13 +105,7 @@ impl FileBuffer {
                         envelope::encode(message, None, RowSchemaEncoding::ById, out);
                     });
                 }
-                if let Some((key, position)) = position_entry {
-                    // I2: the position is written atomically with the messages that precede it.
-                    source_position::put(&mut batch, key, position);
-                }
-                if bypass_quota {
-                    batch.reserved();
-                }
+                extend(&mut batch);
                 batch
             })
             .await?;

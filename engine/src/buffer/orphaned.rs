@@ -144,6 +144,14 @@ pub(crate) fn retire(log: &Log, workflow: &str, outcome: &FencedBufferOutcome, b
         // The store's position is newer than that of a fenced owner.
         batch.unset(&name);
     }
+    if *outcome != FencedBufferOutcome::Nothing && is_level_delivered(log, workflow) {
+        // I1: the backlog is dropped, so the retries of its senders must be stored again.
+        let streams = keys::key_streams(workflow);
+        for stream in streams.iter().filter_map(|name| log.find_stream(name)) {
+            batch.remove(stream);
+        }
+        batch.unset(&keys::key_manifest(workflow));
+    }
     let FencedBufferOutcome::Stranded(BufferBacklog { scope, .. }) = outcome else {
         return remove_buffer(log, workflow, batch);
     };

@@ -15,7 +15,10 @@ use tokio_util::{
     task::{TaskTracker, task_tracker::TaskTrackerToken},
 };
 
-use super::stamp::IngestStamper;
+use super::{
+    idempotency::{IdempotencyStore, KeyClaim, KeyLookup, KeyLookupError, fingerprint},
+    stamp::IngestStamper,
+};
 use crate::{
     buffer::{WorkflowBuffer, progress::DeliveryProgress, shortage::CapacityShortage},
     dead_letter::coordinator::ReplayCoordinator,
@@ -74,6 +77,8 @@ pub(crate) struct IngressShared {
     pub(crate) buffer: WorkflowBuffer,
     pub(crate) progress: Arc<DeliveryProgress>,
     pub(crate) stamper: IngestStamper,
+    /// `None` if repeated requests are stored again.
+    pub(crate) idempotency: Option<Arc<IdempotencyStore>>,
     pub(crate) gate: IngressGate,
     pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     pub(crate) backpressure: BackpressureReporter,
@@ -181,6 +186,10 @@ impl Ingress {
         &self.shared.gate
     }
 
+    pub(crate) fn idempotency(&self) -> Option<&Arc<IdempotencyStore>> {
+        self.shared.idempotency.as_ref()
+    }
+
     /// Clears the backpressure status if capacity is available again.
     pub(crate) fn refresh_backpressure(&self) {
         self.shared.backpressure.refresh(&self.shared.buffer);
@@ -191,6 +200,9 @@ impl Ingress {
         self.shared
             .backpressure
             .report(shortage, &self.shared.buffer);
+        if let Some(store) = self.idempotency() {
+            store.release_space();
+        }
         SubmitError::Full {
             retry_after: RETRY_AFTER,
         }
@@ -234,10 +246,16 @@ impl Ingress {
     /// Sets each message's timestamp, and generates an ID if the sender provided none. Each message
     /// is stamped only once.
     pub fn stamp(&self, messages: &mut [Message]) {
+        if let Some(store) = self.idempotency() {
+            fingerprint::mark_keyed(messages, store.id_field());
+        }
         self.shared.stamper.apply(messages);
     }
 
     /// Ingests messages and returns once they meet the workflow's acknowledgment level (I1).
+    ///
+    /// If the sender provided every ID, and the same messages were submitted together within the
+    /// workflow's idempotency window, they are not stored again.
     ///
     /// # Cancel safety
     /// If the future is dropped, the messages may or may not have been stored.
@@ -247,13 +265,9 @@ impl Ingress {
         }
         let IngressShared {
             level,
-            buffer,
             progress,
-            stamper,
             stopped,
-            gate,
             replay_coordinator,
-            source_step,
             ..
         } = &*self.shared;
         replay_coordinator.wait_before_push().await;
@@ -262,37 +276,12 @@ impl Ingress {
                 reason: "it has stopped".to_owned(),
             });
         }
-        let admission = gate.enter()?;
-        if let Some(source_step) = source_step {
-            for message in &mut messages {
-                message.set_outlet(Some(StepOutput::new(source_step.clone(), "")));
-            }
-        }
-        stamper.apply(&mut messages);
-        let next_sequence = match buffer {
-            WorkflowBuffer::File(file) => {
-                let enqueued = file.enqueue(&messages, None, false);
-                let enqueued = tokio::time::timeout(CAPACITY_WAIT, enqueued).await;
-                let (ticket, next_sequence) = enqueued
-                    .map_err(|_| self.reject_as_full(CapacityShortage::Throughput))?
-                    .map_err(|error| self.submit_error(&error, file.log()))?;
-                drop(admission);
-                // I1: respond only after the group commit is synced.
-                ticket.await.map_err(|error| match error {
-                    AppendError::Full => self.reject_as_full(CapacityShortage::Log),
-                    // I7: the outcome of a failed sync is unknown; the batch may reappear after a
-                    // crash.
-                    _ => SubmitError::Unknown,
-                })?;
-                next_sequence
-            }
-            WorkflowBuffer::Ring(ring) => {
-                let next_sequence = ring.try_push(messages);
-                let next_sequence =
-                    next_sequence.map_err(|_| self.reject_as_full(CapacityShortage::Ring))?;
-                drop(admission);
-                next_sequence
-            }
+        self.stamp(&mut messages);
+        let has_key = fingerprint::take_mark(&mut messages);
+        let next_sequence = match self.idempotency().filter(|_| has_key) {
+            // Boxed, so that it does not enlarge the future of requests without a key.
+            Some(store) => Box::pin(self.append_once(store, messages)).await?,
+            None => self.append(messages, None).await?,
         };
         match level {
             AcknowledgmentLevel::Durable => Ok(()),
@@ -303,5 +292,81 @@ impl Ingress {
                 () = stopped.cancelled() => Err(SubmitError::Unknown),
             },
         }
+    }
+
+    /// Like [`Self::append`], unless the request is a repeat.
+    async fn append_once(
+        &self,
+        store: &Arc<IdempotencyStore>,
+        messages: Vec<Message>,
+    ) -> Result<u64, SubmitError> {
+        let fingerprint = fingerprint::of(self.protocol(), self.source().path(), &messages);
+        let lookup = tokio::select! {
+            biased;
+            lookup = store.look_up(fingerprint) => lookup,
+            () = self.shared.stopped.cancelled() => return Err(SubmitError::Draining),
+        };
+        match lookup {
+            Ok(KeyLookup::New(claim)) => self.append(messages, Some(claim)).await,
+            Ok(KeyLookup::Repeat { buffer_end }) => Ok(buffer_end),
+            Err(KeyLookupError::Overloaded) => {
+                Err(self.reject_as_full(CapacityShortage::Throughput))
+            }
+            Err(error) => Err(SubmitError::NotRunning {
+                reason: error.to_string(),
+            }),
+        }
+    }
+
+    /// Adds messages to the buffer, durably unless it is a ring. Returns the sequence number after
+    /// the last one.
+    async fn append(
+        &self,
+        mut messages: Vec<Message>,
+        claim: Option<KeyClaim>,
+    ) -> Result<u64, SubmitError> {
+        let admission = self.shared.gate.enter()?;
+        if let Some(source_step) = &self.shared.source_step {
+            for message in &mut messages {
+                message.set_outlet(Some(StepOutput::new(source_step.clone(), "")));
+            }
+        }
+        let file = match &self.shared.buffer {
+            WorkflowBuffer::File(file) => file,
+            WorkflowBuffer::Ring(ring) => {
+                let next_sequence = ring.try_push(messages);
+                return next_sequence.map_err(|_| self.reject_as_full(CapacityShortage::Ring));
+            }
+        };
+        // I1: respond only after the group commit is synced.
+        let (outcome, next_sequence) = if let Some(claim) = claim {
+            let enqueued = self.wait_for_capacity(claim.enqueue(&messages), file.log());
+            let (ticket, next_sequence) = enqueued.await?;
+            drop(admission);
+            (ticket.wait().await, next_sequence)
+        } else {
+            let enqueued = self.wait_for_capacity(file.enqueue_with(&messages, |_| {}), file.log());
+            let (ticket, next_sequence) = enqueued.await?;
+            drop(admission);
+            (ticket.await.map(drop), next_sequence)
+        };
+        match outcome {
+            Ok(()) => Ok(next_sequence),
+            Err(AppendError::Full) => Err(self.reject_as_full(CapacityShortage::Log)),
+            // I7: the outcome of a failed sync is unknown; the batch may reappear after a crash.
+            Err(_) => Err(SubmitError::Unknown),
+        }
+    }
+
+    /// Waits a limited time for the log to accept a batch.
+    async fn wait_for_capacity<T>(
+        &self,
+        enqueue: impl Future<Output = Result<T, LogError>>,
+        log: &Log,
+    ) -> Result<T, SubmitError> {
+        tokio::time::timeout(CAPACITY_WAIT, enqueue)
+            .await
+            .map_err(|_| self.reject_as_full(CapacityShortage::Throughput))?
+            .map_err(|error| self.submit_error(&error, log))
     }
 }

@@ -31,6 +31,9 @@ pub struct EngineMetrics {
     pub(crate) node_errors: IntCounterVec,
     pub(crate) idempotency_keys: IntCounterVec,
     pub(crate) idempotency_missing: IntCounterVec,
+    pub(crate) idempotency_repeats: IntCounterVec,
+    idempotency_stored: IntGaugeVec,
+    idempotency_window: IntGaugeVec,
     pub(crate) buffered: IntGaugeVec,
     pub(crate) active: IntGaugeVec,
     pub(crate) dead_letters_open: IntGaugeVec,
@@ -103,6 +106,9 @@ impl EngineMetrics {
             node_errors: counter("hermod_workflow_node_errors_total", node, "Messages that a step failed to process"),
             idempotency_keys: counter("hermod_idempotency_keys_total", workflow, "Messages received with an idempotency key"),
             idempotency_missing: counter("hermod_idempotency_missing_total", workflow, "Messages received without an idempotency key and assigned a new ID"),
+            idempotency_repeats: counter("hermod_idempotency_repeats_total", workflow, "Repeated push requests that were not stored again"),
+            idempotency_stored: gauge("hermod_idempotency_stored_keys", workflow, "Idempotency keys that the workflow holds"),
+            idempotency_window: gauge("hermod_idempotency_window_seconds", workflow, "How far back repeated push requests are recognized"),
             buffered: gauge(&engine("buffered_messages"), workflow, "Messages that the slowest sink has not processed yet"),
             active: gauge("hermod_worker_active_workflows_total", &["worker_id"], "Workflows running on this worker"),
             dead_letters_open: gauge(&engine("dead_letters_open"), workflow, "Dead letters that have not been replayed or discarded"),
@@ -142,7 +148,13 @@ impl EngineMetrics {
     /// firing.
     pub(crate) fn remove_workflow(&self, plan: &WorkflowPlan) {
         let workflow = &*plan.id;
-        for gauge in [&self.buffered, &self.dead_letters_open, &self.taps] {
+        for gauge in [
+            &self.buffered,
+            &self.dead_letters_open,
+            &self.taps,
+            &self.idempotency_stored,
+            &self.idempotency_window,
+        ] {
             // A gauge that was never set does not exist.
             drop(gauge.remove_label_values(&[workflow]));
         }
@@ -151,6 +163,14 @@ impl EngineMetrics {
                 drop(gauge.remove_label_values(&[workflow, &*sink.id]));
             }
         }
+    }
+
+    /// Publishes the number of a workflow's idempotency keys, and their effective window.
+    pub(crate) fn record_idempotency(&self, workflow: &str, keys: u64, window_seconds: u64) {
+        let stored = self.idempotency_stored.with_label_values(&[workflow]);
+        stored.set(keys as i64);
+        let window = self.idempotency_window.with_label_values(&[workflow]);
+        window.set(window_seconds as i64);
     }
 
     /// Publishes a sink's circuit breaker state and batch size.

@@ -34,14 +34,17 @@ pub(crate) const BUFFER_COPIES: &str = "buffer_copies";
 pub(crate) const CLUSTER_BUFFER: &str = "cluster_buffer";
 /// Workflow key: how long messages are retained after delivery to every sink.
 pub(crate) const KEEP: &str = "keep";
+/// Workflow key: how repeated push requests are recognized.
+pub(crate) const IDEMPOTENCY: &str = "idempotency";
 
 /// Key in the source step under which the graph stores the workflow's schema.
 pub(crate) const SCHEMA: &str = "schema";
 
 /// Workflow-level settings that are stored in the source step.
-pub(crate) const WORKFLOW_SETTINGS: [&str; 7] = [
+pub(crate) const WORKFLOW_SETTINGS: [&str; 8] = [
     SCHEMA,
     KEEP,
+    IDEMPOTENCY,
     PRIORITIZE_DEAD_LETTERS,
     DEAD_LETTER_SINK,
     BUFFER_SINK,

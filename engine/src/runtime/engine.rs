@@ -447,6 +447,10 @@ impl Engine {
                 .taps
                 .with_label_values(&labels)
                 .set(workflow.taps() as i64);
+            if let Some(idempotency) = workflow.idempotency() {
+                let window_seconds = idempotency.effective_window.as_secs();
+                metrics.record_idempotency(&status.id, idempotency.keys, window_seconds);
+            }
             for (sink, flow) in status.sinks.iter().zip(workflow.flows()) {
                 metrics.record_sink_flow([&*status.id, &*sink.id], &flow);
             }

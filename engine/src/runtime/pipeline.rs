@@ -49,8 +49,8 @@ use crate::{
         probes::StartupProbes,
     },
     ingest::{
-        ingress::Ingress, position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox,
-        source_reader,
+        idempotency::IdempotencyStore, ingress::Ingress, position_tracker::IngestPositionTracker,
+        source_mailbox::SourceMailbox, source_reader,
     },
     observe::{
         metrics::EngineMetrics,
@@ -94,6 +94,13 @@ pub(crate) struct PipelineShared {
     pub(crate) abort: CancellationToken,
     /// Canceled when the workflow has stopped.
     pub(crate) stopped: CancellationToken,
+}
+
+impl PipelineShared {
+    /// Returns the idempotency keys, which all ingresses share.
+    fn idempotency(&self) -> Option<&Arc<IdempotencyStore>> {
+        self.ingresses.first()?.idempotency()
+    }
 }
 
 /// Resources shared by all workflows of an engine.
@@ -313,6 +320,9 @@ impl Pipeline {
         self.spawn_component(&tasks, "replica", &failure_tx, async move {
             checkpoint.replicate().await
         });
+        if let Some(store) = self.shared.idempotency().cloned() {
+            self.spawn_component(&tasks, "idempotency", &failure_tx, store.run());
+        }
         for operator in &self.operators {
             self.spawn_component(
                 &tasks,

@@ -21,6 +21,10 @@
 //! | `replayed/{workflow}` | register | sequence number after the last replayed dead letter in the buffer, u64 |
 //! | `store/{workflow}` | register | the metadata store whose lease issued the last epoch; absent without a store |
 //! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::state`]) |
+//! | `idem/{workflow}` | stream | new idempotency keys ([`crate::ingest::idempotency`]) |
+//! | `idem-packed/{workflow}` | stream | recent idempotency keys, many per record |
+//! | `idem-runs/{workflow}` | stream | older idempotency keys, in sorted runs |
+//! | `idem-manifest/{workflow}` | register | the list of those runs |
 //! | `imported/{workflow}` | register | empty; in a replicated log, marks that the workflow's data is complete ([`crate::buffer::migration`]) |
 //! | `importing/{workflow}` | register | digest of a complete copy whose original has not been removed yet |
 //! | `node` | register | the node's random ID, u64 |
@@ -96,6 +100,32 @@ pub(crate) fn taken_over(workflow: &str) -> String {
 
 pub(crate) fn operator_states(workflow: &str) -> String {
     format!("mem/{workflow}/")
+}
+
+pub(crate) fn new_keys(workflow: &str) -> String {
+    format!("idem/{workflow}")
+}
+
+pub(crate) fn packed_keys(workflow: &str) -> String {
+    format!("idem-packed/{workflow}")
+}
+
+pub(crate) fn key_runs(workflow: &str) -> String {
+    format!("idem-runs/{workflow}")
+}
+
+pub(crate) fn key_manifest(workflow: &str) -> String {
+    format!("idem-manifest/{workflow}")
+}
+
+/// Returns the streams of new keys, packed keys and runs.
+pub(crate) fn key_streams(workflow: &str) -> [String; 3] {
+    [new_keys, packed_keys, key_runs].map(|name| name(workflow))
+}
+
+/// Returns whether a stream holds idempotency keys.
+pub(crate) fn is_key_stream(name: &str) -> bool {
+    name.starts_with("idem/") || name.starts_with("idem-")
 }
 
 pub(crate) fn graphs(workflow: &str) -> String {

@@ -40,6 +40,7 @@ mod history;
 #[cfg(test)]
 mod http;
 #[cfg(test)]
+mod idempotency;
 mod importing;
 #[cfg(test)]
 mod incoming;

@@ -31,8 +31,9 @@ fn duplicate_message_is_written_once_using_configured_namespace() {
         .env("HERMOD_IDEMPOTENCY_TTL", "1h");
     let node = NodeProcess::start_with_command(command, directory.path(), &["run", "w.json"]);
     let mut client = TestHttpClient::connect(node.address).unwrap();
-    for _ in 0..2 {
-        let response = client.post("in", "Idempotency-Key: k-1\r\n", b"{}");
+    // The bodies differ, so that both requests reach the sink.
+    for body in ["{}", "{ }"] {
+        let response = client.post("in", "Idempotency-Key: k-1\r\n", body.as_bytes());
         assert_eq!(response.unwrap().status, 200);
     }
     let response = client.post("in", "Idempotency-Key: k-2\r\n", b"{}");

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::{directory_with, lines, lock_sink_file, missing},
-    http::post,
+    http::{TestHttpClient, post},
     process::{NodeProcess, wait_for},
 };
 
@@ -107,4 +107,29 @@ fn i1_node_without_local_data_delivers_long_backlog() {
     wait_for_delivery(&file, &expected);
     node.stop();
     assert_eq!(crate::documents::lines(&file).len(), 100);
+}
+
+#[test]
+fn idempotency_keys_survive_loss_of_node_and_disk() {
+    let server = NatsTestServer::start();
+    let directory = directory_with(&document(&server));
+    let file = directory.path().join("orders.ndjson");
+    let post_with_key = |node: &NodeProcess, key: &str| {
+        let mut client = TestHttpClient::connect(node.address).unwrap();
+        let header = format!("Idempotency-Key: {key}\r\n");
+        let response = client.post("orders", &header, format!("\"{key}\"").as_bytes());
+        assert_eq!(response.unwrap().status, 200);
+    };
+    let lock = lock_sink_file(&file);
+    let mut node = NodeProcess::run(directory.path(), "w.json");
+    post_with_key(&node, "a");
+    node.kill();
+    fs::remove_dir_all(directory.path().join("data")).unwrap();
+    drop(lock);
+    let node = NodeProcess::run(directory.path(), "w.json");
+    post_with_key(&node, "a");
+    post_with_key(&node, "b");
+    wait_for_delivery(&file, &BTreeSet::from(["\"b\"".to_owned()]));
+    node.stop();
+    assert_eq!(lines(&file), ["\"a\"", "\"b\""]);
 }

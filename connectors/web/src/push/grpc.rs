@@ -21,6 +21,9 @@ use crate::push::{self, api_key::ApiKey};
 /// Prefix of the metadata keys that are reserved for the engine.
 const RESERVED_PREFIX: &str = "_hermod_";
 
+/// Call metadata that carries the message ID if the request has no `id`.
+const ID_METADATA: &str = "idempotency-key";
+
 /// Configuration of the `grpc` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -172,9 +175,13 @@ impl PushSource for GrpcSource {
         if let Some(key) = &self.api_key {
             key.check(request.headers)?;
         }
-        let request = GrpcPublishRequest::decode(body)
+        let decoded = GrpcPublishRequest::decode(body)
             .map_err(|_| malformed("request is not a valid `PublishRequest`"))?;
-        Ok(vec![self.build_message(request)?])
+        let mut message = self.build_message(decoded)?;
+        if message.id.is_empty() {
+            message.id = push::message_id(request.headers, ID_METADATA)?;
+        }
+        Ok(vec![message])
     }
 }
 

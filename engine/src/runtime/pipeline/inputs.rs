@@ -9,6 +9,7 @@ use crate::{
     buffer::{WorkflowBuffer, progress::DeliveryProgress},
     dead_letter::coordinator::ReplayCoordinator,
     ingest::{
+        idempotency::IdempotencyStore,
         ingress::{self, BackpressureReporter, Ingress, IngressGate},
         stamp::IngestStamper,
     },
@@ -29,40 +30,53 @@ pub(super) fn open_inputs(
     options: &EngineOptions,
     stopped: &CancellationToken,
 ) -> Result<PipelineInputs, StartError> {
-    let ingresses = plan
-        .push_inputs()
-        .into_iter()
-        .filter_map(|(source_step, opener)| {
-            let SourceOpener::Push { protocol, open, .. } = opener else {
-                return None;
-            };
-            let ingress = open()
-                .map_err(StartError::Source)
-                .map(|source: Arc<dyn PushSource>| {
-                    Ingress::new(ingress::IngressShared {
-                        protocol,
-                        source,
-                        level: plan.acknowledge,
-                        buffer: buffer.clone(),
-                        progress: progress.clone(),
-                        stamper: IngestStamper::new(
-                            &plan.id,
-                            &options.metrics,
-                            options.idempotency_required,
-                        ),
-                        // At level `durable`, a message is safe in the log regardless of the sinks.
-                        gate: IngressGate::new(plan.acknowledge == AcknowledgmentLevel::Durable),
-                        replay_coordinator: replay_coordinator.clone(),
-                        backpressure: BackpressureReporter::new(
-                            status.clone(),
-                            source_step.clone().unwrap_or_default(),
-                        ),
-                        source_step,
-                        stopped: stopped.clone(),
-                    })
-                });
-            Some(ingress)
-        });
+    let push_inputs = plan.push_inputs();
+    let idempotency = match (buffer, plan.idempotency()) {
+        (WorkflowBuffer::File(file), Some(settings)) if !push_inputs.is_empty() => {
+            let repeats = &options.metrics.idempotency_repeats;
+            Some(Arc::new(IdempotencyStore::new(
+                plan.id.clone(),
+                settings,
+                file.clone(),
+                !plan.has_remote_buffer(),
+                repeats.with_label_values(&[&*plan.id]),
+                stopped.clone(),
+            )))
+        }
+        _ => None,
+    };
+    let ingresses = push_inputs.into_iter().filter_map(|(source_step, opener)| {
+        let SourceOpener::Push { protocol, open, .. } = opener else {
+            return None;
+        };
+        let ingress = open()
+            .map_err(StartError::Source)
+            .map(|source: Arc<dyn PushSource>| {
+                Ingress::new(ingress::IngressShared {
+                    protocol,
+                    source,
+                    level: plan.acknowledge,
+                    buffer: buffer.clone(),
+                    progress: progress.clone(),
+                    stamper: IngestStamper::new(
+                        &plan.id,
+                        &options.metrics,
+                        options.idempotency_required,
+                    ),
+                    idempotency: idempotency.clone(),
+                    // At level `durable`, a message is safe in the log regardless of the sinks.
+                    gate: IngressGate::new(plan.acknowledge == AcknowledgmentLevel::Durable),
+                    replay_coordinator: replay_coordinator.clone(),
+                    backpressure: BackpressureReporter::new(
+                        status.clone(),
+                        source_step.clone().unwrap_or_default(),
+                    ),
+                    source_step,
+                    stopped: stopped.clone(),
+                })
+            });
+        Some(ingress)
+    });
     let ingresses = ingresses.collect::<Result<_, _>>()?;
     let pull_source = match &plan.source.opener {
         SourceOpener::Pull(factory) => Some(factory.clone()),

@@ -17,7 +17,7 @@ use crate::{
         coordinator::ReplayCoordinator, ensure_sinks_exist,
     },
     delivery::FlowControl,
-    ingest::ingress::Ingress,
+    ingest::{idempotency::IdempotencyStatus, ingress::Ingress},
     observe::{
         counters::GraphCounts,
         flow::SinkFlow,
@@ -240,6 +240,12 @@ impl Workflow {
     /// Returns the ingress of the first push source, if there is one.
     pub fn ingress(&self) -> Option<Ingress> {
         self.shared.ingresses.first().cloned()
+    }
+
+    /// Returns the state of the workflow's idempotency keys. Returns `None` if it has no push
+    /// source, has a ring buffer, or has idempotent ingestion disabled.
+    pub fn idempotency(&self) -> Option<IdempotencyStatus> {
+        Some(self.shared.idempotency()?.status())
     }
 
     /// Returns one ingress for each push source.

@@ -167,3 +167,20 @@ fn validates_config_across_fields() {
             .contains("`x`")
     );
 }
+
+#[test]
+fn idempotency_key_in_call_metadata_is_the_default_id() {
+    let source = open(&json!({}));
+    let mut headers = HeaderMap::new();
+    headers.insert("idempotency-key", "k-1".parse().unwrap());
+    let call = PushRequest {
+        method: &Method::POST,
+        path: source.path(),
+        query: "",
+        headers: &headers,
+    };
+    for (request, id) in [(GrpcPublishRequest::default(), "k-1"), (row(), "o-1")] {
+        let messages = source.accept(&call, request.encode_to_vec().into());
+        assert_eq!(messages.unwrap()[0].id, id);
+    }
+}

@@ -139,6 +139,11 @@ impl ClusterCompatibility {
             let used = used.filter(|name| workflow.get(name).is_some_and(|value| !value.is_null()));
             found.extend(used.map(|name| problem(&member, &format!("/workflow/{name}"), name)));
         }
+        if let Some(member) = self.member_below(CLUSTER_BUFFER)
+            && !bundle["workflow"]["idempotency"].is_null()
+        {
+            found.push(problem(&member, "/workflow/idempotency", "idempotency"));
+        }
         let buffer = bundle.pointer(BUFFER_TYPE).and_then(Value::as_str);
         for (name, level) in [
             ("file_buffer", FILE_BUFFER_ALIAS),
