@@ -57,6 +57,7 @@ pub use log_ring::{LogLevel, LogLine, LogRing};
 pub use node::{
     EngineCounts, LeaseState, LogState, Node, PushSourceLocation, StoreState, WorkerCounts,
     forwarded::{ForwardOutcome, ForwardedRequest, ForwardedResponse},
+    hold_queue::HoldQueue,
     push_ingress::PushIngress,
     sse_poll::{SseEventBatch, SsePollRequest, SsePollResponse, poll_local_stream},
 };

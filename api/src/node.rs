@@ -2,6 +2,7 @@
 //! messages, and the requests that nodes forward to each other.
 
 pub(crate) mod forwarded;
+pub(crate) mod hold_queue;
 pub(crate) mod push_ingress;
 pub(crate) mod sse_poll;
 
@@ -12,6 +13,7 @@ use prometheus::Registry;
 
 use self::{
     forwarded::{ForwardOutcome, ForwardedRequest},
+    hold_queue::HoldQueue,
     push_ingress::PushIngress,
     sse_poll::{SsePollRequest, SsePollResponse},
 };
@@ -111,14 +113,28 @@ pub trait Node: Send + Sync + 'static {
     /// Waits briefly for a source whose workflow is starting, and returns its ingress if it comes
     /// up. Also called while a workflow is stopping, since it may be restarting after an update.
     ///
-    /// Only a standalone node waits. In a cluster, a waiting request could be accepted after the
-    /// client has retried it on another node, and so be ordered after newer messages (I4).
+    /// A node with a [`hold_queue`](Self::hold_queue) does not need this.
     fn starting(
         &self,
         _protocol: PushProtocol,
         _path: &str,
     ) -> impl Future<Output = Option<Self::Intake>> + Send {
         async { None }
+    }
+
+    /// Returns the queue for requests whose workflow has no owner. Without one, they fail with 503.
+    fn hold_queue(&self) -> Option<&HoldQueue> {
+        None
+    }
+
+    /// Returns whether a source that is not accepting messages is likely to do so soon, on this
+    /// node or another. A request is held only for as long as this is true.
+    fn expects_owner(
+        &self,
+        _protocol: PushProtocol,
+        _path: &str,
+    ) -> impl Future<Output = bool> + Send {
+        async { false }
     }
 
     /// Forwards a request to the node that runs its source, and returns the outcome within

@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::ErrorCode;
+use hermod_api::{ErrorCode, HoldQueue};
 use hermod_engine::{EngineMetrics, TaskGroup};
 use hermod_storage::channel::RpcTopic;
 use serde_json::{Map, Value};
@@ -60,7 +60,8 @@ use context::{NodeMode, PlatformContext, history_store::NodeHistoryService};
 use documents::compatibility;
 use metadata::{NodeMetadata, leases};
 use scheduler::{
-    source_resources,
+    owner_outlook::{self, OwnerOutlook},
+    rotation, source_resources,
     worker::{self, WorkerIdClaim, WorkflowWorker},
 };
 use server::{
@@ -116,6 +117,7 @@ struct PlatformNode {
     tasks: TaskGroup,
     worker_tasks: TaskGroup,
     stop_worker: CancellationToken,
+    stop_server: CancellationToken,
     reloads: ReloadReceiver,
     // Dropped last, so that the directory stays locked until the log is closed.
     directory: DataDir,
@@ -178,7 +180,8 @@ async fn run(
         paths: Arc::default(),
     });
     let platform_node = PlatformNode {
-        backend: Arc::new(server_backend(&core, config)),
+        backend: Arc::new(server_backend(&core, config)?),
+        stop_server: tasks.cancelled().child_token(),
         core,
         tasks,
         worker_tasks: TaskGroup::new(),
@@ -202,8 +205,19 @@ fn startup_error(error: impl fmt::Display) -> CommandError {
 }
 
 /// Creates the backend of the node's HTTP server.
-fn server_backend(core: &Arc<PlatformContext>, config: &NodeConfig) -> ServerBackend {
+fn server_backend(
+    core: &Arc<PlatformContext>,
+    config: &NodeConfig,
+) -> Result<ServerBackend, CommandError> {
+    // I13: held requests leave half of the connections to other workflows and to the probes.
+    let hold_queue = HoldQueue::new(
+        owner_outlook::hold_timeout(config.lease_ttl),
+        config.connections_max.div_ceil(2),
+        core.engine.metrics().registry(),
+    );
     let cluster = PlatformClusterContext {
+        hold_queue: hold_queue.map_err(startup_error)?,
+        outlook: OwnerOutlook::default(),
         forwarder: PushForwarder::new(core.clone(), core.paths.clone()),
         stream_proxy: StreamProxy::new(core.clone(), core.paths.clone()),
         core: core.clone(),
@@ -212,7 +226,7 @@ fn server_backend(core: &Arc<PlatformContext>, config: &NodeConfig) -> ServerBac
         data_dir: config.data_dir.clone(),
     };
     let (engine, log) = (core.engine.clone(), core.log.clone());
-    ServerBackend::new(engine, log, Some(Box::new(cluster)))
+    Ok(ServerBackend::new(engine, log, Some(Box::new(cluster))))
 }
 
 impl PlatformNode {
@@ -440,7 +454,7 @@ impl PlatformNode {
             handler,
             self.backend.clone(),
             frontend,
-            stop.clone(),
+            self.stop_server.clone(),
         )?;
         let gateway =
             worker_gateway::RemoteWorkerGateway::new(core.clone(), config, self.directory.path());
@@ -448,7 +462,8 @@ impl PlatformNode {
         let (server, endpoints) =
             http_server::server(config, core, self.backend.clone(), api, gateway).await?;
         let control = ControlListener::bind(&self.directory)?;
-        self.tasks.spawn("http server", server.run(stop.clone()));
+        self.tasks
+            .spawn("http server", server.run(self.stop_server.clone()));
         if let Some(tls) = endpoints.tls.clone() {
             let reload = reload::reload_certificates(tls, self.reloads.clone(), stop.clone());
             self.tasks.spawn("TLS reload", reload);
@@ -469,10 +484,10 @@ impl PlatformNode {
         deadline: &ShutdownDeadline,
         signals: &mut SignalListener,
     ) -> ProcessExit {
-        self.backend.stop();
         self.stop_worker.cancel();
+        let leave = rotation::leave(&self.core, &self.backend, &self.stop_server, deadline);
         let forced = tokio::select! {
-            () = self.worker_tasks.ended() => None,
+            _ = async { tokio::join!(leave, self.worker_tasks.ended()) } => None,
             // The worker reports each step to the store, which may be unreachable.
             () = deadline.worker_deadline() => {
                 tracing::warn!("timed out waiting for the worker to stop; its leases will expire");
@@ -488,6 +503,7 @@ impl PlatformNode {
                 Some(signal.number())
             }
         };
+        self.backend.stop();
         let buffer = &self.core.cluster_buffer;
         let handover =
             tokio::time::timeout(deadline.remaining(HANDOVER_TIMEOUT), buffer.hand_over_all());

@@ -2,7 +2,7 @@
 //!
 //! `POST /api/webhooks/{path}` is the hot path, with no per-request lock, task or middleware.
 //! GraphQL takes the same path with a different response format. gRPC has its own port. A request
-//! for a source on another node is forwarded, at most once.
+//! for a source on another node is forwarded, and one whose workflow has no owner is held.
 
 pub(crate) mod forward;
 pub(crate) mod grpc;
@@ -26,7 +26,7 @@ enum PushRequestOutcome {
     Accepted(String),
     /// A `HEAD` or `OPTIONS` request that only checks whether the source exists.
     Probed(Response<Body>),
-    /// Forwarded. Holds the other node's response.
+    /// Forwarded or held. Holds the owner's response.
     Forwarded(Box<Response<Body>>),
 }
 
@@ -91,8 +91,17 @@ async fn process<N: Node>(
         headers: &head.headers,
     };
     let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
-    let result = ingest_or_wait(&*state.node, protocol, &ingress, &request, body, reply);
-    result.await.map(PushRequestOutcome::Accepted)
+    let result = ingest_or_wait(&*state.node, protocol, &ingress, &request, &body, reply);
+    match result.await {
+        Err(problem) if forward::hold::is_ownerless(&problem) => {
+            let request = forward::to_forwarded(protocol, &request, body);
+            let holding = forward::hold::hold(&*state.node, request, problem, None);
+            let response = Box::pin(holding).await?.into_response();
+            let response = response.ok_or_else(forward::invalid_response)?;
+            Ok(PushRequestOutcome::Forwarded(Box::new(response)))
+        }
+        result => result.map(PushRequestOutcome::Accepted),
+    }
 }
 
 /// Ingests a request. If the workflow is restarting after an update, waits for it, because some
@@ -102,7 +111,7 @@ async fn ingest_or_wait<N: Node, T>(
     protocol: PushProtocol,
     ingress: &N::Intake,
     request: &PushRequest<'_>,
-    body: Bytes,
+    body: &Bytes,
     reply: impl Fn(&[Message]) -> T,
 ) -> Result<T, HttpProblem> {
     let result = ingest(ingress, request, body.clone(), &reply).await;
@@ -112,7 +121,7 @@ async fn ingest_or_wait<N: Node, T>(
         return result;
     }
     match Box::pin(node.starting(protocol, request.path)).await {
-        Some(restarted) => ingest(&restarted, request, body, &reply).await,
+        Some(restarted) => ingest(&restarted, request, body.clone(), &reply).await,
         None => result,
     }
 }

@@ -47,9 +47,13 @@ use crate::{
 /// Size of a connection's read buffer, which also limits the size of a request head.
 const BUFFER_BYTES: usize = 64 << 10;
 
+/// How long an idle connection stays open after the server has stopped, because a request may
+/// already be on its way. The response to such a request tells the client to close.
+const IDLE_STOP_GRACE: Duration = Duration::from_millis(200);
+
 type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
-/// Serves a connection until it closes. Once `stop` is cancelled, only the current request is
+/// Serves a connection until it closes. Once `stop` is cancelled, only one more request is
 /// completed.
 pub(crate) async fn serve<N: Node>(
     stream: ClientTransport,
@@ -86,7 +90,7 @@ pub(crate) async fn serve<N: Node>(
     let mut connection = http1::Builder::new()
         .max_buf_size(BUFFER_BYTES)
         .serve_connection(TokioIo::new(stream), service);
-    let mut stopping = pin!(stop.cancelled());
+    let mut stopping = pin!(wait_until_closable(&stop, &connection_activity));
     let mut timer = pin!(tokio::time::sleep_until(deadline()));
     let mut shutdown_started = false;
     let outcome = std::future::poll_fn(|cx| {
@@ -125,6 +129,18 @@ pub(crate) async fn serve<N: Node>(
         return workers.serve(stream, *direction, stop.clone()).await;
     }
     linger(stream).await;
+}
+
+/// Waits until the server has stopped, and the connection is serving its last request or has stayed
+/// idle. Must be polled whenever the connection is, because a new request does not wake it.
+async fn wait_until_closable(stop: &CancellationToken, activity: &ConnectionActivity) {
+    stop.cancelled().await;
+    let mut grace = pin!(tokio::time::sleep(IDLE_STOP_GRACE));
+    let closable = std::future::poll_fn(|cx| match grace.as_mut().poll(cx) {
+        Poll::Pending if !activity.is_busy() => Poll::Pending,
+        _ => Poll::Ready(()),
+    });
+    closable.await;
 }
 
 /// Returns the time allowed between requests, which is shorter while the listener is short of

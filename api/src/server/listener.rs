@@ -65,7 +65,7 @@ impl HttpListener {
                 () = stop.cancelled() => break,
                 Some(result) = connections.join_next() => log_task_panic(result),
                 accepted = self.socket.accept() => match accepted {
-                    Ok((stream, peer)) => self.spawn_connection(stream, peer, &state, &mut connections, stop),
+                    Ok(accepted) => spawn_connection(&self.context, accepted, &state, &mut connections, stop),
                     Err(error) => {
                         tracing::warn!(%error, "failed to accept a connection");
                         tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
@@ -73,7 +73,15 @@ impl HttpListener {
                 },
             }
         }
-        drop(self.socket);
+        for (stream, peer) in self.socket.close() {
+            spawn_connection(
+                &self.context,
+                (stream, peer),
+                &state,
+                &mut connections,
+                stop,
+            );
+        }
         let deadline = Instant::now() + state.options.stop_timeout;
         while let Ok(Some(result)) =
             tokio::time::timeout_at(deadline, connections.join_next()).await
@@ -88,40 +96,39 @@ impl HttpListener {
         }
         connections.shutdown().await;
     }
+}
 
-    fn spawn_connection<N: Node>(
-        &self,
-        stream: ClientTransport,
-        peer: IpAddr,
-        state: &Arc<HttpServerState<N>>,
-        connections: &mut JoinSet<()>,
-        stop: &CancellationToken,
-    ) {
-        // I9: connections are bounded. An excess connection gets an error response instead of
-        // hanging.
-        let (count, limit) = (connections.len(), state.options.connections_max);
-        let is_under_pressure = count >= limit / 2;
-        self.context
-            .is_under_pressure
-            .store(is_under_pressure, Ordering::Relaxed);
-        if count >= limit {
-            reject_connection(&stream, &self.context);
-            return;
-        }
-        // Responses are small and must not wait for the peer's delayed ACK.
-        if let ClientTransport::Tcp(stream) = &stream
-            && let Err(error) = stream.set_nodelay(true)
-        {
-            tracing::debug!(%error, "connection closed during setup");
-            return;
-        }
-        let (context, state, stop) = (self.context.clone(), state.clone(), stop.clone());
-        connections.spawn(async move {
-            if let Some(stream) = context.establish(stream, &stop).await {
-                connection::serve(stream, peer, (state, context), stop).await;
-            }
-        });
+fn spawn_connection<N: Node>(
+    context: &Arc<ListenerContext>,
+    (stream, peer): (ClientTransport, IpAddr),
+    state: &Arc<HttpServerState<N>>,
+    connections: &mut JoinSet<()>,
+    stop: &CancellationToken,
+) {
+    // I9: connections are bounded. An excess connection gets an error response instead of
+    // hanging.
+    let (count, limit) = (connections.len(), state.options.connections_max);
+    let is_under_pressure = count >= limit / 2;
+    context
+        .is_under_pressure
+        .store(is_under_pressure, Ordering::Relaxed);
+    if count >= limit {
+        reject_connection(&stream, context);
+        return;
     }
+    // Responses are small and must not wait for the peer's delayed ACK.
+    if let ClientTransport::Tcp(stream) = &stream
+        && let Err(error) = stream.set_nodelay(true)
+    {
+        tracing::debug!(%error, "connection closed during setup");
+        return;
+    }
+    let (context, state, stop) = (context.clone(), state.clone(), stop.clone());
+    connections.spawn(async move {
+        if let Some(stream) = context.establish(stream, &stop).await {
+            connection::serve(stream, peer, (state, context), stop).await;
+        }
+    });
 }
 
 fn reject_connection(stream: &ClientTransport, context: &ListenerContext) {

@@ -3,11 +3,14 @@
 use std::{
     fs, io,
     net::{IpAddr, Ipv4Addr},
-    os::unix::fs::{FileTypeExt as _, PermissionsExt as _},
+    os::{
+        fd::AsFd as _,
+        unix::fs::{FileTypeExt as _, PermissionsExt as _},
+    },
     path::{Path, PathBuf},
 };
 
-use tokio::net::{TcpListener, UnixListener, UnixSocket, UnixStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixSocket, UnixStream};
 
 use crate::http::{accept::BindError, transport::ClientTransport};
 
@@ -70,6 +73,29 @@ impl ListenSocket {
                 Ok((ClientTransport::Unix(stream), Ipv4Addr::LOCALHOST.into()))
             }
         }
+    }
+
+    /// Closes the socket, and returns the TCP connections that were waiting to be accepted. They
+    /// would otherwise be reset, and a load balancer cannot know that their requests had no effect.
+    pub(super) fn close(self) -> Vec<(ClientTransport, IpAddr)> {
+        // Tokio's `accept` only sees the connections that its driver has already reported.
+        let listener = match &self {
+            Self::Tcp(listener) => listener.as_fd().try_clone_to_owned().ok(),
+            Self::Unix(..) => None,
+        };
+        drop(self);
+        let Some(listener) = listener.map(std::net::TcpListener::from) else {
+            return Vec::new();
+        };
+        let queued = std::iter::from_fn(|| listener.accept().ok());
+        let queued: Vec<_> = queued.take(BACKLOG as usize).collect();
+        drop(listener);
+        let registered = queued.into_iter().filter_map(|(stream, peer)| {
+            stream.set_nonblocking(true).ok()?;
+            let stream = TcpStream::from_std(stream).ok()?;
+            Some((ClientTransport::Tcp(stream), peer.ip()))
+        });
+        registered.collect()
     }
 }
 

@@ -104,6 +104,7 @@ impl Checkpointer {
             supports_savepoints,
             start_position,
         } = setup;
+        progress.set_blocked(replica.is_some());
         let awaits_savepoints = replica.is_some() && supports_savepoints;
         Self {
             log,
@@ -232,8 +233,21 @@ impl Checkpointer {
         self.replica.is_some()
     }
 
-    /// Replicates positions to the metadata store as they advance, until canceled.
+    /// Coordinates with the metadata store until canceled: lets the sinks start once previous
+    /// owners have finished (I4), and replicates positions for the next owner.
     pub(crate) async fn replicate(&self) -> Result<(), StopReason> {
+        let unblock = async {
+            if let Some(replica) = &self.replica {
+                replica.wait_for_previous_owners(self.buffer.stream()).await;
+                self.progress.set_blocked(false);
+            }
+            Ok(())
+        };
+        tokio::try_join!(biased; self.replicate_positions(), unblock).map(drop)
+    }
+
+    /// Replicates positions as they advance.
+    async fn replicate_positions(&self) -> Result<(), StopReason> {
         let mut local_point = self.local_point.subscribe();
         // The sender lives as long as `self`.
         while local_point.changed().await.is_ok() {

@@ -80,4 +80,10 @@ pub trait PositionReplica: Send + Sync + 'static {
     fn remembered(&self) -> Option<Bytes> {
         None
     }
+
+    /// Returns once previous owners have delivered the messages that must precede those in the
+    /// buffer `stream` (I4). Until then, the workflow ingests but writes to no sink.
+    async fn wait_for_previous_owners(&self, stream: &str) {
+        let _ = stream;
+    }
 }

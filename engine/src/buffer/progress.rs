@@ -41,6 +41,8 @@ pub(crate) struct DeliveryProgress {
     state: Mutex<ProgressState>,
     low: watch::Sender<ProgressMark>,
     moved: Notify,
+    /// Set while previous owners may still have to deliver older messages (I4).
+    is_blocked: watch::Sender<bool>,
     // Trimmed inline rather than by a task, because ingest may be waiting for the space.
     ring: Option<Arc<RingBuffer>>,
 }
@@ -100,8 +102,21 @@ impl DeliveryProgress {
             state: Mutex::new(state),
             low,
             moved: Notify::new(),
+            is_blocked: watch::Sender::new(false),
             ring,
         }
+    }
+
+    /// Keeps the sinks from starting, or lets them start.
+    pub(crate) fn set_blocked(&self, is_blocked: bool) {
+        self.is_blocked.send_replace(is_blocked);
+    }
+
+    /// Waits until the sinks may start.
+    pub(crate) async fn wait_until_unblocked(&self) {
+        let mut is_blocked = self.is_blocked.subscribe();
+        // The sender lives as long as `self`.
+        drop(is_blocked.wait_for(|is_blocked| !is_blocked).await);
     }
 
     /// Counts the messages that all sinks pass from now on, except those that are [excluded](Self::exclude).

@@ -79,6 +79,16 @@ pub(crate) enum FeedConsumer {
 impl FeedConsumer {
     /// Runs until the feed ends.
     pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
+        let delivery = match &self {
+            Self::Single(delivery) => &**delivery,
+            Self::Lanes(router) => &router.delivery,
+        };
+        tokio::select! {
+            biased;
+            // I4: the backlogs of previous owners go first.
+            () = delivery.progress.wait_until_unblocked() => {}
+            () = delivery.shutdown.wait_until_drained() => return Ok(()),
+        }
         match self {
             Self::Single(delivery) => delivery.run(feed).await,
             Self::Lanes(router) => router.run(feed).await,

@@ -204,6 +204,10 @@ fn read_buffer(
     }
     if matches!(kind, Some(BufferKind::File | BufferKind::Cluster)) {
         let bytes_max = buffer.number("bytes", FILE_BYTES, report);
+        if kind == Some(BufferKind::File) {
+            // Only a cluster's scheduler acts on this key.
+            buffer.one_of("failover", &[("takeover", ()), ("wait", ())], report);
+        }
         buffer.check_unread_keys(&UnparsedKeys::NONE, report);
         return BufferPlan::File { bytes_max };
     }

@@ -4,15 +4,16 @@ use std::{
     collections::HashMap,
     sync::{
         OnceLock, PoisonError, RwLock,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
 };
 
 use async_trait::async_trait;
 use hermod_api::{
-    EngineCounts, ForwardOutcome, ForwardedRequest, LeaseState, LogState, PushSourceLocation,
-    SsePollRequest, SsePollResponse, StoreState, WorkerCounts, poll_local_stream,
+    EngineCounts, ForwardOutcome, ForwardedRequest, HoldQueue, LeaseState, LogState,
+    PushSourceLocation, SsePollRequest, SsePollResponse, StoreState, WorkerCounts,
+    poll_local_stream,
 };
 use hermod_engine::{Engine, Ingress, Workflow, WorkflowRunState};
 use hermod_sdk::PushProtocol;
@@ -21,11 +22,6 @@ use prometheus::Registry;
 use tokio::time::Instant;
 
 use super::GrpcIngress;
-
-/// How long a push request waits for a starting workflow, and the polling interval. An updated
-/// workflow may take five seconds to drain its in-flight messages.
-const START_WAIT: Duration = Duration::from_secs(6);
-const START_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The server's view of other nodes, on a node that has a metadata store.
 #[async_trait]
@@ -39,6 +35,12 @@ pub(crate) trait ClusterContext: Send + Sync {
     /// Returns whether every running workflow runs here: this is the only node, and it has a
     /// worker.
     async fn is_alone(&self) -> bool;
+
+    /// Returns the queue for requests whose workflow has no owner.
+    fn hold_queue(&self) -> &HoldQueue;
+
+    /// Returns whether the workflow that owns a path is likely to accept messages soon.
+    async fn expects_owner(&self, protocol: PushProtocol, path: &str) -> bool;
 
     /// Forwards a request to the node that runs its workflow.
     async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome;
@@ -66,7 +68,8 @@ pub(crate) struct ServerBackend {
     /// Push sources by path, one map per protocol.
     sources: RwLock<[HashMap<String, Ingress>; 3]>,
     failed_starts: AtomicUsize,
-    is_stopping: AtomicBool,
+    /// Set once the node is shutting down: when it gives up on the requests that it holds.
+    holds_until: OnceLock<Instant>,
     grpc_ingress: OnceLock<GrpcIngress>,
     cluster: Option<Box<dyn ClusterContext>>,
 }
@@ -80,7 +83,7 @@ impl ServerBackend {
             log,
             sources: RwLock::default(),
             failed_starts: AtomicUsize::new(0),
-            is_stopping: AtomicBool::new(false),
+            holds_until: OnceLock::new(),
             grpc_ingress: OnceLock::new(),
             cluster,
         }
@@ -112,7 +115,20 @@ impl ServerBackend {
 
     /// Marks the node as shutting down, so that no new traffic is routed to it.
     pub(crate) fn stop(&self) {
-        self.is_stopping.store(true, Ordering::Relaxed);
+        self.stop_and_hold_for(Duration::ZERO);
+    }
+
+    /// Like [`stop`](Self::stop), but keeps holding requests for another node for a while.
+    pub(crate) fn stop_and_hold_for(&self, time: Duration) {
+        self.holds_until.get_or_init(|| Instant::now() + time);
+    }
+
+    /// Returns whether this node has no push source and holds no request.
+    pub(crate) fn is_only_forwarding(&self) -> bool {
+        let sources = self.sources.read().unwrap_or_else(PoisonError::into_inner);
+        let cluster = self.cluster.as_ref();
+        sources.iter().all(HashMap::is_empty)
+            && cluster.is_none_or(|cluster| cluster.hold_queue().is_empty())
     }
 
     /// Records whether the server listens for gRPC.
@@ -160,19 +176,16 @@ impl hermod_api::Node for ServerBackend {
         cluster.is_some_and(|cluster| cluster.is_stopped(protocol, path))
     }
 
-    async fn starting(&self, protocol: PushProtocol, path: &str) -> Option<Ingress> {
-        if !self.cluster.as_ref()?.is_alone().await {
-            return None;
-        }
-        let deadline = Instant::now() + START_WAIT;
-        loop {
-            let open_ingress = self.intake(protocol, path);
-            let open_ingress = open_ingress.filter(|ingress| !ingress.is_closed());
-            let should_give_up = Instant::now() >= deadline || self.is_stopped(protocol, path);
-            if open_ingress.is_some() || should_give_up || self.is_stopping() {
-                return open_ingress;
-            }
-            tokio::time::sleep(START_POLL_INTERVAL).await;
+    fn hold_queue(&self) -> Option<&HoldQueue> {
+        Some(self.cluster.as_ref()?.hold_queue())
+    }
+
+    async fn expects_owner(&self, protocol: PushProtocol, path: &str) -> bool {
+        let is_closing = self.holds_until.get();
+        let is_closing = is_closing.is_some_and(|deadline| Instant::now() >= *deadline);
+        match &self.cluster {
+            Some(cluster) if !is_closing => cluster.expects_owner(protocol, path).await,
+            _ => false,
         }
     }
 
@@ -224,7 +237,7 @@ impl hermod_api::Node for ServerBackend {
     }
 
     fn is_stopping(&self) -> bool {
-        self.is_stopping.load(Ordering::Relaxed)
+        self.holds_until.get().is_some()
     }
 
     fn log_state(&self) -> LogState {

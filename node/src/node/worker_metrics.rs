@@ -11,6 +11,7 @@ pub(crate) struct WorkerMetrics {
     duration: HistogramVec,
     errors: IntCounterVec,
     failed: IntGaugeVec,
+    stranded: IntGaugeVec,
     worker: String,
 }
 
@@ -33,6 +34,12 @@ impl WorkerMetrics {
             "Failed workflows that are waiting to be restarted",
         );
         let failed = IntGaugeVec::new(failed, &["worker_id"])?;
+        let stranded = Opts::new(
+            "hermod_stranded_messages",
+            "Acknowledged messages in orphaned backlogs anywhere in the cluster, as last reported",
+        );
+        let stranded = IntGaugeVec::new(stranded, &["workflow_id"])?;
+        registry.register(Box::new(stranded.clone()))?;
         registry.register(Box::new(duration.clone()))?;
         registry.register(Box::new(errors.clone()))?;
         registry.register(Box::new(failed.clone()))?;
@@ -43,6 +50,7 @@ impl WorkerMetrics {
             duration,
             errors,
             failed,
+            stranded,
             worker: worker.to_owned(),
         })
     }
@@ -62,6 +70,11 @@ impl WorkerMetrics {
     /// Returns the counter of workflows that could not be started, by worker.
     pub(crate) fn errors(&self) -> IntCounterVec {
         self.errors.clone()
+    }
+
+    /// Returns the gauge of messages in orphaned backlogs, by workflow.
+    pub(crate) fn stranded(&self) -> IntGaugeVec {
+        self.stranded.clone()
     }
 
     /// Returns the gauge of failed workflows, by worker.

@@ -3,6 +3,8 @@
 
 mod buffer;
 mod dead_letters;
+mod handover;
+mod held_requests;
 mod lost_disks;
 mod operator_state;
 mod recovery;

@@ -1,13 +1,15 @@
-//! Forwards a request, unchanged and at most once, to the node that runs its source, and relays the
-//! response.
+//! Forwards a request, unchanged, to the node that runs its source, and relays the response. That
+//! node never forwards it again.
 
+pub(super) mod hold;
 mod outcome;
 mod owner;
 
 use std::time::Duration;
 
 use axum::body::Body;
-use hermod_sdk::PushProtocol;
+use bytes::Bytes;
+use hermod_sdk::{PushProtocol, PushRequest};
 use hyper::{
     Method, Response, StatusCode,
     body::{Body as _, Incoming},
@@ -37,6 +39,12 @@ const GRACE: Duration = Duration::from_secs(2);
 /// `Retry-After` while a workflow is moving or its owner is unknown.
 const MOVE_RETRY_AFTER: Duration = Duration::from_secs(1);
 
+/// Details of the errors for a workflow that is between owners. [`MOVED`] is sent between nodes,
+/// including those of earlier releases, and is recognized by its text.
+const MOVED: &str = "the workflow has moved to another node; no messages were stored";
+const NO_OWNER: &str = "no node is known to be running the workflow, which is starting, moving or \
+                        has failed; no messages were stored";
+
 /// Handles a request that did not arrive at the source's own endpoint, either locally or by
 /// forwarding it.
 ///
@@ -45,14 +53,13 @@ const MOVE_RETRY_AFTER: Duration = Duration::from_secs(1);
 pub async fn handle_or_forward<N: Node>(node: &N, request: ForwardedRequest) -> ForwardedResponse {
     let protocol = request.protocol;
     let result = async {
-        let is_local = node.intake(protocol, &request.path).is_some()
-            || locate_source(node, protocol, &request.path)
-                .await?
-                .is_some();
-        if is_local {
-            return Ok(handle_forwarded(node, request).await);
+        if node.intake(protocol, &request.path).is_none() {
+            let started = locate_source(node, protocol, &request.path).await?;
+            if started.is_some() {
+                return Ok(handle_forwarded(node, request).await);
+            }
         }
-        send(node, request).await
+        hold::pass_or_hold(node, request, (), None).await
     };
     match result.await {
         Ok(reply) => reply,
@@ -86,17 +93,32 @@ pub(super) async fn forward_http<N: Node>(
     let body = body::read(&head.headers, body, MAX_BODY_BYTES, timeout).await?;
     // Release the unused reservation before the potentially slow call to the other node.
     forward_budget::shrink(&mut reservation, body.len());
-    let request = ForwardedRequest {
+    let request = PushRequest {
+        method: &head.method,
+        path,
+        query: head.uri.query().unwrap_or_default(),
+        headers: &head.headers,
+    };
+    let request = to_forwarded(protocol, &request, body);
+    let reply = hold::pass_or_hold(&*state.node, request, reservation, None).await?;
+    reply.into_response().ok_or_else(invalid_response)
+}
+
+/// Converts a request to the form in which it is forwarded or held.
+pub(super) fn to_forwarded(
+    protocol: PushProtocol,
+    request: &PushRequest<'_>,
+    body: Bytes,
+) -> ForwardedRequest {
+    ForwardedRequest {
         protocol,
-        path: path.to_owned(),
-        method: head.method.as_str().to_owned(),
-        query: head.uri.query().unwrap_or_default().to_owned(),
-        headers: end_to_end_headers(&head.headers),
+        path: request.path.to_owned(),
+        method: request.method.as_str().to_owned(),
+        query: request.query.to_owned(),
+        headers: end_to_end_headers(request.headers),
         body,
         deadline_ms: TIMEOUT.as_millis() as u64,
-    };
-    let reply = send(&*state.node, request).await?;
-    reply.into_response().ok_or_else(invalid_response)
+    }
 }
 
 /// Locates a source that is not running on this node. Returns `None` if another node may have it,
@@ -116,18 +138,16 @@ pub(super) async fn locate_source<N: Node>(
 }
 
 fn owner_unknown(retry_after: Duration) -> HttpProblem {
-    let detail = "no node is known to be running the workflow, which is starting, moving or has failed; no \
-     messages were stored";
     HttpProblem::new(
         ErrorCode::Unavailable,
         StatusCode::SERVICE_UNAVAILABLE,
-        detail,
+        NO_OWNER,
     )
     .retry_after(Some(retry_after))
 }
 
 /// Forwards a request and waits for the response.
-pub(super) async fn send<N: Node>(
+async fn send<N: Node>(
     node: &N,
     request: ForwardedRequest,
 ) -> Result<ForwardedResponse, HttpProblem> {

@@ -24,12 +24,14 @@ use tonic::{
 use tonic_health::server::HealthReporter;
 
 use self::{activity::InFlightCallGuard, codec::RawRequestCodec, timeout::DeadlineBody};
-use super::{forward, ingest_or_wait};
+use super::{
+    forward::{self, hold},
+    ingest_or_wait,
+};
 use crate::{
     BindError, ErrorCode, ForwardedRequest, Node,
     http::{problem::HttpProblem, url_path},
     ingress::state::IngressState,
-    node::forwarded::end_to_end_headers,
 };
 
 pub(crate) use self::listener::GrpcIngressListener;
@@ -167,6 +169,7 @@ impl<N: Node> GrpcIngressService<N> {
         &self,
         headers: HeaderMap,
         body: Bytes,
+        deadline: Option<Instant>,
     ) -> Result<PublishResponse, HttpProblem> {
         let target = PublishTarget::decode(body.clone()).map_err(|_| {
             let detail = "the message is not a valid `PublishRequest`";
@@ -178,44 +181,38 @@ impl<N: Node> GrpcIngressService<N> {
         if ingress.is_none() {
             ingress = forward::locate_source(node, PushProtocol::Grpc, path).await?;
         }
-        let Some(ingress) = ingress else {
-            return self.forward(path, &headers, body).await;
-        };
         let request = PushRequest {
             method: &Method::POST,
             path,
             query: "",
             headers: &headers,
         };
+        let Some(ingress) = ingress else {
+            let reservation = self.state.forward_budget.reserve(body.len())?;
+            let request = to_forwarded(&request, body);
+            let reply = Box::pin(hold::pass_or_hold(node, request, reservation, deadline));
+            return reply.await?.outcome().map(accepted);
+        };
         let reply = |messages: &[Message]| messages.first().map(|message| message.id.to_string());
         // I1: respond only after the submit has succeeded.
-        let id = ingest_or_wait(node, PushProtocol::Grpc, &ingress, &request, body, reply).await?;
-        Ok(accepted(id.unwrap_or_default()))
+        match ingest_or_wait(node, PushProtocol::Grpc, &ingress, &request, &body, reply).await {
+            Err(problem) if hold::is_ownerless(&problem) => {
+                let request = to_forwarded(&request, body);
+                let reply = Box::pin(hold::hold(node, request, problem, deadline));
+                reply.await?.outcome().map(accepted)
+            }
+            result => Ok(accepted(result?.unwrap_or_default())),
+        }
     }
+}
 
-    async fn forward(
-        &self,
-        path: &str,
-        headers: &HeaderMap,
-        body: Bytes,
-    ) -> Result<PublishResponse, HttpProblem> {
-        let _reservation = self.state.forward_budget.reserve(body.len())?;
-        let client_timeout = timeout::client_timeout(headers).ok().flatten();
-        let timeout = client_timeout.map_or(forward::TIMEOUT, |client_timeout| {
-            client_timeout.min(forward::TIMEOUT)
-        });
-        let request = ForwardedRequest {
-            protocol: PushProtocol::Grpc,
-            path: path.to_owned(),
-            method: Method::POST.as_str().to_owned(),
-            query: String::new(),
-            headers: end_to_end_headers(headers),
-            body,
-            deadline_ms: (timeout.as_millis() as u64).max(1),
-        };
-        let reply = forward::send(&*self.state.node, request).await?;
-        reply.outcome().map(accepted)
+/// Converts a call to the form in which it is forwarded or held, with the client's timeout.
+fn to_forwarded(request: &PushRequest<'_>, body: Bytes) -> ForwardedRequest {
+    let mut forwarded = forward::to_forwarded(PushProtocol::Grpc, request, body);
+    if let Ok(Some(timeout)) = timeout::client_timeout(request.headers) {
+        forwarded.deadline_ms = (timeout.min(forward::TIMEOUT).as_millis() as u64).max(1);
     }
+    forwarded
 }
 
 /// Normalizes the path of a request or source.
@@ -247,7 +244,7 @@ impl<N: Node> UnaryService<Bytes> for PublishCall<N> {
         let (service, deadline) = (self.service.clone(), self.deadline);
         Box::pin(async move {
             let (metadata, _, body) = request.into_parts();
-            let published = service.publish(metadata.into_headers(), body);
+            let published = service.publish(metadata.into_headers(), body, deadline);
             let published = match deadline {
                 None => published.await,
                 Some(deadline) => match tokio::time::timeout_at(deadline, published).await {

@@ -63,6 +63,11 @@ impl ConnectionActivity {
         }
     }
 
+    /// Returns whether a request is in flight.
+    pub(super) fn is_busy(&self) -> bool {
+        self.state.load(Ordering::Relaxed) == BUSY
+    }
+
     pub(super) fn begin(self: &Arc<Self>) -> InFlightRequestGuard {
         self.state.store(BUSY, Ordering::Relaxed);
         InFlightRequestGuard(self.clone())

@@ -71,6 +71,12 @@ impl Engine {
             .await
     }
 
+    /// Pauses and resumes the sinks of an orphaned buffer's drain to match those of its workflow.
+    pub fn sync_paused_sinks(&self, drain: &Workflow) {
+        let paused = self.paused().get(drain.id()).cloned();
+        drain.pause_sinks(&paused.unwrap_or_default());
+    }
+
     /// Describes what the node's log holds for a workflow, so that it can be
     /// [imported](ClusterLog::import) elsewhere.
     ///

@@ -1,8 +1,9 @@
 //! Forwards push requests that arrive at a node that does not own their workflow. Each is sent to
-//! the owner once over the cluster channel, and the client receives the owner's response (I1).
+//! the owner over the cluster channel, and the client receives the owner's response (I1).
 
 use std::{
-    sync::{Arc, Weak},
+    collections::HashSet,
+    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
     time::Duration,
 };
 
@@ -11,9 +12,13 @@ use bytes::Bytes;
 use hermod_api::{ForwardOutcome, ForwardedRequest, PushSourceLocation, handle_forwarded};
 use hermod_sdk::PushProtocol;
 use hermod_storage::channel::{RpcError, RpcHandler, RpcRequest, RpcTopic};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
+use tokio::time::{sleep, timeout};
 
-use super::peers;
+use super::{
+    peers::{self, PeerNode},
+    rpc::{NodeRuntimeRequest, call_peer},
+};
 use crate::{
     node::ServerBackend,
     platform::{
@@ -25,6 +30,12 @@ use crate::{
 
 /// The `Retry-After` delay while a workflow has no owner.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Interval between checks of the lease while a forwarded request is unanswered.
+const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How long a suspect node has to show that it is responsive.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A push request forwarded to another node.
 #[derive(Serialize, Deserialize)]
@@ -40,11 +51,18 @@ struct ForwardedPushEnvelope {
 pub(crate) struct PushForwarder {
     core: Arc<PlatformContext>,
     paths: Arc<EndpointDirectory>,
+    /// The nodes that were slow or unreachable. They are probed before they get another request,
+    /// because a request that was never sent can be passed to the next owner.
+    suspects: Mutex<HashSet<u64>>,
 }
 
 impl PushForwarder {
     pub(crate) fn new(core: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
-        Self { core, paths }
+        Self {
+            core,
+            paths,
+            suspects: Mutex::default(),
+        }
     }
 
     /// Looks up whether any workflow owns the path.
@@ -83,9 +101,12 @@ impl PushForwarder {
         let Some(peer) = peers::find(&self.core, owner.node).await else {
             return owner_unknown;
         };
+        if !self.is_responsive(&peer, &workflow).await {
+            return ForwardOutcome::OwnerUnreachable;
+        }
         let timeout = Duration::from_millis(request.deadline_ms);
         let envelope = ForwardedPushEnvelope {
-            workflow,
+            workflow: workflow.clone(),
             epoch: lease.epoch,
             request,
         };
@@ -93,13 +114,17 @@ impl PushForwarder {
             return ForwardOutcome::OwnerUnreachable;
         };
         let call = peers::call(&self.core, &peer, RpcTopic::Push, body.into());
-        match self
-            .core
-            .metadata
-            .channel
-            .call(&peer.address, call, timeout)
-            .await
-        {
+        let response = tokio::select! {
+            biased;
+            response = self.core.metadata.channel.call(&peer.address, call, timeout) => response,
+            () = self.wait_until_replaced(&workflow, peer.id) => return ForwardOutcome::OutcomeUnknown,
+        };
+        if matches!(response, Ok(_) | Err(RpcError::Refused { .. })) {
+            self.suspects().remove(&peer.id);
+        } else {
+            self.suspects().insert(peer.id);
+        }
+        match response {
             Ok(body) => match postcard::from_bytes(&body) {
                 Ok(response) => ForwardOutcome::Answer(response),
                 Err(_) => ForwardOutcome::OutcomeUnknown,
@@ -108,6 +133,39 @@ impl PushForwarder {
             Err(RpcError::Unreachable { .. }) => ForwardOutcome::OwnerUnreachable,
             Err(RpcError::Unknown { .. }) => ForwardOutcome::OutcomeUnknown,
         }
+    }
+
+    /// Returns whether a node is not suspect, or responds to a probe.
+    async fn is_responsive(&self, peer: &PeerNode, workflow: &str) -> bool {
+        if !self.suspects().contains(&peer.id) {
+            return true;
+        }
+        let workflow = workflow.to_owned();
+        let probe = NodeRuntimeRequest::Status { workflow };
+        let probe = call_peer::<IgnoredAny>(&self.core, peer, probe);
+        let is_responsive = matches!(timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(_)));
+        if is_responsive {
+            self.suspects().remove(&peer.id);
+        }
+        is_responsive
+    }
+
+    /// Waits until another node has taken a workflow from `owner`, which may be frozen and never
+    /// respond.
+    async fn wait_until_replaced(&self, workflow: &str, owner: u64) {
+        loop {
+            sleep(LEASE_CHECK_INTERVAL).await;
+            self.suspects().insert(owner);
+            let lease = self.core.lease(workflow).await;
+            if lease.is_some_and(|lease| lease.node != owner) {
+                // After a planned handover, the response may still be on its way.
+                return sleep(LEASE_CHECK_INTERVAL).await;
+            }
+        }
+    }
+
+    fn suspects(&self) -> MutexGuard<'_, HashSet<u64>> {
+        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

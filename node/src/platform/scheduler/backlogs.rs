@@ -6,7 +6,10 @@ use hermod_api::platform::{PlatformError, PlatformErrorKind, StreamBacklog};
 use hermod_storage::{AuditEntryDraft, ObjectKind, ObjectPrecondition, StoreTransaction};
 use serde_json::json;
 
-use super::worker::{ReportedDisk, lost_marker_key};
+use super::{
+    handover,
+    worker::{ReportedDisk, lost_marker_key},
+};
 use crate::platform::{
     base::{error::from_registry_error, node_id::hex},
     context::PlatformContext,
@@ -28,7 +31,7 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, Pl
         .map(|object| object.key.id)
         .collect();
     let now_ms = core.store().now_ms();
-    let mut backlogs = Vec::new();
+    let mut backlogs: Vec<StreamBacklog> = Vec::new();
     for object in disks {
         let Ok(disk) = serde_json::from_slice::<ReportedDisk>(&object.document) else {
             continue;
@@ -46,6 +49,27 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, Pl
                 barred: lost_markers.contains(&key.id),
                 workflow: stream.workflow,
                 stream: stream.stream,
+            });
+        }
+    }
+    // A node that crashed may have accepted messages after its last report.
+    let awaited = handover::all_awaited(core).await;
+    for record in awaited.map_err(|error| from_registry_error(&error))? {
+        let lease = core.lease(&record.workflow).await;
+        let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
+        if owner.is_none_or(|owner| hex(owner.node) != record.node)
+            && backlogs
+                .iter()
+                .all(|backlog| backlog.stream != record.stream)
+        {
+            backlogs.push(StreamBacklog {
+                workflow: record.workflow,
+                stream: record.stream,
+                node: record.node_name,
+                messages: None,
+                reported_ms: None,
+                stranded: true,
+                barred: false,
             });
         }
     }

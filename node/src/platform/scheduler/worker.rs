@@ -4,6 +4,7 @@
 //! live workers) → acquire the lease, possibly an expired one → start the engine → renew the lease
 //! → abort if the lease is lost, or drain and release it on a change or a stop.
 
+mod backlog_status;
 mod claim;
 mod desired;
 mod limiter;
@@ -37,8 +38,10 @@ use crate::{
     platform::{
         context::{PlatformContext, workflow_lease_name},
         documents::paths::EndpointDirectory,
+        scheduler::handover,
     },
 };
+use backlog_status::BacklogStatus;
 use desired::{DesiredStateReader, DesiredWorkflow};
 use limiter::LifecycleLimiter;
 use report::{InactiveStatus, WorkerReporter};
@@ -46,8 +49,8 @@ use state::{
     FailedWorkflow, OwnedWorkflow, WorkerTaskOutcome, WorkflowExit, any_lost, final_status,
 };
 
+pub(crate) use super::handover::lost_marker_key;
 pub(crate) use claim::WorkerIdClaim;
-pub(crate) use orphans::lost_marker_key;
 pub(crate) use report::ReportedDisk;
 
 /// Interval between reconciliations when no change is signaled.
@@ -57,8 +60,9 @@ const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
 /// another node. The rest stays in the buffer, or in a source that can be re-read.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The same for a workflow whose backlog moves with it, while its senders are kept waiting.
-const REPLICATED_HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same for a workflow that another node can take over at once, while its senders are kept
+/// waiting.
+const QUICK_HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Initial and maximum backoff before restarting a failed workflow.
 const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_mins(5));
@@ -98,6 +102,7 @@ pub(crate) struct WorkflowWorker {
     core: Arc<PlatformContext>,
     backend: Arc<ServerBackend>,
     reporter: Arc<WorkerReporter>,
+    backlogs: Arc<BacklogStatus>,
     desired: DesiredStateReader,
     running: HashMap<String, OwnedWorkflow>,
     failed: HashMap<String, FailedWorkflow>,
@@ -120,13 +125,15 @@ impl WorkflowWorker {
         paths: Arc<EndpointDirectory>,
         metrics: &WorkerMetrics,
     ) -> Self {
-        let reporter = Arc::new(WorkerReporter::new(core.clone()));
+        let backlogs = Arc::new(BacklogStatus::new(metrics.stranded()));
+        let reporter = Arc::new(WorkerReporter::new(core.clone(), backlogs.clone()));
         Self {
             desired: DesiredStateReader::new(core.clone(), paths),
             orphans: orphans::OrphanDrainer::new(core.clone()),
             limiter: LifecycleLimiter::new(),
             backend,
             reporter,
+            backlogs,
             running: HashMap::new(),
             failed: HashMap::new(),
             busy: HashSet::new(),
@@ -156,6 +163,11 @@ impl WorkflowWorker {
     ) {
         let stop_reporting = CancellationToken::new();
         tasks.spawn("reports", self.reporter.clone().run(stop_reporting.clone()));
+        let backlogs = self.backlogs.clone();
+        tasks.spawn(
+            "orphaned backlogs",
+            backlogs.follow(self.core.clone(), stop.clone()),
+        );
         let mut watch = self.core.store().watch();
         let mut leadership = self.core.cluster_buffer.leadership_changes();
         while !stop.is_cancelled() {
@@ -329,16 +341,19 @@ impl WorkflowWorker {
 
     fn begin_stop(&mut self, id: String, running: OwnedWorkflow, mut timeout: Duration) {
         if running.desired.group.is_some() && self.core.cluster_buffer.has_successor(&id) {
-            timeout = timeout.min(REPLICATED_HANDOVER_TIMEOUT);
+            timeout = timeout.min(QUICK_HANDOVER_TIMEOUT);
         }
         let (core, backend, reporter) = (
             self.core.clone(),
             self.backend.clone(),
             self.reporter.clone(),
         );
-        let limiter = self.limiter.clone();
+        let (limiter, is_active) = (self.limiter.clone(), self.desired.is_active(&id));
         self.spawn_task(id.clone(), async move {
-            let drained = running.workflow.drain(timeout).await;
+            let drained = tokio::select! {
+                drained = running.workflow.drain(timeout) => drained,
+                drained = running.yield_to_successor(&core, QUICK_HANDOVER_TIMEOUT), if is_active => drained,
+            };
             if drained.undelivered > 0 {
                 let undelivered = drained.undelivered;
                 tracing::warn!(
@@ -356,6 +371,7 @@ impl WorkflowWorker {
                 last_status: Some(final_status(&core, &running.workflow)),
             };
             let _permit = limiter.lease().await;
+            handover::record_stop(&core, &running.workflow, &running.lost).await;
             reporter.report_end(&id, inactive).await;
             core.leases.release(&workflow_lease_name(&id)).await;
             core.engine.forget(&id);
@@ -390,7 +406,7 @@ impl WorkflowWorker {
                 let (core, server) = (&starter.core, &starter.backend);
                 match super::grpc_sources::check(core, server, &id, desired.document()).await {
                     Ok(()) => starter.run(id, desired).await,
-                    Err(reason) => WorkerTaskOutcome::NotStarted(id, desired, reason),
+                    Err(reason) => WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason),
                 }
             });
         }
@@ -422,7 +438,7 @@ impl WorkflowWorker {
             }
             WorkerTaskOutcome::NotStarted(id, desired, reason) => {
                 self.busy.remove(&id);
-                self.on_start_failed(&id, desired, reason);
+                self.on_start_failed(&id, *desired, reason);
             }
         }
     }
@@ -515,6 +531,7 @@ impl WorkflowWorker {
         }
         let (core, reporter) = (self.core.clone(), self.reporter.clone());
         self.spawn_task(id.clone(), async move {
+            handover::record_stop(&core, &running.workflow, &running.lost).await;
             if !has_failed {
                 reporter.report_end(&id, inactive).await;
             }
@@ -534,21 +551,26 @@ impl WorkflowWorker {
 
     /// Drains all workflows and releases their leases.
     async fn stop(&mut self) {
+        let deadline = Instant::now() + self.core.drain_timeout;
         self.reporter.leave();
         let running_workflows: Vec<_> = self.running.drain().collect();
         for (id, running) in running_workflows {
             let timeout = self.core.drain_timeout;
             self.begin_stop(id, running, timeout);
         }
-        while let Some(outcome) = self.tasks.join_next_with_id().await {
-            if let Ok((_, WorkerTaskOutcome::Started(id, running))) = outcome {
-                let timeout = self.core.drain_timeout;
-                self.begin_stop(id, *running, timeout);
-            } else {
-                self.on_task_done(outcome);
+        loop {
+            match tokio::time::timeout(RECONCILE_INTERVAL, self.tasks.join_next_with_id()).await {
+                Ok(None) => break,
+                Ok(Some(Ok((_, WorkerTaskOutcome::Started(id, running))))) => {
+                    let timeout = self.core.drain_timeout;
+                    self.begin_stop(id, *running, timeout);
+                }
+                Ok(Some(outcome)) => self.on_task_done(outcome),
+                // Next owners are waiting for the backlogs of the workflows that have stopped.
+                Err(_) => self.orphans.tick(&self.active_ids()).await,
             }
         }
-        self.orphans.stop().await;
+        self.orphans.stop(deadline).await;
     }
 }
 

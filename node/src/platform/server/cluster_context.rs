@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::{
-    ForwardOutcome, ForwardedRequest, LeaseState, PushSourceLocation, SsePollRequest,
+    ForwardOutcome, ForwardedRequest, HoldQueue, LeaseState, PushSourceLocation, SsePollRequest,
     SsePollResponse, StoreState, WorkerCounts,
 };
 use hermod_sdk::PushProtocol;
@@ -21,6 +21,7 @@ use crate::{
             peers, push::PushForwarder, remote_metrics::RemoteMetrics, subscriptions::StreamProxy,
         },
         context::PlatformContext,
+        scheduler::owner_outlook::OwnerOutlook,
     },
 };
 
@@ -31,6 +32,8 @@ const LEASE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct PlatformClusterContext {
     pub(crate) core: Arc<PlatformContext>,
     pub(crate) forwarder: PushForwarder,
+    pub(crate) hold_queue: HoldQueue,
+    pub(crate) outlook: OwnerOutlook,
     pub(crate) stream_proxy: StreamProxy,
     pub(crate) remote_metrics: RemoteMetrics,
     pub(crate) leases_required: bool,
@@ -50,6 +53,14 @@ impl ClusterContext for PlatformClusterContext {
     async fn is_alone(&self) -> bool {
         let core = &self.core;
         core.mode.has_worker() && !core.metadata.has_peers() && peers::all(core).await.is_empty()
+    }
+
+    fn hold_queue(&self) -> &HoldQueue {
+        &self.hold_queue
+    }
+
+    async fn expects_owner(&self, protocol: PushProtocol, path: &str) -> bool {
+        self.outlook.expects_owner(&self.core, protocol, path).await
     }
 
     async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {

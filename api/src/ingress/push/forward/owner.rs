@@ -5,7 +5,7 @@ use std::time::Duration;
 use hermod_sdk::{Message, PushRequest};
 use hyper::{Method, StatusCode};
 
-use super::MOVE_RETRY_AFTER;
+use super::{MOVE_RETRY_AFTER, MOVED};
 use crate::{
     ErrorCode, Node, PushIngress as _,
     http::problem::HttpProblem,
@@ -49,9 +49,7 @@ async fn ingest_forwarded<N: Node>(
         .retry_after(Some(MOVE_RETRY_AFTER))
     };
     let Some(ingress) = node.intake(protocol, &path) else {
-        return Err(unavailable(
-            "the workflow has moved to another node; no messages were stored",
-        ));
+        return Err(unavailable(MOVED));
     };
     if deadline_ms == 0 {
         return Err(unavailable(

@@ -19,6 +19,9 @@ const LEVEL_1_PROMISES_JSON: &str =
 /// JSON pointer to a bundle's buffer type.
 const BUFFER_TYPE: &str = "/workflow/buffer/type";
 
+/// JSON pointer to a file buffer's failover mode.
+const BUFFER_FAILOVER: &str = "/workflow/buffer/failover";
+
 /// Condition keys that level 1 does not support.
 const NEW_IN_CONDITIONS: &[&str] = &["decimal"];
 
@@ -153,6 +156,11 @@ impl ClusterCompatibility {
             if let Some((member, used)) = self.member_below(level).zip(used) {
                 found.push(problem(&member, BUFFER_TYPE, used));
             }
+        }
+        if let Some(member) = self.member_below(CLUSTER_BUFFER)
+            && bundle.pointer(BUFFER_FAILOVER).is_some()
+        {
+            found.push(problem(&member, BUFFER_FAILOVER, "failover"));
         }
         for (side, direction) in [
             ("sources", ConnectorDirection::Source),

@@ -55,6 +55,8 @@ pub(super) struct DesiredWorkflow {
     pub(super) group: Option<LedGroup>,
     /// Whether its definition rules out the cluster buffer, rather than leaving the choice open.
     pub(super) may_leave_cluster_buffer: bool,
+    /// Whether any live worker can take it over.
+    pub(super) is_movable: bool,
 }
 
 impl DesiredWorkflow {
@@ -193,6 +195,11 @@ impl DesiredStateReader {
     /// Returns whether a workflow exists in the store.
     pub(super) fn exists(&self, id: &str) -> bool {
         self.workflows.contains_key(id)
+    }
+
+    /// Returns whether a workflow should be running on some worker.
+    pub(super) fn is_active(&self, id: &str) -> bool {
+        self.workflows.get(id).is_some_and(|cached| cached.active)
     }
 
     /// Remembers how a workflow ended, until the store reflects it.
@@ -367,6 +374,9 @@ impl DesiredStateReader {
             buffer.require_group(id);
             buffer.led_group(id)
         });
+        let is_movable = pin.is_none()
+            && self.core.sharding == ShardingStrategy::Live
+            && !cached.has_local_state;
         let is_assigned_here = match (&group, pin) {
             (Some(group), _) => group.is_some(),
             (None, Some(worker)) => worker == self.core.guid,
@@ -391,6 +401,7 @@ impl DesiredStateReader {
             problem,
             group: group.flatten(),
             may_leave_cluster_buffer,
+            is_movable,
         })
     }
 

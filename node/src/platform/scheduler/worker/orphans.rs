@@ -10,12 +10,20 @@ use std::{
 use futures_util::future::join_all;
 use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome};
 use hermod_storage::{
-    ObjectKey, ObjectKind, ReadConsistency,
+    ObjectKind, ReadConsistency,
     registry::{RegistryEntity, workflow_id_from_lease, workflow_lease_name},
 };
+use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
-use crate::platform::{context::PlatformContext, documents::catalog};
+use crate::platform::{
+    context::PlatformContext,
+    documents::catalog,
+    scheduler::{
+        handover::{self, lost_marker_key},
+        rotation,
+    },
+};
 
 /// Interval between checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,19 +36,31 @@ const CHECK_TIME_MAX: Duration = Duration::from_millis(250);
 const ORPHAN_BATCH_LEN: usize = 32;
 
 /// Delay before retrying after a failure.
-const RETRY_DELAY: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// Maximum number of concurrent drains.
+/// Maximum number of concurrent drains, not counting those that a next owner is waiting for (I13).
 const DRAINS_MAX: usize = 4;
 
 /// Maximum time for a drain to finish when the worker stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long a stopping worker waits for the next drain to start. The workflow must get a new owner
+/// first.
+const STOP_IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// A running drain.
+struct OrphanDrain {
+    workflow: Workflow,
+    stream: String,
+    /// The documents that it was started with.
+    bundle: Value,
+}
+
 /// Drains this node's orphaned backlogs.
 pub(super) struct OrphanDrainer {
     core: Arc<PlatformContext>,
     last_check: Option<Instant>,
-    drains: HashMap<String, Workflow>,
+    drains: HashMap<String, OrphanDrain>,
     retry_at: HashMap<String, Instant>,
     tasks: JoinSet<(String, WorkflowOutcome)>,
 }
@@ -48,11 +68,6 @@ pub(super) struct OrphanDrainer {
 /// Returns the name of the lease under which a stream is drained.
 fn drain_lease(stream: &str) -> String {
     format!("drain/{stream}")
-}
-
-/// Returns the key of the marker that declares a stream lost.
-pub(crate) fn lost_marker_key(workflow: &str, stream: &str) -> ObjectKey {
-    ObjectKey::new(ObjectKind::Barred, format!("{workflow}/{stream}"))
 }
 
 impl OrphanDrainer {
@@ -97,11 +112,37 @@ impl OrphanDrainer {
         let idle = idle.filter(|workflow| !active.contains(workflow));
         self.orphan_superseded(idle.collect(), now + CHECK_TIME_MAX)
             .await;
+        self.refresh_drains().await;
+        let Ok(awaited) = handover::release_delivered(&self.core, active).await else {
+            return;
+        };
         for backlog in orphaned {
-            if self.drains.len() >= DRAINS_MAX || Instant::now() > now + CHECK_TIME_MAX {
+            if Instant::now() > now + CHECK_TIME_MAX {
                 return;
             }
-            self.drain(backlog).await;
+            if self.drains.len() < DRAINS_MAX || awaited.contains(&backlog.stream) {
+                self.drain(backlog).await;
+            }
+        }
+    }
+
+    /// Applies changes to the running drains, so that fixing or resuming a sink unblocks them too.
+    async fn refresh_drains(&self) {
+        let (core, registry) = (&self.core, self.core.registry());
+        for drain in self.drains.values() {
+            core.engine.sync_paused_sinks(&drain.workflow);
+            let id = drain.workflow.id();
+            let Ok(Some(entity)) = registry.find(ObjectKind::Workflow, id).await else {
+                continue;
+            };
+            let bundle = registry.bundle_of(&entity.document).await;
+            let lost_marker = lost_marker_key(id, &drain.stream);
+            let lost_marker = core.store().get(&lost_marker, ReadConsistency::Local).await;
+            if bundle.is_ok_and(|bundle| bundle["sinks"] != drain.bundle["sinks"])
+                || matches!(lost_marker, Ok(Some(_)))
+            {
+                drain.workflow.abort();
+            }
         }
     }
 
@@ -145,6 +186,11 @@ impl OrphanDrainer {
         if self.drains.contains_key(&backlog.scope) {
             return;
         }
+        // I4: backlogs are delivered in the order in which they were written.
+        let older = handover::older_backlog(&self.core, &backlog.workflow, &backlog.stream).await;
+        if !matches!(older, Ok(None)) {
+            return;
+        }
         if let Err(reason) = self.start_drain(&backlog).await {
             tracing::debug!(
                 workflow = backlog.workflow,
@@ -177,9 +223,9 @@ impl OrphanDrainer {
             return Err("its workflow is stopped".to_owned());
         }
         let bundle = core.registry().bundle_of(&entity.document).await;
-        let bundle = core.decrypt_bundle(bundle.map_err(|error| error.to_string())?)?;
-        let validated =
-            catalog::check(&bundle).map_err(|_| "its workflow is invalid".to_owned())?;
+        let bundle = bundle.map_err(|error| error.to_string())?;
+        let validated = catalog::check(&core.decrypt_bundle(bundle.clone())?)
+            .map_err(|_| "its workflow is invalid".to_owned())?;
         let lease = drain_lease(&backlog.stream);
         let acquired = core
             .leases
@@ -204,7 +250,12 @@ impl OrphanDrainer {
             messages = backlog.messages(),
             "draining orphaned backlog"
         );
-        self.drains.insert(backlog.scope.clone(), workflow.clone());
+        let drain = OrphanDrain {
+            workflow: workflow.clone(),
+            stream: backlog.stream.clone(),
+            bundle,
+        };
+        self.drains.insert(backlog.scope.clone(), drain);
         let scope = backlog.scope.clone();
         self.tasks.spawn(async move {
             let outcome = tokio::select! {
@@ -260,13 +311,38 @@ impl OrphanDrainer {
         }
     }
 
-    /// Stops all drains. Remaining messages are kept for the next start.
-    pub(super) async fn stop(&mut self) {
-        for workflow in self.drains.values() {
-            workflow.drain(STOP_TIMEOUT).await;
+    /// Delivers the backlogs that next owners are waiting for, until `deadline`, and then stops all
+    /// drains. Remaining messages are kept for the next start.
+    pub(super) async fn stop(&mut self, deadline: Instant) {
+        let idle = HashSet::new();
+        if !self.drains.is_empty() || rotation::has_other_workers(&self.core).await {
+            let mut last_drain = Instant::now();
+            while Instant::now() + STOP_TIMEOUT < deadline
+                && last_drain.elapsed() < STOP_IDLE_TIMEOUT
+                && let Ok(awaited) = handover::release_delivered(&self.core, &idle).await
+                && !awaited.is_empty()
+            {
+                self.tick(&idle).await;
+                if self
+                    .drains
+                    .values()
+                    .any(|drain| awaited.contains(&drain.stream))
+                {
+                    last_drain = Instant::now();
+                }
+                tokio::time::sleep(CHECK_TIME_MAX).await;
+            }
         }
+        if self.drains.is_empty() {
+            return;
+        }
+        let drains = self.drains.values();
+        join_all(drains.map(|drain| drain.workflow.drain(STOP_TIMEOUT))).await;
         while let Some(outcome) = self.tasks.join_next().await {
             self.on_drain_ended(outcome).await;
+        }
+        if let Err(error) = handover::release_delivered(&self.core, &idle).await {
+            tracing::warn!(%error, "cannot record which backlogs were delivered");
         }
     }
 }

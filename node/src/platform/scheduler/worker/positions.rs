@@ -17,6 +17,7 @@ use hermod_storage::{
 use serde_json::json;
 use tokio::sync::oneshot;
 
+use super::backlog_status::BacklogStatus;
 use crate::platform::{
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CONNECTORS,
@@ -123,6 +124,8 @@ pub(super) struct StoreReplica {
     /// The operator state that the workflow resumes from.
     pub(super) operator_state: Option<Bytes>,
     pub(super) core: Arc<PlatformContext>,
+    pub(super) workflow: String,
+    pub(super) backlogs: Arc<BacklogStatus>,
 }
 
 impl StoreReplica {
@@ -195,6 +198,13 @@ impl PositionReplica for StoreReplica {
 
     fn remembered(&self) -> Option<Bytes> {
         self.operator_state.clone()
+    }
+
+    async fn wait_for_previous_owners(&self, stream: &str) {
+        let backlogs = &self.backlogs;
+        backlogs
+            .wait_for_older(&self.core, &self.workflow, stream)
+            .await;
     }
 }
 

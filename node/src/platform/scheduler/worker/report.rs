@@ -22,7 +22,10 @@ use serde_json::json;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use super::positions::{PendingCheckpoints, StoreReplica};
+use super::{
+    backlog_status::BacklogStatus,
+    positions::{PendingCheckpoints, StoreReplica},
+};
 use crate::platform::{
     cluster::heartbeat,
     context::{PlatformContext, workflow_lease_name},
@@ -102,6 +105,7 @@ struct RunningRevision {
 pub(super) struct WorkerReporter {
     core: Arc<PlatformContext>,
     positions: Arc<PendingCheckpoints>,
+    backlogs: Arc<BacklogStatus>,
     inactive: Mutex<BTreeMap<String, InactiveStatus>>,
     /// The workflows running on this node.
     running: Mutex<HashMap<String, RunningRevision>>,
@@ -140,9 +144,10 @@ impl LastReport {
 }
 
 impl WorkerReporter {
-    pub(super) fn new(core: Arc<PlatformContext>) -> Self {
+    pub(super) fn new(core: Arc<PlatformContext>, backlogs: Arc<BacklogStatus>) -> Self {
         Self {
             core,
+            backlogs,
             positions: Arc::default(),
             inactive: Mutex::default(),
             running: Mutex::default(),
@@ -169,6 +174,8 @@ impl WorkerReporter {
             source: source.opener.clone(),
             operator_state,
             core: self.core.clone(),
+            workflow: workflow.to_owned(),
+            backlogs: self.backlogs.clone(),
         })
     }
 
@@ -295,6 +302,10 @@ impl WorkerReporter {
         if let Some(warning) = lock(&self.warnings).get(&status.workflow) {
             add_warning(&mut status, warning);
         }
+        if let Some(warning) = self.backlogs.stranded_warning(&status.workflow) {
+            add_warning(&mut status, &warning);
+        }
+        self.backlogs.explain_wait(&mut status);
         let is_late = now_ms.saturating_sub(running.since_ms) > UNRESPONSIVE_AFTER_MS;
         if status.state == WorkflowState::Probing && is_late {
             let reason = || UnassignedReason::AwaitingConnectors.to_string();

@@ -32,7 +32,7 @@ use crate::{
         metadata::leases::AcquiredLease,
         scheduler::{
             checkpoint::{StoredSourceCheckpoint, checkpoint_key},
-            source_resources,
+            handover, source_resources,
         },
     },
 };
@@ -65,7 +65,7 @@ impl WorkflowStarter {
                 return WorkerTaskOutcome::LeaseUnavailable(id);
             }
             Err(BufferMoveError::Failed(reason)) => {
-                return WorkerTaskOutcome::NotStarted(id, desired, reason);
+                return WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason);
             }
         }
         let acquired = self.acquire(&lease, desired.group.as_ref()).await;
@@ -78,7 +78,9 @@ impl WorkflowStarter {
                 tracing::debug!(workflow = id, %error, "cannot acquire lease; retrying");
                 return WorkerTaskOutcome::LeaseUnavailable(id);
             }
-            Err(error) => return WorkerTaskOutcome::NotStarted(id, desired, error.to_string()),
+            Err(error) => {
+                return WorkerTaskOutcome::NotStarted(id, Box::new(desired), error.to_string());
+            }
         };
         let _permit = self.limiter.start().await;
         if acquired.lost.is_cancelled() {
@@ -95,7 +97,7 @@ impl WorkflowStarter {
                 {
                     return WorkerTaskOutcome::LeaseUnavailable(id);
                 }
-                WorkerTaskOutcome::NotStarted(id, desired, reason)
+                WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason)
             }
         }
     }
@@ -200,9 +202,10 @@ impl WorkflowStarter {
             None => core.engine.start_owned(plan, ownership).await,
         };
         let workflow = started.map_err(|error| error.to_string())?;
-        self.backend.add(&workflow);
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
+        handover::record_start(core, &workflow, desired.document(), &acquired.lost).await?;
+        self.backend.add(&workflow);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
         let start_record = self.start_event(id, desired, acquired).await;

@@ -3,12 +3,15 @@
 use std::{collections::HashMap, time::Duration};
 
 use hermod_api::platform::extended::ExtendedWorkflowStatus;
-use hermod_engine::{Workflow, WorkflowOutcome};
+use hermod_engine::{AcknowledgmentLevel, DrainOutcome, Workflow, WorkflowOutcome};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::desired::DesiredWorkflow;
-use crate::platform::{context::PlatformContext, scheduler::status};
+use crate::platform::{
+    context::PlatformContext,
+    scheduler::{rotation, status},
+};
 
 /// Timeout for a workflow that stops once everything is delivered. Effectively unlimited.
 const DRAIN_TIMEOUT: Duration = Duration::from_hours(24 * 365);
@@ -38,6 +41,25 @@ impl OwnedWorkflow {
             workflow.drain(DRAIN_TIMEOUT).await;
         });
     }
+
+    /// Ends a drain after `delay` if senders are waiting and another worker can accept their
+    /// messages. Otherwise never returns.
+    pub(super) async fn yield_to_successor(
+        &self,
+        core: &PlatformContext,
+        delay: Duration,
+    ) -> DrainOutcome {
+        tokio::time::sleep(delay).await;
+        // At level `delivered`, the backlog consists of requests that are still in flight.
+        let should_yield = self.desired.is_movable
+            && !self.workflow.ingresses().is_empty()
+            && self.workflow.plan().acknowledge == AcknowledgmentLevel::Durable
+            && rotation::has_other_workers(core).await;
+        if !should_yield {
+            std::future::pending::<()>().await;
+        }
+        self.workflow.drain(Duration::ZERO).await
+    }
 }
 
 /// A workflow that could not be started or has failed.
@@ -56,7 +78,7 @@ pub(super) enum WorkerTaskOutcome {
     Started(String, Box<OwnedWorkflow>),
     /// Another node holds the lease.
     LeaseUnavailable(String),
-    NotStarted(String, DesiredWorkflow, String),
+    NotStarted(String, Box<DesiredWorkflow>, String),
     Stopped(String),
 }
 

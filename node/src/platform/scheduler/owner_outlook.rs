@@ -1,0 +1,124 @@
+//! Decides whether a push request should wait for its workflow's next owner.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use hermod_sdk::PushProtocol;
+use hermod_storage::{
+    ObjectKey, ObjectKind, ReadConsistency,
+    registry::{self, RegistryEntity, RegistryError},
+};
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::platform::{context::PlatformContext, documents::paths::WorkflowEndpoint};
+
+/// Time for the next owner to start a workflow after the lease has expired.
+const START_TIME: Duration = Duration::from_secs(10);
+
+/// Upper bound on the time that a request is held (I9).
+const HOLD_TIMEOUT_MAX: Duration = Duration::from_mins(1);
+
+/// How long a decision applies to all requests for its workflow.
+const DECISION_TTL: Duration = Duration::from_millis(100);
+
+/// After the store has been unavailable for this long, it is not just electing a leader, and clients
+/// had better try another node.
+const ELECTION_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// How long a workflow may wait for its sinks to respond and still count as starting.
+const PROBING_TIME_MAX_MS: u64 = 3_000;
+
+/// Returns how long a request is held: long enough for another node to take over an expired lease.
+pub(crate) fn hold_timeout(lease_ttl: Duration) -> Duration {
+    (lease_ttl + START_TIME).min(HOLD_TIMEOUT_MAX)
+}
+
+/// Tells workflows that are between owners from those that will not accept messages soon.
+#[derive(Default)]
+pub(crate) struct OwnerOutlook {
+    /// Recent decisions, by workflow.
+    decisions: Mutex<HashMap<String, (Instant, bool)>>,
+    /// When the store was first and last seen to be unavailable.
+    store_outage: Mutex<Option<(Instant, Instant)>>,
+}
+
+impl OwnerOutlook {
+    /// Returns whether the workflow that owns a path is likely to accept messages soon.
+    pub(crate) async fn expects_owner(
+        &self,
+        core: &PlatformContext,
+        protocol: PushProtocol,
+        path: &str,
+    ) -> bool {
+        let endpoint = WorkflowEndpoint::Path(protocol, path.to_owned());
+        let Some(workflow) = core.paths.workflow(&endpoint) else {
+            return false;
+        };
+        let is_recent = |(at, _): &(Instant, bool)| at.elapsed() < DECISION_TTL;
+        let cached = lock(&self.decisions).get(&workflow).copied();
+        if let Some((_, is_expected)) = cached.filter(is_recent) {
+            return is_expected;
+        }
+        let is_expected =
+            !self.is_store_down(core) && is_starting(core, &workflow).await.unwrap_or(true);
+        let mut decisions = lock(&self.decisions);
+        decisions.retain(|_, decision| is_recent(decision));
+        decisions.insert(workflow, (Instant::now(), is_expected));
+        is_expected
+    }
+
+    fn is_store_down(&self, core: &PlatformContext) -> bool {
+        let (now, is_writable) = (Instant::now(), core.store().health().writable);
+        let mut outage = lock(&self.store_outage);
+        // The store may have recovered while no request was being held.
+        let ongoing = outage.filter(|(_, last)| now - *last < ELECTION_TIME_MAX);
+        let first = ongoing.map_or(now, |(first, _)| first);
+        *outage = (!is_writable).then_some((first, now));
+        !is_writable && now - first > ELECTION_TIME_MAX
+    }
+}
+
+/// Returns whether an active workflow is on its way to running, rather than stopping for good,
+/// failed or blocked.
+async fn is_starting(core: &PlatformContext, id: &str) -> Result<bool, RegistryError> {
+    let key = ObjectKey::new(ObjectKind::Workflow, id);
+    let Some(workflow) = core.store().get(&key, ReadConsistency::Local).await? else {
+        return Ok(false);
+    };
+    let entity = RegistryEntity::read(&workflow)?;
+    if entity.is(registry::DRAINING) || core.registry().workers().await?.is_empty() {
+        return Ok(false);
+    }
+    let Some(status) = core.registry().find(ObjectKind::Status, id).await? else {
+        return Ok(true);
+    };
+    let number = |name| status.document.get(name).and_then(Value::as_u64);
+    // A workflow that has changed since its last status is started again at once.
+    if number("revision") != Some(workflow.version.0) {
+        return Ok(true);
+    }
+    Ok(match status.text("state") {
+        Some("failed" | "completed") => false,
+        // At level `durable`, it accepts messages while its sinks are unreachable.
+        Some("probing") if needs_sinks(&entity) => number("since_ms")
+            .is_none_or(|since_ms| core.store().now_ms() < since_ms + PROBING_TIME_MAX_MS),
+        _ => true,
+    })
+}
+
+/// Returns whether a workflow acknowledges pushed messages only once its sinks have them.
+fn needs_sinks(workflow: &RegistryEntity) -> bool {
+    let buffer = workflow.document.get("buffer");
+    let buffer = buffer.and_then(|buffer| buffer.get("type")?.as_str());
+    let is =
+        |value: Option<&str>, name| value.is_some_and(|value| value.eq_ignore_ascii_case(name));
+    is(workflow.text("acknowledge"), "delivered") || is(buffer, "ring")
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,72 @@
+//! Takes a stopping node out of its load balancer's rotation without failing a request.
+//!
+//! A balancer may cut the requests in flight on a node that fails its health check. So the node
+//! stays ready while it hands its push sources over and holds their requests. Once it only forwards,
+//! it reports that it is not ready and closes its listeners, and its last requests finish before
+//! the balancer reacts. Balancers retry refused connections on another node.
+
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    node::{ServerBackend, ShutdownDeadline},
+    platform::{base::worker_record, context::PlatformContext},
+};
+
+/// How long the node stays ready while its push sources move.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Time between reporting that the node is not ready and closing its listeners.
+const NOT_READY_TIME: Duration = Duration::from_millis(100);
+
+/// How long requests are held after that report. The server aborts them after five seconds.
+const LAST_HOLD_TIME: Duration = Duration::from_secs(4);
+
+/// Timeout for listing the workers, in case the store is unreachable.
+const STORE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Returns whether a worker on another node is accepting workflows.
+pub(super) async fn has_other_workers(core: &PlatformContext) -> bool {
+    let Ok(Ok(workers)) = timeout(STORE_TIMEOUT, core.registry().workers()).await else {
+        return false;
+    };
+    let now_ms = core.store().now_ms();
+    let mut others = workers.iter().filter(|(_, worker)| worker.id != core.guid);
+    others.any(|(_, worker)| worker_record::is_live(worker, now_ms, core.ttl))
+}
+
+/// Leaves the rotation, while the worker is stopping its workflows. If no other node could take
+/// them, this one reports at once that it is not ready, and keeps listening until it exits.
+pub(crate) async fn leave(
+    core: &PlatformContext,
+    backend: &ServerBackend,
+    stop_server: &CancellationToken,
+    deadline: &ShutdownDeadline,
+) {
+    if !has_other_workers(core).await {
+        return backend.stop();
+    }
+    let close = async {
+        let handed_over = async {
+            while !backend.is_only_forwarding() {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        if timeout(deadline.remaining(HANDOVER_TIMEOUT), handed_over)
+            .await
+            .is_err()
+        {
+            tracing::warn!(
+                "closing the listeners although some push sources have no other owner yet"
+            );
+        }
+        backend.stop_and_hold_for(LAST_HOLD_TIME);
+        sleep(NOT_READY_TIME).await;
+        stop_server.cancel();
+    };
+    // Each group moves as soon as its own workflows have stopped.
+    tokio::join!(core.cluster_buffer.hand_over_all(), close);
+}

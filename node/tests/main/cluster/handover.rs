@@ -1,0 +1,144 @@
+//! A file buffer's backlog is delivered before the messages of the next owner.
+
+use std::sync::atomic::Ordering;
+
+use serde_json::{Value, json};
+
+use super::{
+    MockHttpService, NAMES, NodeProcessCluster,
+    held_requests::{metric, start_with},
+};
+use crate::{documents::webhook_to_file, platform::post, process::wait_for};
+
+const STRANDED: &str = r#"hermod_stranded_messages{workflow_id="orders"}"#;
+
+fn send(cluster: &NodeProcessCluster, body: &str) {
+    let (_, node) = cluster.running_nodes().next().unwrap();
+    assert_eq!(post(node.address, "in", body.as_bytes()), 200, "{body}");
+}
+
+/// Waits until a node other than `previous` runs the workflow and waits for node `awaited`.
+fn wait_until_blocked(cluster: &NodeProcessCluster, previous: usize, awaited: usize) -> usize {
+    let reason = format!("node `{}` must deliver its older messages", NAMES[awaited]);
+    wait_for("the next owner to wait", || {
+        let (_, node) = cluster.running_nodes().next().unwrap();
+        let status = cluster.get(node, "/api/workflows/orders/status");
+        let owner = NAMES.iter().position(|name| status["node"] == *name)?;
+        (owner != previous && status["sinks"].to_string().contains(&reason)).then_some(owner)
+    })
+}
+
+/// Waits for the last of `expected`, and checks that all arrived in order.
+fn assert_delivered(service: &MockHttpService, expected: &[&str]) {
+    wait_for("delivery", || {
+        service.received().take(*expected.last().unwrap())
+    });
+    let mut received = service.received.lock().unwrap().clone();
+    received.dedup();
+    assert_eq!(received, expected);
+}
+
+#[test]
+fn i4_drained_workers_deliver_their_backlogs_in_order() {
+    let (cluster, service) = start_with(&json!({"type": "file"}));
+    let first = cluster.wait_for_owner();
+    cluster.post("/api/workflows/orders/sinks/file/pause", &json!({}));
+    wait_for("the sink to be paused", || {
+        let status = cluster.get(cluster.running_node(first), "/api/workflows/orders/status");
+        (status["sinks"][0]["paused"] == true).then_some(())
+    });
+    let mut owner = first;
+    for body in ["1", "2"] {
+        send(&cluster, body);
+        cluster.post(&format!("/api/workers/{}/drain", NAMES[owner]), &json!({}));
+        owner = wait_until_blocked(&cluster, owner, first);
+    }
+    send(&cluster, "3");
+    let node = cluster.running_node(owner);
+    wait_for("the orphaned messages to be counted", || {
+        let status = cluster.get(node, "/api/workflows/orders/status");
+        let is_shown = status.to_string().contains("stranded in orphaned backlogs");
+        (is_shown && metric(node.address, STRANDED) == 2).then_some(())
+    });
+    cluster.post("/api/workflows/orders/sinks/file/resume", &json!({}));
+    assert_delivered(&service, &["1", "2", "3"]);
+    wait_for("the count to clear", || {
+        (metric(node.address, STRANDED) == 0).then_some(())
+    });
+}
+
+#[test]
+fn i4_stopping_node_hands_over_at_once_and_delivers_its_backlog_first() {
+    let (mut cluster, service) = start_with(&json!({"type": "file"}));
+    let owner = cluster.wait_for_owner();
+    service.unavailable.store(true, Ordering::SeqCst);
+    send(&cluster, "1");
+    let mut stopping = cluster.nodes[owner].take().unwrap();
+    stopping.terminate();
+    stopping.wait_for_log("stopping");
+    wait_until_blocked(&cluster, owner, owner);
+    send(&cluster, "2");
+    service.unavailable.store(false, Ordering::SeqCst);
+    assert_delivered(&service, &["1", "2"]);
+    assert_eq!(stopping.wait().code(), Some(0), "{}", stopping.stderr());
+}
+
+#[test]
+fn i4_failover_wait_delivers_nothing_until_the_crashed_owner_returns_or_is_given_up() {
+    let (mut cluster, service) = start_with(&json!({"type": "file", "failover": "wait"}));
+    let owner = cluster.wait_for_owner();
+    service.unavailable.store(true, Ordering::SeqCst);
+    send(&cluster, "1");
+    cluster.nodes[owner].take().unwrap().kill();
+    service.unavailable.store(false, Ordering::SeqCst);
+    let next = wait_until_blocked(&cluster, owner, owner);
+    send(&cluster, "2");
+    cluster.nodes[owner] = Some(cluster.start_node(owner));
+    assert_delivered(&service, &["1", "2"]);
+
+    // Nobody can know that this owner leaves no backlog.
+    cluster.wait_for_fault_tolerance(1);
+    cluster.nodes[next].take().unwrap().kill();
+    let last = wait_until_blocked(&cluster, next, next);
+    send(&cluster, "3");
+    let backlogs = cluster.get(cluster.running_node(last), "/api/backlogs");
+    let mut backlogs = backlogs["data"].as_array().unwrap().iter();
+    let backlog = backlogs
+        .find(|backlog| backlog["node"] == NAMES[next])
+        .unwrap();
+    let loss = json!({"workflow": "orders", "stream": backlog["stream"], "reason": "gone"});
+    cluster.post("/api/backlogs/declare-lost", &loss);
+    assert_delivered(&service, &["1", "2", "3"]);
+}
+
+#[test]
+fn validation_warns_if_a_failover_could_leave_older_values() {
+    let cluster = NodeProcessCluster::start();
+    let sink = |kind, config| json!({"id": "file", "type": kind, "config": config});
+    let sqlite = sink("sqlite", json!({"path": "out.db", "table": "orders"}));
+    let mongodb = sink("mongodb", json!({"host": "127.0.0.1", "database": "shop"}));
+    let file = sink("file", json!({"filename": "out.ndjson"}));
+    for (buffer, sink, expected) in [
+        (json!({"type": "file"}), &sqlite, Some("/workflow/buffer")),
+        (json!({"type": "file", "failover": "wait"}), &sqlite, None),
+        (json!({"type": "file"}), &file, None),
+        (json!({"type": "cluster"}), &sqlite, None),
+        (json!({"type": "cluster"}), &mongodb, Some("/sinks/0")),
+    ] {
+        let mut bundle = webhook_to_file();
+        (bundle["workflow"]["buffer"], bundle["sinks"][0]) = (buffer, sink.clone());
+        // The cluster buffer is rejected until all nodes have reported their versions.
+        let result: Value = wait_for("the bundle to be valid", || {
+            let result = cluster.post_to(0, "/api/workflows/validate", &bundle);
+            (!result.to_string().contains("has not reported")).then_some(result)
+        });
+        assert_eq!(result["valid"], true, "{result}");
+        let mut warnings = result["problems"].as_array().unwrap().iter();
+        let warning = warnings.find(|warning| warning.to_string().contains("older values"));
+        assert_eq!(
+            warning.and_then(|warning| warning["pointer"].as_str()),
+            expected,
+            "{bundle}"
+        );
+    }
+}
