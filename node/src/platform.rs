@@ -267,7 +267,7 @@ impl PlatformNode {
         let startup = async {
             self.ready(config).await?;
             self.start_cluster_buffer().await;
-            level_reports::init(core).await;
+            level_reports::init(core, !declared.plans().is_empty()).await;
             access_policy::enforce(core.registry(), &self.tasks).await;
             let claim = match &worker {
                 Some(_) => Some(WorkerIdClaim::acquire(core).await?),

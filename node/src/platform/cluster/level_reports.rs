@@ -29,6 +29,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// report soon.
 const STARTUP_WAIT: Duration = Duration::from_secs(3);
 
+/// The same for a node that is about to provision workflow files, because a file that a member
+/// might not support is skipped until the next reload.
+const PROVISIONING_WAIT: Duration = Duration::from_secs(20);
+
 /// A member's compatibility report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct LevelReport {
@@ -40,8 +44,9 @@ struct LevelReport {
 
 /// Publishes this node's level and loads those of the others. If the store is unreachable, this is
 /// retried later.
-pub(crate) async fn init(core: &PlatformContext) {
-    let deadline = Instant::now() + STARTUP_WAIT;
+pub(crate) async fn init(core: &PlatformContext, will_provision: bool) {
+    let wait = if will_provision { PROVISIONING_WAIT } else { STARTUP_WAIT };
+    let deadline = Instant::now() + wait;
     // Publish on every start, to supersede whatever another version wrote on this node in between.
     let mut is_published = false;
     loop {

@@ -510,9 +510,9 @@ impl WorkflowWorker {
             tracing::error!(
                 code,
                 workflow = id,
-                reason,
+                
                 again_in_s = restart_delay.as_secs(),
-                "workflow failed"
+                "workflow will be restarted"
             );
         } else {
             tracing::info!(workflow = id, "workflow completed");
