@@ -74,11 +74,16 @@ impl Alert {
         self.silenced_until_ms.is_some_and(|until| now_ms < until)
     }
 
-    /// Returns whether the subject is a workflow rather than a node.
+    /// Returns whether the subject is a workflow rather than a node or the cluster buffer.
     pub fn is_workflow_alert(&self) -> bool {
         !matches!(
             self.kind,
-            AlertKind::Disk | AlertKind::Quota | AlertKind::NodeGone | AlertKind::Certificate
+            AlertKind::Disk
+                | AlertKind::Quota
+                | AlertKind::NodeGone
+                | AlertKind::Certificate
+                | AlertKind::BufferUnavailable
+                | AlertKind::BufferUnderReplicated
         )
     }
 }

@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use crate::{Alert, AlertEvent, AlertRules, PlatformSnapshot, notice::NotificationLine};
+use crate::{
+    Alert, AlertEvent, AlertRules, BufferObservation, PlatformSnapshot, notice::NotificationLine,
+};
 
 /// How long a condition must be absent before the alert resolves, so that a flapping condition is a
 /// single alert.
@@ -46,10 +48,22 @@ impl AlertEvaluator {
         snapshot: &PlatformSnapshot,
         rules: &AlertRules,
     ) -> AlertUpdate {
+        self.update_with_buffers(alerts, snapshot, &BufferObservation::default(), rules)
+    }
+
+    /// Like [`update`](Self::update), including the rules for buffers.
+    pub fn update_with_buffers(
+        &mut self,
+        alerts: &BTreeMap<String, Alert>,
+        snapshot: &PlatformSnapshot,
+        buffers: &BufferObservation,
+        rules: &AlertRules,
+    ) -> AlertUpdate {
         let now_ms = snapshot.now_ms;
         let mut update = AlertUpdate::default();
         let mut active_ids = HashSet::new();
-        for violation in snapshot.evaluate(rules) {
+        let violations = snapshot.evaluate(rules).into_iter();
+        for violation in violations.chain(buffers.evaluate(rules)) {
             let id = Alert::id(violation.kind, &violation.subject);
             active_ids.insert(id.clone());
             self.last_seen.insert(id.clone(), now_ms);

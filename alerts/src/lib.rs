@@ -8,6 +8,7 @@
 //! This crate does not read the wall clock or persist state; the caller does both.
 
 mod alert;
+mod buffer;
 mod channel;
 mod compat;
 mod duration;
@@ -17,6 +18,7 @@ mod rule;
 mod snapshot;
 
 pub use alert::Alert;
+pub use buffer::BufferObservation;
 pub use channel::{
     ChannelTestResult, NotificationChannel, NotificationSender, NotificationSettings, web_client,
 };

@@ -32,6 +32,12 @@ pub enum AlertKind {
     Certificate,
     /// The WAL or binlog that a database retains for a workflow exceeds the limit (bytes).
     Slot,
+    /// A buffer group has no leader or no quorum.
+    BufferUnavailable,
+    /// A replica of a buffer group is down or far behind.
+    BufferUnderReplicated,
+    /// A workflow has acknowledged messages on a node that no longer runs it.
+    OrphanedBacklog,
 }
 
 /// The effective configuration of an alert rule.
@@ -82,7 +88,7 @@ impl AlertSettingError {
 const HOUR: u64 = 3_600;
 
 /// Each alert kind with its name, default limit and default delay in seconds.
-const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 9] = [
+const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 12] = [
     (AlertKind::WorkflowFailed, "workflow_failed", None, 30),
     (AlertKind::WorkflowStalled, "workflow_stalled", None, 300),
     (AlertKind::DeadLetters, "dead_letters", Some(100), 0),
@@ -92,6 +98,14 @@ const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 9] = [
     (AlertKind::NodeGone, "node_gone", None, 60),
     (AlertKind::Certificate, "certificate", Some(14), 0),
     (AlertKind::Slot, "slot", Some(10_000_000_000), 300),
+    (AlertKind::BufferUnavailable, "buffer_unavailable", None, 30),
+    (
+        AlertKind::BufferUnderReplicated,
+        "buffer_under_replicated",
+        None,
+        300,
+    ),
+    (AlertKind::OrphanedBacklog, "orphaned_backlog", None, 300),
 ];
 
 impl AlertKind {

@@ -3,6 +3,7 @@
 //!
 //! [`PlatformServices`] holds one trait per area. The other types are their requests and responses.
 
+mod buffer_group;
 mod buffered;
 mod cluster;
 mod compat;
@@ -24,6 +25,7 @@ mod tap;
 mod trace;
 
 pub use crate::diagnostic::DocumentDiagnostic;
+pub use buffer_group::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus};
 pub use buffered::{
     BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery,
     ResendMessagesRequest, ResendMessagesResponse,

@@ -6,6 +6,7 @@ mod audit;
 mod backlog;
 mod backup;
 mod cluster;
+mod cluster_buffer;
 mod config_command;
 mod connection;
 mod connectors;

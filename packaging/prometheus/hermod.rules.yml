@@ -9,7 +9,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
-          description: "Other nodes take over its workflows. Messages that it acknowledged but did not deliver remain on its disk."
+          description: "Other nodes take over its workflows. Undelivered messages in its file buffers remain on its disk."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#failover
 
       # Reflects the latest `/readyz` response, so something must poll that endpoint, such as a load balancer.
@@ -21,6 +21,24 @@ groups:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.component }}"
           description: "`db`: the write-ahead log or metadata store is not writable. `leases`: renewals are failing, and workflows stop when their leases expire."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/monitoring.md#health-checks
+
+      - alert: HermodBufferUnavailable
+        expr: max by (job) (hermod_cluster_buffer_unavailable_groups) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} buffer groups have no leader or quorum"
+          description: "Their workflows are stopped, and senders receive 503. Run `hermod cluster status`, and start the nodes that are down."
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#buffer-groups
+
+      - alert: HermodBufferUnderReplicated
+        expr: max by (job) (hermod_cluster_buffer_under_replicated_groups) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} buffer groups have a replica that is down or far behind"
+          description: "Another failure can stop their workflows. Run `hermod cluster status` to see the replica."
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#buffer-groups
 
       # Aggregated over time and nodes, because a crash-looping workflow runs between failures and can move.
       - alert: HermodWorkflowFailed
@@ -124,6 +142,7 @@ groups:
         expr: |
           predict_linear(hermod_log_room_bytes[1h], 4 * 3600) < 0
           or hermod_log_room_bytes < 0.1 * (hermod_log_room_bytes + hermod_log_disk_bytes)
+          or hermod_log_room_bytes < 0.1 * (hermod_log_room_bytes + hermod_cluster_buffer_disk_bytes)
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -132,7 +151,7 @@ groups:
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#full-disk-and-backpressure
 
       - alert: HermodDiskFull
-        expr: hermod_log_full == 1
+        expr: hermod_log_full == 1 or hermod_cluster_buffer_full_groups > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -141,7 +160,7 @@ groups:
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#full-disk-and-backpressure
 
       - alert: HermodDiskDamaged
-        expr: hermod_log_damage > 0 or hermod_log_poisoned_files > 0
+        expr: hermod_log_damage > 0 or hermod_log_poisoned_files > 0 or hermod_cluster_buffer_damage > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has damaged data or failed disk writes"

@@ -15,6 +15,8 @@ tests:
       - { series: 'hermod_engine_sink_breaker{job="hermod",instance="n1",workflow_id="w",sink_id="s"}', values: 0x30 2x5 0x85 }
       - { series: 'hermod_engine_dead_letter_total{job="hermod",instance="n1",workflow_id="w",sink_id="s"}', values: 7x120 }
       - { series: 'hermod_source_gauge{job="hermod",instance="n1",workflow_id="w",source_id="k",gauge="lag_records"}', values: 0x10 500-10x50 0x60 }
+      - { series: 'hermod_cluster_buffer_unavailable_groups{job="hermod",instance="n1"}', values: 0x39 2 0x80 }
+      - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n1"}', values: 0x37 6x3 0x80 }
       - { series: 'hermod_log_full{job="hermod",instance="n1"}', values: 0x120 }
       - { series: 'hermod_log_room_bytes{job="hermod",instance="n1"}', values: 500000000x120 }
       - { series: 'hermod_log_disk_bytes{job="hermod",instance="n1"}', values: 100000000x120 }
@@ -46,6 +48,9 @@ tests:
       - { series: 'hermod_engine_dead_letter_errors_total{job="hermod",instance="n1",workflow_id="w",sink_id=""}', values: 0+1x120 }
       - { series: 'hermod_log_room_bytes{job="hermod",instance="n1"}', values: 30000000000-100000000x120 }
       - { series: 'hermod_log_disk_bytes{job="hermod",instance="n1"}', values: 1000000000+100000000x120 }
+      - { series: 'hermod_cluster_buffer_unavailable_groups{job="hermod",instance="n1"}', values: 1x120 }
+      - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n1"}', values: 5x120 }
+      - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n3"}', values: 5x120 }
       - { series: 'hermod_log_full{job="hermod",instance="n3"}', values: 1x120 }
       - { series: 'hermod_log_damage{job="hermod",instance="n3"}', values: 1x120 }
     promql_expr_test:
@@ -54,6 +59,8 @@ tests:
         exp_samples:
           - { labels: '{alertname="HermodNodeGone"}', value: 1 }
           - { labels: '{alertname="HermodNodeNotReady"}', value: 1 }
+          - { labels: '{alertname="HermodBufferUnavailable"}', value: 1 }
+          - { labels: '{alertname="HermodBufferUnderReplicated"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowFailed"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowWaits"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowStalled"}', value: 1 }

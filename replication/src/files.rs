@@ -6,6 +6,7 @@
 //!
 //! All methods block on disk I/O.
 
+mod backup;
 mod checkpoint;
 mod receive;
 
@@ -27,6 +28,7 @@ use crate::{
     sync::lock,
     type_config::{CommandOutcome, GroupEntry, PaddedBytes, SegmentOp},
 };
+pub(crate) use backup::BackupPin;
 pub(crate) use receive::SegmentChunk;
 
 const SEGMENT_PREFIX: &str = "segment-";
@@ -59,6 +61,8 @@ pub(crate) struct ReplicaFiles {
     bytes_since_checkpoint: AtomicU64,
     /// Number of outgoing transfers. While there are any, no file is deleted.
     transfers: AtomicUsize,
+    /// Number of backups in progress. While there are any, the Raft log is not purged.
+    backups: AtomicUsize,
 }
 
 /// The state that changes with every entry.
@@ -93,6 +97,7 @@ impl ReplicaFiles {
             checkpoint_lock: Mutex::new(()),
             bytes_since_checkpoint: AtomicU64::new(0),
             transfers: AtomicUsize::new(0),
+            backups: AtomicUsize::new(0),
         })
     }
 

@@ -1,5 +1,8 @@
 //! All replicas on one node, and the directory that holds them.
 
+mod backup;
+mod rebuild;
+
 use std::{
     collections::BTreeMap,
     io,
@@ -23,6 +26,12 @@ use crate::{
     sync::{blocking, lock},
     type_config::{GroupId, GroupMember},
 };
+
+pub use backup::HeldReplica;
+pub use rebuild::{ReplicaHostBuilder, StoredReplica};
+
+/// The subdirectory that holds the Raft logs of all groups.
+pub const RAFT_LOG_DIRECTORY: &str = "raft";
 
 /// The register that holds the replica ID.
 const REPLICA_ID: &str = "replica";
@@ -86,7 +95,7 @@ impl ReplicaHost {
             segment_bytes: options.segment_bytes,
             pending_bytes_max: 64 << 20,
             spare_segments: 2,
-            ..LogOptions::new(options.dir.join("raft"))
+            ..LogOptions::new(options.dir.join(RAFT_LOG_DIRECTORY))
         };
         let disk = Arc::clone(&options.disk);
         let opened = blocking(move || open_raft_wal(log_options, disk)).await;

@@ -44,7 +44,10 @@ mod type_config;
 pub use error::ReplicationError;
 pub use group::BufferGroup;
 pub use handler::ReplicationRpcHandler;
-pub use host::{ReplicaHost, ReplicaHostOptions};
+pub use host::{
+    HeldReplica, RAFT_LOG_DIRECTORY, ReplicaHost, ReplicaHostBuilder, ReplicaHostOptions,
+    StoredReplica,
+};
 pub use rpc::{NodeAddress, NodeDirectory};
 pub use session::GroupSession;
 pub use status::{GroupStatus, ReplicaStatus};

@@ -167,7 +167,9 @@ impl Replica {
             if is_new_checkpoint {
                 last_checkpoint_at = Instant::now();
                 // The entries since the previous checkpoint are kept for followers that lag.
-                if let Some(previous) = std::mem::replace(&mut last_checkpoint, snapshot) {
+                if let Some(previous) = std::mem::replace(&mut last_checkpoint, snapshot)
+                    && !self.files.is_being_backed_up()
+                {
                     let purged = self.raft.trigger().purge_log(previous.index).await;
                     purged.map_err(io::Error::other)?;
                 }
@@ -227,7 +229,7 @@ fn openraft_config() -> openraft::Config {
 
 /// Appends a membership of one in a new term. Every entry in the local log then commits, including
 /// those that were acknowledged but not yet applied here.
-async fn force_sole_voter(mut log: GroupRaftLog, local: GroupMember) -> io::Result<()> {
+pub(crate) async fn force_sole_voter(mut log: GroupRaftLog, local: GroupMember) -> io::Result<()> {
     let vote = log.read_vote().await.map_err(io::Error::other)?;
     let term = vote.map_or(0, |vote| vote.leader_id.term) + RECOVERY_TERM_STEP;
     let saved = log.save_vote(&GroupVote::new(term, local.replica)).await;

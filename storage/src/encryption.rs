@@ -10,8 +10,13 @@
 //! random 192-bit nonce avoids a counter, which several nodes would have to share.
 
 mod key_file;
+mod rotation;
 
-use std::{collections::HashMap, fmt};
+use std::{
+    collections::HashMap,
+    fmt,
+    sync::{Arc, RwLock},
+};
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use chacha20poly1305::{
@@ -43,8 +48,13 @@ const SEALED_KEY: &str = "$sealed";
 const DEPTH_MAX: usize = 128;
 
 /// A store's encryption key. The key material is only revealed on explicit request.
+///
+/// A key can be [rotated](Self::rotate_to) while it is in use, which affects all of its clones.
 #[derive(Clone)]
-pub struct StoreKey(Zeroizing<[u8; KEY_BYTES]>);
+pub struct StoreKey {
+    bytes: Zeroizing<[u8; KEY_BYTES]>,
+    rotation: Arc<RwLock<rotation::KeyRotation>>,
+}
 
 /// The input is not a valid store encryption key. The error does not include the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -109,17 +119,24 @@ impl PartialEq for StoreKey {
 impl Eq for StoreKey {}
 
 impl StoreKey {
+    fn new(bytes: Zeroizing<[u8; KEY_BYTES]>) -> Self {
+        Self {
+            bytes,
+            rotation: Arc::default(),
+        }
+    }
+
     /// Generates a random key.
     pub fn generate() -> Result<Self, EncryptionError> {
         let mut bytes = Zeroizing::new([0; KEY_BYTES]);
         fill_random(&mut *bytes)?;
-        Ok(Self(bytes))
+        Ok(Self::new(bytes))
     }
 
     /// Creates a key from raw bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, MalformedKey> {
         let bytes: [u8; KEY_BYTES] = bytes.try_into().map_err(|_| MalformedKey)?;
-        Ok(Self(Zeroizing::new(bytes)))
+        Ok(Self::new(Zeroizing::new(bytes)))
     }
 
     /// Parses a hexadecimal or base64 key, as found in an environment variable or a key file.
@@ -137,12 +154,12 @@ impl StoreKey {
 
     /// Returns the raw key, for transfer to a cluster member that does not have it.
     pub fn expose(&self) -> &[u8] {
-        &*self.0
+        &*self.bytes
     }
 
     /// Returns 32 hexadecimal digits that identify the key without revealing it.
     pub fn fingerprint(&self) -> String {
-        hex(&digest("hermod store key", &*self.0)[..16])
+        hex(&digest("hermod store key", &*self.bytes)[..16])
     }
 
     /// Returns a deterministic keyed hash of `text` as 32 hexadecimal digits. Without the key, it
@@ -151,15 +168,16 @@ impl StoreKey {
     /// An unkeyed hash would allow offline guessing of passwords in the input (I10).
     pub fn mark(&self, text: &[u8]) -> String {
         // HKDF's first step is HMAC-SHA256. Source: RFC 5869, section 2.2.
-        let (mac, _) = Hkdf::<Sha256>::extract(Some(&*self.0), text);
+        let (mac, _) = Hkdf::<Sha256>::extract(Some(&*self.bytes), text);
         hex(&mac[..16])
     }
 
     /// Encrypts a secret for the object identified by `context`. Decryption requires the same
     /// context.
     pub fn encrypt(&self, context: &str, plaintext: &[u8]) -> Result<String, EncryptionError> {
+        let key = self.current();
         let mut sealed = Vec::with_capacity(HEADER_BYTES + plaintext.len() + 16);
-        sealed.extend(self.key_id());
+        sealed.extend(key.key_id());
         sealed.extend(context_id(context));
         let mut nonce = [0; NONCE_BYTES];
         fill_random(&mut nonce)?;
@@ -169,7 +187,7 @@ impl StoreKey {
             msg: plaintext,
             aad: &aad,
         };
-        let encrypted = self.cipher().encrypt(&XNonce::from(nonce), payload);
+        let encrypted = key.cipher().encrypt(&XNonce::from(nonce), payload);
         // The cipher accepts up to 256 GiB, far more than any document.
         sealed.extend(encrypted.map_err(|_| EncryptionError::Malformed)?);
         Ok(format!("{VERSION}{}", BASE64.encode(sealed)))
@@ -188,12 +206,12 @@ impl StoreKey {
         }
         let (ids, rest) = sealed.split_at(2 * ID_BYTES);
         let (stored_key_id, stored_context_id) = ids.split_at(ID_BYTES);
-        if stored_key_id != self.key_id() {
+        let Some(key) = self.find_by(|key| key.key_id() == stored_key_id) else {
             return Err(EncryptionError::OtherKey {
                 found: hex(stored_key_id),
-                expected: hex(&self.key_id()),
+                expected: hex(&self.current().key_id()),
             });
-        }
+        };
         if stored_context_id != context_id(context) {
             let context = context.to_owned();
             return Err(EncryptionError::OtherContext { context });
@@ -205,7 +223,7 @@ impl StoreKey {
             msg: encrypted,
             aad: &aad,
         };
-        let plaintext = self.cipher().decrypt(&XNonce::from(nonce), payload);
+        let plaintext = key.cipher().decrypt(&XNonce::from(nonce), payload);
         plaintext
             .map(Zeroizing::new)
             .map_err(|_| EncryptionError::Damaged)
@@ -353,12 +371,12 @@ impl StoreKey {
     }
 
     fn cipher(&self) -> XChaCha20Poly1305 {
-        XChaCha20Poly1305::new((&*self.0).into())
+        XChaCha20Poly1305::new((&*self.bytes).into())
     }
 
     /// Returns the key ID embedded in encrypted values: a prefix of the fingerprint.
     fn key_id(&self) -> [u8; ID_BYTES] {
-        truncate_digest(&digest("hermod store key", &*self.0))
+        truncate_digest(&digest("hermod store key", &*self.bytes))
     }
 }
 

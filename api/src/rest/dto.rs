@@ -17,7 +17,8 @@ use crate::{
 
 pub(crate) use document::{
     BundleDraft, BundleView, ConnectionDraft, ConnectionView, DependentWorkflows, OverviewResponse,
-    ValidationResponse, WorkflowDraft, WorkflowOverviewEntry, WorkflowVersionView, WorkflowView,
+    ValidationResponse, WorkflowBufferView, WorkflowDraft, WorkflowOverviewEntry,
+    WorkflowStatusView, WorkflowVersionView, WorkflowView,
 };
 pub(crate) use user::{
     CreatedTokenResponse, CurrentUserView, InitialSetupRequest, LoginRequest, NewToken, NewUser,

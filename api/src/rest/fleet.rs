@@ -160,6 +160,14 @@ pub(crate) async fn cluster(
     }))
 }
 
+pub(crate) async fn buffer_groups(
+    context: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let data = context.platform.cluster.buffer_groups().await?;
+    Ok(ApiResponse::json(&UnpagedList { data }))
+}
+
 pub(crate) async fn remove_node(
     context: Arc<ApiContext>,
     request: ApiRequest,

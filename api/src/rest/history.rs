@@ -240,7 +240,13 @@ fn event_from_alert(alert: &Alert) -> HistoryEvent {
     if alert.is_workflow_alert() {
         event.of(&alert.subject)
     } else {
-        event.node.clone_from(&alert.subject);
+        let is_about_node = !matches!(
+            alert.kind,
+            AlertKind::BufferUnavailable | AlertKind::BufferUnderReplicated
+        );
+        if is_about_node {
+            event.node.clone_from(&alert.subject);
+        }
         event
     }
 }

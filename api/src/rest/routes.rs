@@ -19,8 +19,8 @@ use super::{
         LogLinesResponse, LoginRequest, NewToken, NewUser, OverviewResponse, PagedList,
         PasswordChange, PasswordReset, RegisterWorkerRequest, SaveSettingRequest, SessionView,
         SettingView, SetupState, TokenView, TrimAuditRequest, TrimAuditResponse, UnpagedList,
-        UserChange, UserView, ValidationResponse, WorkerView, WorkflowDraft, WorkflowVersionView,
-        WorkflowView,
+        UserChange, UserView, ValidationResponse, WorkerView, WorkflowDraft, WorkflowStatusView,
+        WorkflowVersionView, WorkflowView,
     },
     events,
     filter::{CONNECTION_FILTERS, WORKFLOW_FILTERS},
@@ -43,17 +43,17 @@ use super::{
         TwoFactorEnrollment, TwoFactorStatus,
     },
     user,
-    workflow::{self, SnapshotRequest},
+    workflow::{self, SnapshotRequest, buffer::MigrateRequest},
 };
 use crate::{
     LogLine,
     http::problem::HttpProblem,
     platform::{
-        BufferedMessagePage, BufferedMessageView, ConnectorDescriptor, ConnectorDirection,
-        DatabaseChange, DeadLetterActionResult, DeadLetterReplayRequest, DeadLetterSelection,
-        DiscoveryResponse, EventHistoryResponse, MetricsHistoryResponse, NodeInfo,
-        ResendMessagesRequest, ResendMessagesResponse, SkipBacklogRequest, StoreConnectionSettings,
-        TapCount, TapEnd, TappedMessage, WorkflowTraceView,
+        BufferGroupStatus, BufferedMessagePage, BufferedMessageView, ConnectorDescriptor,
+        ConnectorDirection, DatabaseChange, DeadLetterActionResult, DeadLetterReplayRequest,
+        DeadLetterSelection, DiscoveryResponse, EventHistoryResponse, MetricsHistoryResponse,
+        NodeInfo, ResendMessagesRequest, ResendMessagesResponse, SkipBacklogRequest,
+        StoreConnectionSettings, TapCount, TapEnd, TappedMessage, WorkflowTraceView,
         extended::{
             ExtendedConnectionTestResult, ExtendedDeadLetter, ExtendedDeadLetterGroups,
             ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
@@ -361,7 +361,9 @@ fn runtime() -> Vec<ApiRoute> {
             .query(&[flag("drain", "Whether to deliver the whole backlog first, however long that takes. No new \
              messages are accepted meanwhile, and starting the workflow cancels the drain")]).etag(),
         route(get("/api/workflows/{id}/validate"), "validateWorkflow", VIEWER, "Validates a saved workflow", json::<ValidationResponse>(), by!(workflow::validate_saved)),
-        route(get("/api/workflows/{id}/status"), "getStatus", VIEWER, "Returns a workflow's status", json::<ExtendedWorkflowStatus>(), by!(workflow::status)).errors(&[409, 422]),
+        route(get("/api/workflows/{id}/status"), "getStatus", VIEWER, "Returns a workflow's status", json::<WorkflowStatusView>(), by!(workflow::status)).errors(&[409, 422]),
+        route(post("/api/workflows/{id}/migrate"), "migrateWorkflow", EDITOR, "Saves a version of a workflow with another buffer type. Its data moves when that version starts", json::<WorkflowView>(), by!(workflow::buffer::migrate))
+            .body::<MigrateRequest>().etag().errors(&[409, 422]),
         route(post("/api/workflows/{id}/snapshot"), "takeSnapshot", EDITOR, "Starts a new snapshot of a running workflow's source tables, while change capture continues", NO_CONTENT, by!(workflow::snapshot))
             .body::<SnapshotRequest>().errors(&[409, 422]),
         route(get("/api/workflows/{id}/tap"), "tapEdge", EDITOR, "Streams a sample of the messages that pass along an edge, at most ten per second, with \
@@ -430,6 +432,7 @@ fn fleet() -> Vec<ApiRoute> {
         route(post("/api/workers/{id}/drain"), "drainWorker", ADMINISTRATOR, "Drains a worker, moving its workflows to other workers", json::<WorkerView>(), by!(fleet::drain)).etag(),
         route(post("/api/workers/{id}/resume"), "resumeWorker", ADMINISTRATOR, "Allows a drained worker to accept workflows again", json::<WorkerView>(), by!(fleet::resume)).etag(),
         route(get("/api/cluster"), "getCluster", VIEWER, "Returns the cluster as seen by this node", json::<ClusterView>(), by!(fleet::cluster)).errors(&[404, 409, 422]),
+        route(get("/api/cluster/buffer-groups"), "listBufferGroups", VIEWER, "Lists the groups of the cluster buffer, with their leaders, replicas and workflows", json::<UnpagedList<BufferGroupStatus>>(), by!(fleet::buffer_groups)),
         route(delete("/api/cluster/nodes/{name}"), "removeNode", ADMINISTRATOR, "Removes a node from the cluster", NO_CONTENT, by!(fleet::remove_node)).errors(&[409, 422]),
         route(post("/api/cluster/nodes/{name}/lead"), "transferLeader", ADMINISTRATOR, "Transfers leadership to a node", NO_CONTENT, by!(fleet::transfer_leader)).errors(&[409, 422]),
         route(get("/api/backlogs"), "listBacklogs", VIEWER, "Lists the backlogs on the nodes' disks", json::<BacklogListResponse>(), by!(fleet::backlogs)).errors(&[404, 409, 422]),

@@ -1,5 +1,6 @@
 //! Handlers for workflows: documents, versions, starting and stopping, and status.
 
+pub(super) mod buffer;
 mod checks;
 pub(super) mod redact;
 
@@ -19,13 +20,13 @@ use hermod_storage::{
 };
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use self::redact::redact_for_caller;
 use super::{
     ApiContext,
     connection::{add_metadata, ensure_same_id, new_id},
-    dto::{UnpagedList, ValidationResponse, WorkflowVersionView},
+    dto::{UnpagedList, ValidationResponse, WorkflowStatusView, WorkflowVersionView},
     endpoints,
     error::{conflict, not_found, precondition_failed},
     filter::list_filtered,
@@ -66,6 +67,8 @@ pub(crate) struct WorkflowViewContext {
     leases: HashMap<String, Lease>,
     node_names: HashMap<String, String>,
     statuses: HashMap<String, ExtendedWorkflowStatus>,
+    /// The buffer group of each workflow that has a status and data in the cluster buffer.
+    buffer_groups: HashMap<String, u32>,
     now_ms: u64,
 }
 
@@ -113,7 +116,13 @@ impl WorkflowViewContext {
             };
             Some((worker.node?, name))
         });
+        let mut buffer_groups = HashMap::new();
+        for ExtendedWorkflowStatus { workflow, .. } in &statuses {
+            let group = context.platform.workflows.buffer_group(workflow).await;
+            buffer_groups.extend(group.map(|group| (workflow.clone(), group)));
+        }
         Ok(Self {
+            buffer_groups,
             leases: by_workflow.collect(),
             node_names: node_names.collect(),
             statuses: statuses
@@ -150,8 +159,13 @@ impl WorkflowViewContext {
                 }
             }
         }
-        if let Some(Ok(status)) = self.statuses.get(&*entity.id).map(serde_json::to_value) {
-            document.insert("status".to_owned(), status);
+        if let Some(status) = self.statuses.get(&*entity.id) {
+            let group = self.buffer_groups.get(&*entity.id).copied();
+            let status = WorkflowStatusView {
+                buffer: Some(buffer::in_use(&entity.document, status, group)),
+                status: status.clone(),
+            };
+            document.insert("status".to_owned(), json!(status));
         }
         add_metadata(&mut document, entity);
         document
@@ -446,14 +460,16 @@ pub(crate) async fn status(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    context
-        .registry
-        .get(ObjectKind::Workflow, request.id())
-        .await?;
-    match context.platform.workflows.status(request.id()).await? {
-        Some(status) => Ok(ApiResponse::json(&redact_for_caller(&request, status))),
-        None => Err(not_found("the workflow has not run yet")),
-    }
+    let (id, workflows) = (request.id(), &context.platform.workflows);
+    let entity = context.registry.get(ObjectKind::Workflow, id).await?;
+    let Some(status) = workflows.status(id).await? else {
+        return Err(not_found("the workflow has not run yet"));
+    };
+    let group = workflows.buffer_group(id).await;
+    Ok(ApiResponse::json(&WorkflowStatusView {
+        buffer: Some(buffer::in_use(&entity.document, &status, group)),
+        status: redact_for_caller(&request, status),
+    }))
 }
 
 /// A request to re-snapshot tables.

@@ -109,6 +109,14 @@ impl<'a> LocalAuditLog<'a> {
         }
     }
 
+    /// Returns the same user's audit log for a node whose store cannot be written.
+    pub(crate) fn deferred(&self, directory: &'a Path) -> Self {
+        Self {
+            uid: self.uid,
+            target: AuditLogTarget::Directory(directory),
+        }
+    }
+
     /// Records an action that is about to be applied to the entity with the given kind and ID.
     ///
     /// # Errors

@@ -13,4 +13,4 @@ mod socket_path;
 pub(crate) use client::{request_node, runtime};
 pub(crate) use listener::{ControlHandler, ControlListener};
 pub(crate) use pending_recovery::PendingRecovery;
-pub(crate) use protocol::ControlRequest;
+pub(crate) use protocol::{ControlRequest, MissingReplica, ReplicaFileList, ReplicaListing};

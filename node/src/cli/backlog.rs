@@ -4,12 +4,13 @@
 use clap::{Args, Subcommand};
 use serde_json::Value;
 
-use super::OutputArgs;
+use super::{OutputArgs, cluster_buffer::ReportedGroups};
 use crate::{
     admin::control::{self, ControlRequest},
     config::NodeConfig,
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
+    platform::buffer_records::name_workflows,
 };
 
 const AFTER_HELP: &str = "When another node takes over a workflow, this node's `durable` buffer is orphaned. It is \
@@ -83,6 +84,16 @@ pub(super) fn run(
             output::line(format!(
                 "{verb} `{stream}` with {} messages",
                 response["messages"]
+            ));
+        }
+    }
+    if verb.is_none() {
+        let replicated = ReportedGroups::request(&config.data_dir).workflows();
+        if !replicated.is_empty() {
+            output::error_line(format!(
+                "not listed: the cluster buffer, which holds the data of {}; see `hermod workflow \
+                 status`",
+                name_workflows(&replicated)
             ));
         }
     }

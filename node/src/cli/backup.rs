@@ -1,5 +1,6 @@
 //! `hermod backup` and `hermod restore`: online backup and restore of one node.
 
+mod replicas;
 mod sqlite_target;
 
 use std::{
@@ -14,8 +15,9 @@ use hermod_api::ErrorCode;
 use hermod_storage::StoreArchive;
 use serde_json::Value;
 
+use super::cluster_buffer::{ReplicaSourceArgs, warn};
 use crate::{
-    admin::control::{self, ControlRequest},
+    admin::control::{self, ControlRequest, ReplicaListing},
     config::{NodeConfig, database},
     console::{output, shell},
     data_dir::{self, DataDir, log_dir},
@@ -27,12 +29,22 @@ use sqlite_target::SqliteTarget;
 /// File name of the metadata store export in a backup.
 const STORE: &str = "store.ndjson";
 
-/// Files in a data directory that hold its identity and its store encryption key.
-const FILES: [&str; 5] = ["FORMAT", "NODE", "STORE", "db_config.yaml", "store.key"];
+/// Files in a data directory that hold its identity and its store encryption key. During a
+/// rotation, the next key is renamed to the current one, so it is copied first.
+const FILES: [&str; 6] = [
+    "FORMAT",
+    "NODE",
+    "STORE",
+    "db_config.yaml",
+    "store.key.next",
+    "store.key",
+];
 
 const BACKUP_HELP: &str = "The backup contains everything acknowledged before it started: messages, dead letters, source \
  positions, results,\n\
- workflows, users, and the encryption key for secrets. Protect it like a password.\n\n\
+ workflows, users, and the encryption key for secrets. Protect it like a password.\n\
+ In a cluster, it has this node's replicas of the cluster buffer, but not other nodes' file buffers. \
+ It needs no quorum.\n\n\
  Example:\n  \
  hermod backup /backup/hermod-$(date +%F) --data-dir /var/lib/hermod";
 
@@ -42,6 +54,9 @@ const BACKUP_HELP: &str = "The backup contains everything acknowledged before it
 pub(super) struct BackupArgs {
     /// Destination directory, which must not exist
     to: PathBuf,
+    /// Continue if this node has no replica of some groups of the cluster buffer
+    #[arg(long)]
+    partial: bool,
 }
 
 const RESTORE_HELP: &str = "The node resumes from the time of the backup as a single-node cluster. Other cluster members \
@@ -56,6 +71,8 @@ const RESTORE_HELP: &str = "The node resumes from the time of the backup as a si
 pub(super) struct RestoreArgs {
     /// Backup directory
     from: PathBuf,
+    #[command(flatten)]
+    replicas: ReplicaSourceArgs,
 }
 
 fn io_failure(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<'_> {
@@ -67,6 +84,11 @@ fn create_directory(path: &Path) -> Result<(), CommandError> {
         .mode(0o700)
         .create(path)
         .map_err(io_failure(path))
+}
+
+fn sync_directory(path: &Path) -> Result<(), CommandError> {
+    let synced = File::open(path).and_then(|directory| directory.sync_all());
+    synced.map_err(io_failure(path))
 }
 
 /// Renames a completed directory to its final name and returns once it is durable.
@@ -95,28 +117,57 @@ pub(super) fn run(
     create_directory(&partial)?;
     let hold = control::request_node(&config.data_dir, &ControlRequest::HoldLog);
     let result = hold.and_then(|hold| {
-        let copied = copy_log(&hold, &config.data_dir, &partial);
         let hold_id = hold["hold"].as_u64().unwrap_or_default();
+        let copied = copy_held_files(&hold, hold_id, &config.data_dir, &partial, arguments);
         // The files are consistent only if the hold lasted until now.
         let release = ControlRequest::ReleaseLog { hold: hold_id };
         let released = control::request_node(&config.data_dir, &release);
         // Copy the store after the log, so that it covers the leases and positions in the log.
-        copied
-            .and(released)
-            .and_then(|_| copy_metadata(config, &partial))
+        let has_current_replicas = copied?;
+        released?;
+        Ok(copy_metadata(config, &partial)? && has_current_replicas)
     });
-    if let Err(failure) = result {
-        fs::remove_dir_all(&partial).map_err(io_failure(&partial))?;
-        return Err(failure);
-    }
+    let is_current = match result {
+        Ok(is_current) => is_current,
+        Err(failure) => {
+            fs::remove_dir_all(&partial).map_err(io_failure(&partial))?;
+            return Err(failure);
+        }
+    };
     commit_directory(&partial, to)?;
+    if !is_current {
+        warn(
+            "there is no quorum, so the backup has only what had reached this node; the latest \
+             messages and changes may be missing",
+        );
+    }
     output::line(format!("backup written to {}", to.display()));
     Ok(ProcessExit::Success)
 }
 
-fn copy_log(hold: &Value, directory: &Path, to: &Path) -> Result<(), CommandError> {
-    let (from, to) = (log_dir(directory), log_dir(to));
-    create_directory(&to)?;
+/// Copies the replicas and the log. Returns whether a quorum confirmed all replicas as current.
+fn copy_held_files(
+    hold: &Value,
+    hold_id: u64,
+    data_dir: &Path,
+    to: &Path,
+    arguments: &BackupArgs,
+) -> Result<bool, CommandError> {
+    let listing = match hold.get("cluster_buffer") {
+        Some(listing) => serde_json::from_value(listing.clone())
+            .map_err(|error| CommandError::new(ErrorCode::Control, error))?,
+        // The node runs an older version.
+        None => ReplicaListing::default(),
+    };
+    replicas::ensure_complete(&listing, arguments.partial)?;
+    replicas::copy_replicas(&listing, hold_id, data_dir, to)?;
+    copy_log(hold, &log_dir(data_dir), &log_dir(to))?;
+    Ok(listing.replicas.iter().all(|replica| replica.is_current))
+}
+
+/// Copies the files of a log that the node has listed.
+fn copy_log(hold: &Value, from: &Path, to: &Path) -> Result<(), CommandError> {
+    create_directory(to)?;
     for file in hold["files"].as_array().into_iter().flatten() {
         let name = file["name"].as_str().unwrap_or_default();
         let (bytes, length) = (file["bytes"].as_u64(), file["length"].as_u64());
@@ -148,9 +199,15 @@ fn copy(mut from: impl io::Read, to: &Path, length: Option<u64>) -> Result<(), C
     copied.map_err(io_failure(to))
 }
 
-fn copy_metadata(config: &NodeConfig, to: &Path) -> Result<(), CommandError> {
-    super::store::write_copy(config, &to.join(STORE), false)?;
-    copy_files(&config.data_dir, to)
+/// Copies the store and the node's identity. Returns whether a quorum confirmed the copy as current.
+fn copy_metadata(config: &NodeConfig, to: &Path) -> Result<bool, CommandError> {
+    let request = ControlRequest::CopyStore {
+        hold: false,
+        allow_stale: true,
+    };
+    let export = super::store::write_copy(config, &to.join(STORE), &request)?;
+    copy_files(&config.data_dir, to)?;
+    Ok(!export.stale)
 }
 
 fn copy_files(from: &Path, to: &Path) -> Result<(), CommandError> {
@@ -214,7 +271,7 @@ pub(super) fn restore(
     create_directory(&partial)?;
     config.data_dir.clone_from(&partial);
     let result = copy_log_and_files(from, &partial)
-        .and_then(|()| restore_metadata(config, sqlite.as_ref(), &mut archive));
+        .and_then(|()| restore_metadata(config, arguments, sqlite.as_ref(), &mut archive));
     if let Err(failure) = result {
         fs::remove_dir_all(&partial).map_err(io_failure(&partial))?;
         return Err(failure);
@@ -259,13 +316,18 @@ fn copy_log_and_files(from: &Path, to: &Path) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Creates the metadata store for `config.data_dir`, which is the partial directory.
+/// Creates the metadata store and the cluster buffer for `config.data_dir`, which is the partial directory.
 fn restore_metadata(
     mut config: NodeConfig,
+    arguments: &RestoreArgs,
     sqlite: Option<&SqliteTarget>,
     archive: &mut StoreArchive,
 ) -> Result<(), CommandError> {
     if !["raft", "sqlite"].contains(&&*config.db_type) {
+        if let Some(reason) = platform::buffer_records::database_blocker(&archive.state) {
+            return Err(CommandError::new(ErrorCode::Configuration, reason)
+                .with_hint("restore without `db_type` and `db_conn`"));
+        }
         output::line("the metadata store is in an external database and was not changed");
         return Ok(());
     }
@@ -274,7 +336,11 @@ fn restore_metadata(
     if let Some(sqlite) = sqlite {
         config.db_conn = sqlite.staged_in(directory.path()).display().to_string();
     }
-    control::runtime()?.block_on(platform::create_store(&config, &directory, archive))?;
+    let create_store = |archive: &mut StoreArchive| {
+        control::runtime()?.block_on(platform::create_store(&config, &directory, archive))
+    };
+    let directories = (&*arguments.from, directory.path());
+    (arguments.replicas).carry_over(directories, &config.db_type, archive, create_store)?;
     let Some(sqlite) = sqlite else { return Ok(()) };
     let saved = database::remember(directory.path(), &database::render("sqlite", sqlite.conn()));
     saved.map_err(io_failure(directory.path()))

@@ -1,13 +1,16 @@
 //! `hermod cluster`: manages cluster members through the node running on the data directory.
 
-use std::path::Path;
+use std::{fs, path::Path};
 
 use clap::{Args, Subcommand};
-use hermod_api::ErrorCode;
-use hermod_storage::RaftStore;
+use hermod_api::{
+    ErrorCode,
+    platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus},
+};
+use hermod_storage::{MetadataState, RaftRepairError, RaftStore, StoreArchive};
 use serde_json::Value;
 
-use super::OutputArgs;
+use super::{OutputArgs, cluster_buffer::ReplicaSourceArgs};
 use crate::{
     admin::control::{self, ControlRequest},
     config::NodeConfig,
@@ -15,7 +18,7 @@ use crate::{
         output::{self, CliOutputFormat},
         shell,
     },
-    data_dir::{DataDir, store_dir},
+    data_dir::{DataDir, file_failure, store_dir},
     error::{CommandError, ProcessExit},
     platform,
 };
@@ -38,8 +41,8 @@ pub(super) struct ClusterArgs {
 
 #[derive(Subcommand)]
 enum ClusterCommand {
-    /// List members and the number of failures the cluster tolerates; exits with 1 if quorum is
-    /// lost
+    /// List members, the number of failures the cluster tolerates, and the buffer groups; exits
+    /// with 1 if the cluster or a buffer group has lost its quorum
     Status {
         #[command(flatten)]
         output: OutputArgs,
@@ -62,7 +65,7 @@ enum ClusterCommand {
     },
     /// Create a single-node cluster from this stopped node after the other members are permanently
     /// lost
-    Recover,
+    Recover(ReplicaSourceArgs),
     /// Transfer leadership to another member
     TransferLeader {
         /// Member name [default: the member with the least lag]
@@ -78,7 +81,7 @@ pub(super) fn run(
     arguments: &ClusterArgs,
 ) -> Result<ProcessExit, CommandError> {
     let (request, output) = match &arguments.action {
-        ClusterCommand::Recover => return recover(&config.data_dir),
+        ClusterCommand::Recover(replicas) => return recover(&config.data_dir, replicas),
         ClusterCommand::Status { output } => (ControlRequest::Cluster, output),
         ClusterCommand::Remove { name, output } => {
             (ControlRequest::RemoveNode { name: name.clone() }, output)
@@ -91,10 +94,17 @@ pub(super) fn run(
         }
     };
     let response = control::request_node(&config.data_dir, &request)?;
-    let is_quorum_lost = response["quorum_lost"] == true;
+    // An older node reports none.
+    let groups: Vec<BufferGroupStatus> =
+        serde_json::from_value(response["buffer_groups"].clone()).unwrap_or_default();
+    let is_quorum_lost =
+        response["quorum_lost"] == true || groups.iter().any(|group| !group.quorum);
     match output.output {
         CliOutputFormat::Json => output::json(&response),
-        CliOutputFormat::Table => print(&response),
+        CliOutputFormat::Table => {
+            print(&response);
+            print_buffer_groups(&groups);
+        }
     }
     if is_quorum_lost && matches!(arguments.action, ClusterCommand::Status { .. }) {
         return Ok(ProcessExit::Failed);
@@ -103,7 +113,7 @@ pub(super) fn run(
 }
 
 /// Creates a single-node cluster from a surviving member and replaces that member's store with it.
-fn recover(directory: &Path) -> Result<ProcessExit, CommandError> {
+fn recover(directory: &Path, replicas: &ReplicaSourceArgs) -> Result<ProcessExit, CommandError> {
     let _lock = DataDir::open(directory).map_err(|error| {
         CommandError::from(error)
             .with_hint("stop this node first, and make sure that no other member is running")
@@ -111,11 +121,12 @@ fn recover(directory: &Path) -> Result<ProcessExit, CommandError> {
     let store = store_dir(directory);
     let recovered_path = shell::unused_path(&store, "recovered");
     let recovered = control::runtime()?.block_on(RaftStore::recover(&store, &recovered_path));
-    let recovered = recovered.map_err(|error| {
-        CommandError::new(ErrorCode::Store, format!("{:#}", anyhow::Error::new(error)))
-            .with_hint("nothing was changed; try another surviving node")
-    })?;
-    let previous_path = platform::replace_directory(&store, &recovered_path)?;
+    let recovered = recovered.map_err(recovery_failed)?;
+    let final_path = shell::unused_path(&store, "recovered");
+    let carried_over = carry_over_buffer(directory, replicas, &recovered_path, &final_path);
+    fs::remove_dir_all(&recovered_path).map_err(|error| file_failure(&recovered_path, &error))?;
+    carried_over?;
+    let previous_path = platform::replace_directory(&store, &final_path)?;
     for (from, until) in &recovered.lost {
         output::line(format!("lost: entries {from} to {}", until - 1));
     }
@@ -126,6 +137,78 @@ fn recover(directory: &Path) -> Result<ProcessExit, CommandError> {
         previous_path.display()
     ));
     Ok(ProcessExit::Success)
+}
+
+/// Rebuilds the cluster buffer for the store at `from`, and writes the store that matches it to `to`.
+fn carry_over_buffer(
+    directory: &Path,
+    replicas: &ReplicaSourceArgs,
+    from: &Path,
+    to: &Path,
+) -> Result<(), CommandError> {
+    // A stopped store can be read only while it is being copied.
+    let mut archive = StoreArchive::new("", MetadataState::new());
+    let read = RaftStore::rewrite(from, to, |state| {
+        archive.state = state.clone();
+        Ok(state)
+    });
+    control::runtime()?
+        .block_on(read)
+        .map_err(recovery_failed)?;
+    fs::remove_dir_all(to).map_err(|error| file_failure(to, &error))?;
+    replicas.carry_over((directory, directory), "raft", &mut archive, |archive| {
+        let write = RaftStore::rewrite(from, to, |_| Ok(archive.state.clone()));
+        control::runtime()?.block_on(write).map_err(recovery_failed)
+    })
+}
+
+fn recovery_failed(error: RaftRepairError) -> CommandError {
+    CommandError::new(ErrorCode::Store, format!("{:#}", anyhow::Error::new(error)))
+        .with_hint("nothing was changed; try another surviving node")
+}
+
+fn print_buffer_groups(groups: &[BufferGroupStatus]) {
+    if groups.is_empty() {
+        return;
+    }
+    let rows: Vec<_> = groups
+        .iter()
+        .map(|group| {
+            let state = match group.state {
+                BufferGroupState::Healthy => "healthy",
+                BufferGroupState::UnderReplicated => "under-replicated",
+                BufferGroupState::NoLeader => "no leader",
+                _ => "no quorum",
+            };
+            let replicas: Vec<_> = group.replicas.iter().map(describe_replica).collect();
+            [
+                group.group.to_string(),
+                state.to_owned(),
+                group.leader.clone().unwrap_or_else(|| "–".to_owned()),
+                replicas.join(", "),
+                output::truncate(&group.workflows.join(", "), 60),
+            ]
+        })
+        .collect();
+    output::line("");
+    let headers = ["BUFFER GROUP", "STATE", "LEADER", "REPLICAS", "WORKFLOWS"];
+    output::table(headers, &rows);
+    for group in groups {
+        for BufferReplicaStatus { node, error, .. } in &group.replicas {
+            if let Some(error) = error {
+                output::line(format!("buffer group {} on `{node}`: {error}", group.group));
+            }
+        }
+    }
+}
+
+fn describe_replica(replica: &BufferReplicaStatus) -> String {
+    let node = &replica.node;
+    match replica.lag {
+        None => format!("{node} (down)"),
+        Some(lag) if replica.voter => format!("{node} (lag {lag})"),
+        Some(lag) => format!("{node} (learner, lag {lag})"),
+    }
 }
 
 fn print(response: &Value) {

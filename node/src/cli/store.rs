@@ -10,14 +10,16 @@ use std::{
 use clap::{Args, Subcommand};
 use hermod_api::ErrorCode;
 use hermod_storage::{StoreArchive, StoreKey};
+use serde::Deserialize;
 
+use super::cluster_buffer::{ReplicaSourceArgs, warn};
 use crate::{
     admin::control::{self, ControlRequest},
     config::{NodeConfig, database},
     console::output,
-    data_dir::{self, DataDir},
+    data_dir::{self, DataDir, DataDirError},
     error::{CommandError, ProcessExit},
-    platform::{self, PendingStoreKey},
+    platform::{self, PendingStoreKey, buffer_records},
 };
 
 const AFTER_HELP: &str = "To migrate a store:\n  \
@@ -47,7 +49,8 @@ enum StoreCommand {
     },
     /// Allow metadata changes again after `export --hold`
     Release,
-    /// Re-encrypt all secrets with a new key; all nodes that use the store must be stopped
+    /// Re-encrypt all secrets with a new key. All members of a Raft store must be running, unless
+    /// it has only one; all nodes that share a database must be stopped
     Rekey,
     /// Create a store from an export; the node on the data directory must be stopped
     Import {
@@ -56,6 +59,8 @@ enum StoreCommand {
         /// Re-encrypt all secrets with a new key, which is written to the data directory
         #[arg(long)]
         new_key: bool,
+        #[command(flatten)]
+        replicas: ReplicaSourceArgs,
     },
 }
 
@@ -67,13 +72,45 @@ pub(super) fn run(config: &NodeConfig, arguments: &StoreArgs) -> Result<ProcessE
             output::line("metadata changes are no longer blocked");
         }
         StoreCommand::Rekey => rekey_store(config)?,
-        StoreCommand::Import { file, new_key } => import(config, file, *new_key)?,
+        StoreCommand::Import {
+            file,
+            new_key,
+            replicas,
+        } => import(config, file, *new_key, replicas)?,
     }
     Ok(ProcessExit::Success)
 }
 
+/// The node's description of an export. Older versions report only the revision.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct StoreExport {
+    file: String,
+    revision: u64,
+    /// Whether it is the node's own copy, because the store has no quorum.
+    pub(super) stale: bool,
+    /// The workflows that have data in the cluster buffer.
+    replicated: Vec<String>,
+}
+
 fn export(config: &NodeConfig, to: &Path, hold: bool) -> Result<(), CommandError> {
-    let revision = write_copy(config, to, hold)?;
+    let request = ControlRequest::CopyStore {
+        hold,
+        allow_stale: false,
+    };
+    let StoreExport {
+        revision,
+        replicated,
+        ..
+    } = write_copy(config, to, &request)?;
+    if !replicated.is_empty() {
+        warn(&format!(
+            "the export lacks the data of {} in the cluster buffer. It can be imported only into a \
+             Raft store, on a node that has those replicas; before moving to a database, {}",
+            buffer_records::name_workflows(&replicated),
+            buffer_records::LEAVE_HINT
+        ));
+    }
     output::line(format!(
         "exported revision {revision} to {}; its secrets are encrypted",
         to.display()
@@ -91,15 +128,19 @@ fn io_failure(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<'_> {
     move |error| CommandError::new(ErrorCode::Control, format!("`{}`: {error}", path.display()))
 }
 
-/// Exports the store to a new file and returns its revision.
-pub(super) fn write_copy(config: &NodeConfig, to: &Path, hold: bool) -> Result<u64, CommandError> {
+/// Exports the store to a new file.
+pub(super) fn write_copy(
+    config: &NodeConfig,
+    to: &Path,
+    request: &ControlRequest,
+) -> Result<StoreExport, CommandError> {
     let mut file = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(to)
         .map_err(io_failure(to))?;
-    let copied = copy(config, hold, &mut file, to);
+    let copied = copy(config, request, &mut file, to);
     if copied.is_err() {
         // Remove the incomplete file.
         fs::remove_file(to).map_err(io_failure(to))?;
@@ -107,11 +148,17 @@ pub(super) fn write_copy(config: &NodeConfig, to: &Path, hold: bool) -> Result<u
     copied
 }
 
-/// Has the node write an export, copies it to `to`, and returns its revision.
-fn copy(config: &NodeConfig, hold: bool, to: &mut File, path: &Path) -> Result<u64, CommandError> {
-    let response = control::request_node(&config.data_dir, &ControlRequest::CopyStore { hold })?;
-    let name = response["file"].as_str().unwrap_or_default();
-    let from = config.data_dir.join(name);
+/// Has the node write an export, and copies it to `to`.
+fn copy(
+    config: &NodeConfig,
+    request: &ControlRequest,
+    to: &mut File,
+    path: &Path,
+) -> Result<StoreExport, CommandError> {
+    let response = control::request_node(&config.data_dir, request)?;
+    let export: StoreExport = serde_json::from_value(response)
+        .map_err(|error| CommandError::new(ErrorCode::Control, error))?;
+    let from = config.data_dir.join(&export.file);
     let mut source = File::open(&from).map_err(io_failure(&from))?;
     // Unlink the file now: the open handle stays readable, and nothing is left behind on failure.
     fs::remove_file(&from).map_err(io_failure(&from))?;
@@ -119,10 +166,15 @@ fn copy(config: &NodeConfig, hold: bool, to: &mut File, path: &Path) -> Result<u
         .and_then(|_| to.sync_all())
         .and_then(|()| data_dir::sync_parent(path))
         .map_err(io_failure(path))?;
-    Ok(response["revision"].as_u64().unwrap_or_default())
+    Ok(export)
 }
 
-fn import(config: &NodeConfig, from: &Path, new_key: bool) -> Result<(), CommandError> {
+fn import(
+    config: &NodeConfig,
+    from: &Path,
+    new_key: bool,
+    replicas: &ReplicaSourceArgs,
+) -> Result<(), CommandError> {
     let invalid = |error: &dyn std::fmt::Display| {
         CommandError::new(
             ErrorCode::Configuration,
@@ -134,7 +186,10 @@ fn import(config: &NodeConfig, from: &Path, new_key: bool) -> Result<(), Command
     let directory = DataDir::create(&config.data_dir)?;
     let create_store = |archive: &mut StoreArchive| {
         archive.settle();
-        control::runtime()?.block_on(platform::create_store(config, &directory, archive))
+        let directories = (directory.path(), directory.path());
+        replicas.carry_over(directories, &config.db_type, archive, |archive| {
+            control::runtime()?.block_on(platform::create_store(config, &directory, archive))
+        })
     };
     if new_key {
         let old_key = platform::store_key(config)?;
@@ -155,7 +210,18 @@ fn import(config: &NodeConfig, from: &Path, new_key: bool) -> Result<(), Command
 }
 
 fn rekey_store(config: &NodeConfig) -> Result<(), CommandError> {
-    let directory = DataDir::open(&config.data_dir)?;
+    let directory = match DataDir::open(&config.data_dir) {
+        Err(DataDirError::Locked { .. }) => {
+            let response = control::request_node(&config.data_dir, &ControlRequest::RotateKey)?;
+            output::line(format!(
+                "re-encrypted {} secrets; every member has saved the new key as `store.key`\n\
+                 the generated worker registration token changes when each node next restarts",
+                response["secrets"]
+            ));
+            return Ok(());
+        }
+        opened => opened?,
+    };
     if database::previous(directory.path()).is_some() {
         let message = "a migration of the metadata store to another database is pending";
         let hint =

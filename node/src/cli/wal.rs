@@ -2,6 +2,7 @@
 
 mod dump;
 mod repair;
+mod replicas;
 mod store;
 
 use std::path::{Path, PathBuf};
@@ -69,6 +70,12 @@ enum WalCommand {
 
 pub(super) fn run(config: &NodeConfig, arguments: &WalArgs) -> Result<ProcessExit, CommandError> {
     let directory = directory(config, arguments)?;
+    let is_message_log = !arguments.store && arguments.dir.is_none();
+    let data_dir = is_message_log.then_some(&config.data_dir);
+    let replicas = data_dir.map_or_else(Vec::new, |data_dir| replicas::logs(data_dir));
+    if !matches!(arguments.action, WalCommand::Verify { .. }) {
+        replicas::print_excluded(&replicas);
+    }
     let report = match &arguments.action {
         WalCommand::Inspect { output } => {
             let report = hermod_wal::inspect(&directory)
@@ -82,9 +89,20 @@ pub(super) fn run(config: &NodeConfig, arguments: &WalArgs) -> Result<ProcessExi
         WalCommand::Verify { output } => {
             let report =
                 hermod_wal::verify(&directory).map_err(|error| open_failure(&directory, &error))?;
+            let replicas = replicas::verify(&replicas)?;
             match output.output {
-                CliOutputFormat::Json => output::json(&verification_json(&report)),
-                CliOutputFormat::Table => print_verification(&report),
+                CliOutputFormat::Json => {
+                    let mut json = verification_json(&report);
+                    replicas::add_json(&mut json, &replicas);
+                    output::json(&json);
+                }
+                CliOutputFormat::Table => {
+                    print_verification(&report);
+                    replicas::print(&replicas);
+                }
+            }
+            if report.damage.is_empty() {
+                replicas::fail_if_damaged(&replicas)?;
             }
             report.damage
         }
@@ -97,7 +115,8 @@ pub(super) fn run(config: &NodeConfig, arguments: &WalArgs) -> Result<ProcessExi
             let result = if arguments.store {
                 store::repair(&config.data_dir, repair_args)
             } else {
-                repair::run(&directory, repair_args)
+                replicas::ensure_not_replica(&directory)
+                    .and_then(|()| repair::run(&directory, repair_args))
             };
             return result.map(|()| ProcessExit::Success);
         }

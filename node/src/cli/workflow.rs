@@ -1,6 +1,7 @@
 //! `hermod workflow`: manages workflows on a server.
 
 mod change;
+mod migrate;
 mod status;
 
 pub(super) use change::{base_etag, validate_bundle as validate};
@@ -27,6 +28,7 @@ const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and s
  hermod workflow show orders > orders.json; vi orders.json; hermod workflow update -f \
  orders.json --message 'more retries'\n  \
  hermod workflow versions orders; hermod workflow rollback orders 3\n  \
+ hermod workflow migrate orders --buffer cluster\n  \
  hermod workflow export orders > bundle.json";
 
 /// List, create, update, start and stop workflows on a server
@@ -93,6 +95,9 @@ enum WorkflowCommand {
         #[arg(value_name = "VERSION")]
         version: u64,
     },
+    /// Move a workflow to another buffer with its backlog and dead letters, and wait until it runs
+    /// there
+    Migrate(migrate::WorkflowMigrateArgs),
     /// Print a workflow with its sources and sinks as a bundle, with secrets redacted
     Export(WorkflowIdArg),
 }
@@ -172,6 +177,7 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         } => {
             change::roll_back(client_args, &client, &id_arg.id, *version)?;
         }
+        WorkflowCommand::Migrate(migrate) => migrate.run(client_args, &client)?,
         WorkflowCommand::Export(id_arg) => {
             output::json(&client.get(&["workflows", &id_arg.id, "export"])?.body);
         }

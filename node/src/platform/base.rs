@@ -2,6 +2,7 @@
 //! rules that assign workflows to workers, error conversion and coarse durations.
 
 pub(crate) mod assignment;
+pub(crate) mod buffer_records;
 pub(crate) mod duration;
 pub(crate) mod error;
 pub(crate) mod identity;

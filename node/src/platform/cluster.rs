@@ -1,6 +1,7 @@
 //! Communication between nodes: heartbeats, membership and compatibility levels, requests to peers,
 //! forwarded pushes and subscriptions, and the gateway and metrics of remote workers.
 
+pub(crate) mod buffer_groups;
 pub(crate) mod buffer_migration;
 pub(crate) mod heartbeat;
 pub(crate) mod level_reports;

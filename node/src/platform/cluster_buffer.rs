@@ -5,10 +5,13 @@
 //! derives where each group should be, [`controller`] makes it so, and [`leadership`] lends the
 //! groups that this node leads to its worker.
 
+pub(crate) mod backup;
 mod controller;
 mod leadership;
 pub(crate) mod placement;
+pub(crate) mod rebuild;
 mod records;
+mod status;
 mod topology;
 
 use std::{
@@ -75,6 +78,8 @@ struct ClusterBufferState {
     required: BTreeSet<usize>,
     /// Why this node cannot host replicas.
     host_error: Option<String>,
+    /// The status of all groups at the latest check.
+    observed: Vec<hermod_api::platform::BufferGroupStatus>,
 }
 
 /// Looks up addresses in the membership of the metadata store.

@@ -47,6 +47,7 @@ pub(crate) use bootstrap::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
 pub(super) use change::{DatabaseSettings, apply_pending_move};
+pub(super) use key::rotation::rotate as rotate_key;
 pub(super) use remote::{PlatformIdentity, WorkerHandshake};
 
 /// Timeout for closing the store.

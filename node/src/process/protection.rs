@@ -17,16 +17,18 @@ use crate::{
 
 /// Subdirectories of the data directory. Workflows may keep files such as `log.ndjson` next to
 /// them.
-const DATA_DIRECTORIES: [&str; 3] = ["journals", "log", "store"];
+const DATA_DIRECTORIES: [&str; 4] = ["cluster-buffer", "journals", "log", "store"];
 
 /// The other entries of the data directory, each with its sidecars and temporary files.
-const DATA_FILES: [&str; 21] = [
+const DATA_FILES: [&str; 23] = [
     "FORMAT",
     "LOCK",
     "NODE",
     "RESERVE",
     "STORE",
     "administrator.pending",
+    "cluster-buffer.before",
+    "cluster-buffer.partial",
     "control.sock",
     database::FILE,
     "db_config.previous.yaml",

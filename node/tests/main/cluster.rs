@@ -2,9 +2,11 @@
 //! failed node is not lost.
 
 mod buffer;
-mod dead_letters;
 mod handover;
 mod held_requests;
+mod buffer_operations;
+mod dead_letters;
+mod key_rotation;
 mod lost_disks;
 mod operator_state;
 mod recovery;

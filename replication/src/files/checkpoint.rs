@@ -7,7 +7,7 @@ use hermod_wal::disk::{Disk, FileAccessMode};
 use super::{ReplicaFiles, segment_name};
 use crate::{codec, state::GroupState, sync::lock};
 
-const FILE: &str = "checkpoint";
+pub(super) const FILE: &str = "checkpoint";
 const TEMP_FILE: &str = "checkpoint.tmp";
 
 /// Reads the checkpoint and checks that its segments exist. A new directory has the empty state.

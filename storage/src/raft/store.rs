@@ -13,6 +13,15 @@ use crate::{
 };
 
 impl RaftStore {
+    /// Returns this member's copy of the state. Unlike [`Store::copy`], it needs no quorum, and may
+    /// lack the latest changes.
+    ///
+    /// # Errors
+    /// Fails if the store has stopped.
+    pub async fn copy_local(&self) -> Result<MetadataState, StoreError> {
+        self.read(ReadConsistency::Local).await
+    }
+
     async fn read(&self, consistency: ReadConsistency) -> Result<MetadataState, StoreError> {
         self.check_running()?;
         if consistency == ReadConsistency::Latest {

@@ -5,6 +5,7 @@ export type Cluster = Schemas["Cluster"];
 export type Member = Schemas["Member"];
 export type Worker = Schemas["WorkerView"];
 export type Backlog = Schemas["Backlog"];
+export type BufferGroup = Schemas["BufferGroupStatus"];
 
 /** Polling interval while the page is visible. */
 const POLL_INTERVAL_MS = 2_000;
@@ -38,6 +39,13 @@ export const backlogsQuery = queryOptions({
   queryKey: ["backlogs"],
   ...polling,
   queryFn: ({ signal }) => data(api.GET("/api/backlogs", { signal: withTimeout(signal) })),
+});
+
+/** The groups of the cluster buffer. */
+export const bufferGroupsQuery = queryOptions({
+  queryKey: ["buffer-groups"],
+  ...polling,
+  queryFn: ({ signal }) => data(api.GET("/api/cluster/buffer-groups", { signal: withTimeout(signal) })),
 });
 
 /** A page of workflows with their lease owners. */

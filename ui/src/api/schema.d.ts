@@ -937,6 +937,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/workflows/{id}/migrate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Saves a version of a workflow with another buffer type. Its data moves when that version starts */
+        post: operations["migrateWorkflow"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/workflows/{id}/snapshot": {
         parameters: {
             query?: never;
@@ -1409,6 +1426,23 @@ export interface paths {
         };
         /** Returns the cluster as seen by this node */
         get: operations["getCluster"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/cluster/buffer-groups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the groups of the cluster buffer, with their leaders, replicas and workflows */
+        get: operations["listBufferGroups"];
         put?: never;
         post?: never;
         delete?: never;
@@ -2472,7 +2506,7 @@ export interface components {
              */
             epoch?: number | null;
             /** @description Runtime status. */
-            status?: components["schemas"]["WorkflowStatus"] | null;
+            status?: components["schemas"]["WorkflowStatusView"] | null;
             /** @description Object version, for use in `If-Match`. */
             etag: string;
             /** @description Creation time. */
@@ -2481,6 +2515,82 @@ export interface components {
             changed_at: string;
             /** @description The user who last modified the workflow. */
             changed_by?: string | null;
+        };
+        /** @description A workflow's status, with the buffer that holds its data. */
+        WorkflowStatusView: {
+            /** @description Workflow ID. */
+            workflow: string;
+            /** @description Current state. */
+            state: components["schemas"]["WorkflowState"];
+            /** @description Why the workflow is not running normally. */
+            reason?: string | null;
+            /** @description The reporting node. */
+            node?: string | null;
+            /**
+             * Format: uint64
+             * @description The epoch of the current run (I5).
+             */
+            epoch?: number | null;
+            /**
+             * Format: uint64
+             * @description The workflow version that is running.
+             */
+            version?: number | null;
+            /**
+             * Format: uint64
+             * @description When the node started running this version, in milliseconds since the Unix epoch. Absent if
+             *     it is not running.
+             */
+            since_ms?: number | null;
+            /**
+             * Format: uint64
+             * @description Number of messages in the buffer. Absent if unknown.
+             */
+            buffered?: number | null;
+            /**
+             * Format: uint64
+             * @description Sequence number of the next message.
+             */
+            next?: number | null;
+            /**
+             * Format: uint64
+             * @description Number of open dead letters. Absent if unknown.
+             */
+            dead_letters?: number | null;
+            /** @description Source status. Absent if the workflow has never run. */
+            source?: components["schemas"]["SourceState"] | null;
+            /**
+             * @description Status of each sink.
+             * @default []
+             */
+            sinks: components["schemas"]["SinkState"][];
+            /**
+             * @description Message counts per step for the current run. Included only when the status of a single
+             *     workflow is fetched from the node that runs it.
+             */
+            nodes?: components["schemas"]["NodeCount"][];
+            /** @description Message counts per edge for the current run. Included whenever `nodes` is. */
+            edges?: components["schemas"]["EdgeCount"][];
+            /**
+             * Format: uint64
+             * @description Time of this status, in milliseconds since the Unix epoch.
+             */
+            at_ms: number;
+            /** @description The buffer that holds the workflow's data. Absent on a node that runs an older version. */
+            buffer?: components["schemas"]["WorkflowBufferView"] | null;
+        };
+        /**
+         * @description The buffer that holds a workflow's data. It differs from the document's `buffer` if that is
+         *     omitted, or until a migration has taken place.
+         */
+        WorkflowBufferView: {
+            /** @description `file`, `cluster`, `ring`, `nats` or `kafka`. */
+            type: string;
+            /**
+             * Format: uint32
+             * @description The number of the buffer group, for the cluster buffer.
+             */
+            group?: number | null;
         };
         /** @description The path of a message through a workflow graph. */
         Trace: {
@@ -2612,8 +2722,8 @@ export interface components {
             seq: number;
             /**
              * Format: uint64
-             * @description Sequence number in the workflow's buffer, comparable with `next` of the workflow and its
-             *     sinks.
+             * @description Sequence number in the workflow's buffer. It can be compared with the `next` fields in the
+             *     workflow and sink statuses.
              */
             number: number;
             /**
@@ -2672,8 +2782,8 @@ export interface components {
             node: string;
             /**
              * Format: uint64
-             * @description Sequence number on that node. Within the same epoch, a sink whose `next` is higher has
-             *     either received or skipped the message.
+             * @description Sequence number on that node. Within the same epoch, a sink whose cursor (`next` in its
+             *     status) is higher has either received or skipped the message.
              */
             seq: number;
             /**
@@ -2778,8 +2888,8 @@ export interface components {
         /** @description Where a message failed. */
         LetterOrigin: {
             /**
-             * @description `sink`, `node` (a workflow step), or `log` (the message was lost to write-ahead log
-             *     corruption).
+             * @description The kind of origin: `sink`, `node` (a workflow step, not a cluster node), or `log` (the
+             *     message was lost to write-ahead log corruption).
              */
             at: string;
             /** @description ID of the sink or step, or the location of the corruption in the log. */
@@ -2975,7 +3085,10 @@ export interface components {
             kind?: string | null;
             /** @description With `all`, only dead letters that failed at this sink or step. */
             origin?: string | null;
-            /** @description With `all`, only dead letters with this normalized reason, as reported by a group. */
+            /**
+             * @description With `all`, only dead letters with this normalized reason (the `reason` of a dead letter
+             *     group).
+             */
             reason?: string | null;
         };
         /** @description The state of a job. */
@@ -3150,6 +3263,55 @@ export interface components {
              */
             free_bytes: number;
         };
+        /** @description A complete list that is short enough not to need pagination. */
+        Whole8: {
+            /** @description The objects. */
+            data: components["schemas"]["BufferGroupStatus"][];
+        };
+        /** @description A replicated log of the cluster buffer. Its leader runs its workflows. */
+        BufferGroupStatus: {
+            /**
+             * Format: uint32
+             * @description The group's number.
+             */
+            group: number;
+            /** @description The group's health. */
+            state: components["schemas"]["BufferGroupState"];
+            /** @description Whether a majority of the voters responds. */
+            quorum: boolean;
+            /** @description The name of the node that leads the group. Absent if none does. */
+            leader?: string | null;
+            /**
+             * Format: uint64
+             * @description The Raft term, which increases with every election. Absent if no replica responds.
+             */
+            term?: number | null;
+            /** @description The replicas, as far as they are known. */
+            replicas: components["schemas"]["BufferReplicaStatus"][];
+            /**
+             * @description The IDs of the workflows whose data the group holds.
+             * @default []
+             */
+            workflows: string[];
+        };
+        /** @description The health of a buffer group. */
+        BufferGroupState: "healthy" | "under_replicated" | "no_leader" | "no_quorum";
+        /** @description One node's copy of a buffer group. */
+        BufferReplicaStatus: {
+            /** @description The node's name, or its ID if it has left the cluster. */
+            node: string;
+            /** @description Whether it counts toward the quorum. A new replica does not until it has caught up. */
+            voter: boolean;
+            /** @description Whether it leads the group. */
+            leader: boolean;
+            /**
+             * Format: uint64
+             * @description How many Raft entries it is behind the most advanced replica. Absent if it does not respond.
+             */
+            lag?: number | null;
+            /** @description Why it is not running, if its node is up. */
+            error?: string | null;
+        };
         /** @description The backlogs on the nodes' disks. */
         Backlogs: {
             /** @description The streams. */
@@ -3246,7 +3408,7 @@ export interface components {
             first: number;
         };
         /** @description A complete list that is short enough not to need pagination. */
-        Whole8: {
+        Whole9: {
             /** @description The objects. */
             data: components["schemas"]["SettingView"][];
         };
@@ -3285,7 +3447,7 @@ export interface components {
         /** @description A notification channel. Channels are tried in the order listed. */
         Channel: "email" | "slack" | "discord" | "webhook" | "telegram";
         /** @description A complete list that is short enough not to need pagination. */
-        Whole9: {
+        Whole10: {
             /** @description The objects. */
             data: components["schemas"]["Alert"][];
         };
@@ -3321,7 +3483,7 @@ export interface components {
             solved_ms?: number | null;
         };
         /** @description The condition that an alert rule checks. */
-        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot";
+        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog";
         /** @description The full set of alert rules. */
         Rules: {
             /** @description One rule per alert kind. */
@@ -3350,7 +3512,7 @@ export interface components {
             after_s: number;
         };
         /** @description A complete list that is short enough not to need pagination. */
-        Whole10: {
+        Whole11: {
             /** @description The objects. */
             data: components["schemas"]["Notice"][];
         };
@@ -3876,6 +4038,13 @@ export interface components {
                 [key: string]: unknown;
             }[];
         };
+        /** @description A request to migrate a workflow to another buffer. */
+        MigrateRequest: {
+            /** @description The type of the new buffer. */
+            buffer: components["schemas"]["MigrationTarget"];
+        };
+        /** @description A buffer that a workflow can migrate to. */
+        MigrationTarget: "cluster" | "file";
         /** @description A request to re-snapshot tables. */
         SnapshotRequest: {
             /**
@@ -3888,8 +4057,8 @@ export interface components {
         Skip: {
             /**
              * Format: uint64
-             * @description The first sequence number to deliver. Use the workflow's `next` at the time of the decision
-             *     to skip.
+             * @description The first sequence number to deliver. Use the `next` value that the workflow's status showed
+             *     when you decided to skip.
              */
             until: number;
         };
@@ -11972,7 +12141,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["WorkflowStatus"];
+                    "application/json": components["schemas"]["WorkflowStatusView"];
                 };
             };
             /** @description A problem document */
@@ -12049,6 +12218,153 @@ export interface operations {
             };
             /** @description A problem document */
             504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    migrateWorkflow: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MigrateRequest"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    ETag?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WorkflowView"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -15635,6 +15951,80 @@ export interface operations {
             };
         };
     };
+    listBufferGroups: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Whole8"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     removeNode: {
         parameters: {
             query?: never;
@@ -16496,7 +16886,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Whole8"];
+                    "application/json": components["schemas"]["Whole9"];
                 };
             };
             /** @description A problem document */
@@ -17015,7 +17405,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Whole9"];
+                    "application/json": components["schemas"]["Whole10"];
                 };
             };
             /** @description A problem document */
@@ -17397,7 +17787,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Whole10"];
+                    "application/json": components["schemas"]["Whole11"];
                 };
             };
             /** @description A problem document */

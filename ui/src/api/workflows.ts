@@ -104,6 +104,15 @@ export const stopWorkflow = (id: string, drain = false) => {
   return data(api.POST("/api/workflows/{id}/stop", { params: { path: { id }, query, ...csrfHeader } }));
 };
 
+/** Moves a workflow to the cluster buffer, with its backlog and dead letters. */
+export const migrateToClusterBuffer = (id: string) =>
+  data(
+    api.POST("/api/workflows/{id}/migrate", {
+      params: { path: { id }, ...csrfHeader },
+      body: { buffer: "cluster" },
+    }),
+  );
+
 /** Starts an incremental snapshot of the given tables, or of all tables if the list is empty. */
 export const resnapshot = (id: string, tables: string[]) =>
   data(

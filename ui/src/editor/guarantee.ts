@@ -48,6 +48,13 @@ export function acknowledgmentLevel({ graph, acknowledge, buffer, connectorOf }:
   return buffer === "nats" || buffer === "kafka" ? "replicated" : "durable";
 }
 
+/** What an acknowledgment means. With the cluster buffer, `durable` also waits for a majority. */
+function effectiveLevel(guaranteeInput: GuaranteeInput): keyof typeof text.level {
+  const level = acknowledgmentLevel(guaranteeInput);
+  if (level === "durable") return guaranteeInput.buffer === "cluster" ? "replicated" : "durable";
+  return level === "replicated" ? "replicated" : "delivered";
+}
+
 /** The weakest of several guarantees; `undefined` if any is unknown. */
 function weakest<T extends string>(order: readonly T[], values: readonly unknown[]): T | undefined {
   const ranks = values.map((value) => order.findIndex((candidate) => candidate === value));
@@ -61,7 +68,7 @@ function weakest<T extends string>(order: readonly T[], values: readonly unknown
 export function guarantees(guaranteeInput: GuaranteeInput): ReadonlyMap<string, Guarantee> {
   const { graph } = guaranteeInput;
   const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
-  const levelText = text.level[acknowledgmentLevel(guaranteeInput) === "durable" ? "durable" : "delivered"];
+  const levelText = text.level[effectiveLevel(guaranteeInput)];
   const sinks = downstreamSinks(graph);
   const guaranteesById = new Map<string, Guarantee>();
   const guaranteeAt = (id: string) => {

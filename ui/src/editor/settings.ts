@@ -139,6 +139,17 @@ export function workflowSchema(sinks: readonly string[]): Schema {
   );
 }
 
+/** A buffer in a write-ahead log: that of one node, or a replicated one. */
+function logBufferSchema(type: "file" | "cluster"): Schema {
+  return {
+    type: "object",
+    properties: {
+      type: { const: type },
+      bytes: { type: "integer", minimum: 67_108_864, "x-unit": "bytes" },
+    },
+  };
+}
+
 /** A remote buffer. */
 function remoteBufferSchema(type: "nats" | "kafka"): Schema {
   return {
@@ -192,13 +203,8 @@ const WORKFLOW: Schema = {
       description: text.buffer,
       "x-advanced": true,
       oneOf: [
-        {
-          type: "object",
-          properties: {
-            type: { const: "file" },
-            bytes: { type: "integer", minimum: 67_108_864, "x-unit": "bytes" },
-          },
-        },
+        logBufferSchema("file"),
+        logBufferSchema("cluster"),
         {
           type: "object",
           properties: {

@@ -80,9 +80,10 @@ export const optionText = {
   },
   name: "Display name.",
   acknowledge: "When a message is acknowledged to its sender.",
-  durable: "After the message is synced to this node's disk.",
+  durable:
+    "After the message is synced to this node's disk, or to a majority of the nodes with a `cluster` buffer.",
   replicated:
-    "After a majority of the buffer's servers has stored the message. Requires a `nats` or `kafka` buffer.",
+    "After a majority of the buffer's servers has stored the message. Requires a `cluster`, `nats` or `kafka` buffer.",
   delivered: "After every sink has confirmed the message, or it is stored as a dead letter.",
   require: "Minimum guarantee for every sink. Validation fails if a sink provides less.",
   deadLetterSink: "A sink that receives a copy of each open dead letter. It must not be used in the graph.",
@@ -96,7 +97,7 @@ export const optionText = {
     "Enables parallel writes to each sink. Messages with the same shard key stay in order. Use a payload path such as `customer.id`, or `key` for the message key.",
   lanes: "Number of parallel writers per sink. Defaults to 4 with a `shard_key`. Sinks can override it.",
   buffer:
-    "Where messages are buffered until delivery. `file` survives a crash, `ring` does not, and `nats` and `kafka` survive the loss of the node and its disk.",
+    "Where messages are buffered until delivery. `file` survives a crash, and `ring` does not. `cluster` keeps a copy on three nodes and, like `nats` and `kafka`, survives the loss of a node and its disk.",
   bufferSink: "A sink that connects to the buffer's server. It must not be used in the graph.",
   replicas: "Replication factor, used when the buffer is created.",
 } as const;

@@ -241,6 +241,10 @@ export const workflowText = {
     reported: "Last report",
     in: "Messages in",
     buffered: "Buffered",
+    buffer: "Buffer",
+    bufferGroup: (group: number) => `cluster, group ${group}`,
+    migrate: "Move to cluster buffer",
+    migrateStarted: "The workflow moves to the cluster buffer with its backlog and dead letters",
     deadLetters: "Open dead letters",
   },
   sinks: {

@@ -9,8 +9,9 @@ use serde_json::Value;
 use crate::{
     LogRing,
     platform::{
-        ClusterOverview, DatabaseChange, EventHistoryResponse, EventQuery, MetricsHistoryQuery,
-        MetricsHistoryResponse, NodeInfo, PlatformError, StoreConnectionSettings, StreamBacklog,
+        BufferGroupStatus, ClusterOverview, DatabaseChange, EventHistoryResponse, EventQuery,
+        MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo, PlatformError,
+        StoreConnectionSettings, StreamBacklog,
     },
 };
 
@@ -57,6 +58,11 @@ pub trait ClusterService: Send + Sync + 'static {
 
     /// Describes the cluster as seen by this node.
     async fn overview(&self) -> Result<ClusterOverview, PlatformError>;
+
+    /// Describes the groups of the cluster buffer. There are none until a workflow uses it.
+    async fn buffer_groups(&self) -> Result<Vec<BufferGroupStatus>, PlatformError> {
+        Ok(Vec::new())
+    }
 
     /// Removes a node from the cluster.
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError>;

@@ -55,6 +55,11 @@ pub trait WorkflowService: Send + Sync + 'static {
     async fn status(&self, workflow: &str)
     -> Result<Option<ExtendedWorkflowStatus>, PlatformError>;
 
+    /// Returns the number of the buffer group that holds a workflow's data, if one does.
+    async fn buffer_group(&self, _workflow: &str) -> Option<u32> {
+        None
+    }
+
     /// Returns messages that passed along an edge, from the node that runs the workflow. The first
     /// call starts the tap.
     ///

@@ -100,7 +100,7 @@ pub(crate) struct WorkflowView {
     epoch: Option<u64>,
     /// Runtime status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    status: Option<ExtendedWorkflowStatus>,
+    status: Option<WorkflowStatusView>,
     /// Object version, for use in `If-Match`.
     etag: String,
     /// Creation time.
@@ -110,6 +110,28 @@ pub(crate) struct WorkflowView {
     /// The user who last modified the workflow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     changed_by: Option<String>,
+}
+
+/// A workflow's status, with the buffer that holds its data.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct WorkflowStatusView {
+    #[serde(flatten)]
+    pub(crate) status: ExtendedWorkflowStatus,
+    /// The buffer that holds the workflow's data. Absent on a node that runs an older version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) buffer: Option<WorkflowBufferView>,
+}
+
+/// The buffer that holds a workflow's data. It differs from the document's `buffer` if that is
+/// omitted, or until a migration has taken place.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct WorkflowBufferView {
+    /// `file`, `cluster`, `ring`, `nats` or `kafka`.
+    #[serde(rename = "type")]
+    pub(crate) kind: String,
+    /// The number of the buffer group, for the cluster buffer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<u32>,
 }
 
 /// All workflows, with the display names of the sources and sinks that their statuses refer to.

@@ -177,7 +177,10 @@ fn alert_summary(kind: Option<AlertKind>, workflow: &str, text: &str) -> Option<
             | AlertKind::Disk
             | AlertKind::Quota
             | AlertKind::NodeGone
-            | AlertKind::Certificate,
+            | AlertKind::Certificate
+            | AlertKind::BufferUnavailable
+            | AlertKind::BufferUnderReplicated
+            | AlertKind::OrphanedBacklog,
         ) => return None,
         Some(AlertKind::WorkflowFailed) => format!("workflow `{workflow}` has failed: {summary}"),
         Some(AlertKind::WorkflowStalled) => format!("workflow `{workflow}` is stalled: {summary}"),

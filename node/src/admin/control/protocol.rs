@@ -41,6 +41,8 @@ pub(crate) enum ControlRequest {
     RenewSetup,
     /// Describes the cluster.
     Cluster,
+    /// Describes the groups of the cluster buffer.
+    BufferGroups,
     /// Removes a node from the cluster.
     RemoveNode {
         /// The node name.
@@ -60,11 +62,27 @@ pub(crate) enum ControlRequest {
     CopyStore {
         /// Whether to block writes afterward, until the store is released.
         hold: bool,
+        /// Whether this node's own copy will do if the store has no quorum.
+        #[serde(default)]
+        allow_stale: bool,
     },
+    /// Rotates the store encryption key on all members.
+    RotateKey,
     /// Unblocks writes to the metadata store.
     ReleaseStore,
-    /// Pins the current files of the write-ahead log so that they can be copied.
+    /// Pins the current files of the write-ahead log and of the cluster buffer's replicas so that
+    /// they can be copied.
     HoldLog,
+    /// Reports progress in copying the replicas, without which they are released.
+    ExtendHold {
+        /// The ID of the hold.
+        hold: u64,
+    },
+    /// Pins the files of the replicas' Raft log, once their segments have been copied.
+    HoldRaftLog {
+        /// The ID of the hold.
+        hold: u64,
+    },
     /// Releases the pinned files. Fails if the hold did not last until now.
     ReleaseLog {
         /// The ID of the hold.
@@ -82,6 +100,35 @@ pub(crate) enum ControlRequest {
         /// The stream of the backlog.
         stream: String,
     },
+}
+
+/// The replicas of the cluster buffer that are held for a backup.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ReplicaListing {
+    pub(crate) replicas: Vec<ReplicaFileList>,
+    /// The groups with workflows that the node cannot provide.
+    pub(crate) missing: Vec<MissingReplica>,
+}
+
+/// The files of one replica.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ReplicaFileList {
+    /// The name of its directory.
+    pub(crate) directory: String,
+    /// The name of its checkpoint file, and the contents in Base64.
+    pub(crate) checkpoint: Option<(String, String)>,
+    pub(crate) segments: Vec<String>,
+    /// Whether a quorum confirmed that it has everything acknowledged so far.
+    pub(crate) is_current: bool,
+}
+
+/// A buffer group that a backup lacks.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct MissingReplica {
+    pub(crate) group: usize,
+    /// Its workflows, as a phrase.
+    pub(crate) workflows: String,
+    pub(crate) reason: String,
 }
 
 /// A control socket response.

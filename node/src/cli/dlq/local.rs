@@ -27,9 +27,11 @@ use crate::{
             self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
         },
     },
+    cli::cluster_buffer::{ReportedGroups, replica_directories, warn},
     data_dir::{DataDir, DataDirError, log_dir},
     data_log,
     error::CommandError,
+    platform::buffer_records::name_workflows,
 };
 
 /// Maximum number of sequence numbers per command.
@@ -54,7 +56,9 @@ pub(super) fn run(
     operation: &DlqOperation,
 ) -> Result<Value, CommandError> {
     let target = LocalDlq::open(directory)?;
-    let response = target.execute(workflow, operation);
+    let response = target
+        .check_cluster_buffer(workflow)
+        .and_then(|()| target.execute(workflow, operation));
     target.close();
     response
 }
@@ -78,6 +82,39 @@ impl LocalDlq {
             log: data_log::open(hermod_wal::LogOptions::new(data_dir.log()))?,
             data_dir,
         })
+    }
+
+    /// Dead letters in the cluster buffer are available only on the running leader of their group.
+    /// Fails if the requested workflow's are out of reach, and warns if others are.
+    fn check_cluster_buffer(&self, workflow: Option<&str>) -> Result<(), CommandError> {
+        let problem = match self {
+            Self::Node(directory) => {
+                let mut elsewhere = ReportedGroups::request(directory).workflows_led_elsewhere();
+                elsewhere.retain(|id| workflow.is_none_or(|workflow| workflow == id));
+                if elsewhere.is_empty() {
+                    return Ok(());
+                }
+                format!(
+                    "this node does not lead the buffer group that holds the dead letters of {}",
+                    name_workflows(&elsewhere)
+                )
+            }
+            Self::Log { data_dir, .. } if replica_directories(data_dir.path()).is_empty() => {
+                return Ok(());
+            }
+            Self::Log { .. } => {
+                "dead letters in the cluster buffer are not available on a stopped node".to_owned()
+            }
+        };
+        let hint = "use `--server URL` with any running node to reach them";
+        if let Some(workflow) = workflow {
+            let local: Vec<String> = self.request(LocalDeadLetterRequest::Workflows)?;
+            if !local.iter().any(|id| id == workflow) {
+                return Err(CommandError::new(ErrorCode::NoSuchWorkflow, problem).with_hint(hint));
+            }
+        }
+        warn(&format!("{problem}; {hint}"));
+        Ok(())
     }
 
     fn close(self) {

@@ -66,6 +66,8 @@ pub(crate) enum NodeRuntimeRequest {
     Job(job::NodeJobRequest),
     /// A history query.
     History(NodeHistoryRequest),
+    /// Returns the node's view of the buffer groups.
+    BufferGroups,
     /// A step of moving a workflow into or out of the cluster buffer.
     BufferMigration(buffer::BufferMigrationRequest),
 }

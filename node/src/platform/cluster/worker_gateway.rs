@@ -95,7 +95,10 @@ impl RemoteWorkerGateway {
                         .to_owned(),
                 );
             }
-            None => derive_token(key),
+            // The file keeps the token that workers use until this node restarts, even if the key
+            // has been rotated since.
+            None => fs::read_to_string(self.directory.join(TOKEN_FILE))
+                .unwrap_or_else(|_| derive_token(key)),
         };
         let identity = NodeTlsIdentity::from_secret(token.trim().as_bytes(), &self.core.name);
         let identity = identity.map_err(|_| {
@@ -146,7 +149,7 @@ impl RemoteWorkerGateway {
 
 /// Derives the default registration token, which is the same on every node of a store.
 fn derive_token(key: &StoreKey) -> String {
-    key.mark(PURPOSE)
+    key.current().mark(PURPOSE)
 }
 
 /// Writes the registration token for local workers to find, unless one is configured.
@@ -244,7 +247,7 @@ impl RpcHandler for WorkerRequestHandler {
             RpcTopic::Store => self.store.handle(call, timeout).await,
             RpcTopic::StoreKey => {
                 let key = self.core.key.get().ok_or("this node is starting")?;
-                Ok(Bytes::copy_from_slice(key.expose()))
+                Ok(Bytes::copy_from_slice(key.current().expose()))
             }
             RpcTopic::Push | RpcTopic::Question | RpcTopic::Listen => {
                 self.relay(call, timeout).await

@@ -13,10 +13,7 @@ use hermod_storage::{
 };
 use serde_json::{Map, Value};
 
-use crate::platform::base::assignment;
-
-/// Key prefix of the records; the workflow ID follows.
-const PREFIX: &str = ".buffer-workflows/";
+use crate::platform::base::{assignment, buffer_records::WORKFLOW_PREFIX as PREFIX};
 
 /// What a workflow's `buffer` key asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

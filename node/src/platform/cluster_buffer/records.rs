@@ -11,12 +11,10 @@ use hermod_storage::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::json;
 
-use crate::platform::base::node_id::{hex, parse_hex};
-
-/// Key prefix of a node's replica ID; the node ID follows.
-const REPLICA_PREFIX: &str = ".buffer-replicas/";
-/// Key prefix of a group; its number follows.
-const GROUP_PREFIX: &str = ".buffer-groups/";
+use crate::platform::base::{
+    buffer_records::{GROUP_PREFIX, REPLICA_PREFIX},
+    node_id::{hex, parse_hex},
+};
 
 #[derive(Serialize, Deserialize)]
 struct ReplicaRecord {

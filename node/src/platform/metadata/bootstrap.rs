@@ -15,7 +15,7 @@ use crate::{
     console::shell,
     data_dir::{self, DataDir, file_failure, store_dir},
     error::CommandError,
-    platform::base::identity,
+    platform::base::{buffer_records, identity},
 };
 
 /// Creates the configured store from an archive, and records its location in the data directory.
@@ -37,6 +37,15 @@ pub(crate) async fn create_store(
             archive.identity
         );
         return Err(CommandError::new(ErrorCode::StoreMismatch, message));
+    }
+    if config.db_type != "raft"
+        && let Some(reason) = buffer_records::database_blocker(&archive.state)
+    {
+        let hint = format!(
+            "{}, after `hermod store release` if changes are on hold",
+            buffer_records::LEAVE_HINT
+        );
+        return Err(CommandError::new(ErrorCode::Configuration, reason).with_hint(hint));
     }
     let to_store_error = |error: StoreError| CommandError::new(ErrorCode::Store, error);
     match server::dialect(&config.db_type) {
@@ -95,7 +104,11 @@ pub(crate) fn rekey(
     old_key: &StoreKey,
     new_key: &StoreKey,
 ) -> Result<(usize, usize), EncryptionError> {
-    let counts = archive.rekey(old_key, new_key)?;
+    // An interrupted rotation may have left secrets under an earlier key.
+    let setting = archive.state.get(&key::rotation::setting_key());
+    let record = setting.and_then(|setting| key::rotation::KeyRecord::read(setting).ok());
+    let old_keys = record.and_then(|record| record.with_previous_keys(old_key).ok());
+    let counts = archive.rekey(old_keys.as_ref().unwrap_or(old_key), new_key)?;
     let (now_ms, version) = (archive.state.now_ms(), archive.state.revision());
     archive.replace(StoreObject {
         key: ObjectKey::new(ObjectKind::Setting, key::SETTING),
@@ -155,8 +168,8 @@ pub(crate) async fn rekey_store(
         let created = shell::unused_path(&store, "new-key");
         let rewritten = RaftStore::rewrite(&store, &created, edit).await;
         rewritten.map_err(|error| {
-            let hint = "to rotate the key of a store with several members, move it: \
-             `hermod store export FILE --hold`, then `hermod store import FILE --new-key`";
+            let hint = "to rotate the key of a store with several members, run this command while \
+             all of them are running";
             store_error(error).with_hint(hint)
         })?;
         replace_directory(&store, &created)?;

@@ -23,7 +23,7 @@ use crate::{
     console::shell,
     data_dir::{DataDir, store_dir, write_line},
     error::CommandError,
-    platform::base::{identity, node_id::parse_hex, worker_record},
+    platform::base::{buffer_records, identity, node_id::parse_hex, worker_record},
 };
 
 /// Timeout of the connection test.
@@ -209,6 +209,7 @@ impl DatabaseSettings {
                 SHARED_STORE_ERROR,
             ));
         }
+        ensure_no_cluster_buffer(metadata).await?;
         if create {
             let created = timeout(TEST_TIMEOUT, inspect(target, true)).await;
             created.map_err(|_| invalid("creating the tables timed out"))??;
@@ -277,6 +278,20 @@ fn sqlite_options(target: &NodeConfig, create: bool) -> Result<SqliteStoreOption
             .map_err(|error| format!("`{}` is not writable: {error}", parent.display()))?;
     }
     Ok(options)
+}
+
+/// Fails if workflows have data in the cluster buffer, which cannot follow the store to a database.
+async fn ensure_no_cluster_buffer(metadata: &NodeMetadata) -> Result<(), PlatformError> {
+    let Some(raft) = &metadata.raft else {
+        return Ok(());
+    };
+    let state = raft.copy_local().await;
+    let state = state
+        .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))?;
+    buffer_records::database_blocker(&state).map_or(Ok(()), |reason| {
+        let message = format!("{reason}; {}", buffer_records::LEAVE_HINT);
+        Err(PlatformError::new(PlatformErrorKind::Conflict, message))
+    })
 }
 
 /// Returns whether other nodes open the store themselves. Workers that connect through this node's API do not.

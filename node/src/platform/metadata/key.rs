@@ -1,6 +1,8 @@
 //! The store encryption key (I10). It is generated once, identified in the store by its
 //! fingerprint, and kept by every node.
 
+pub(crate) mod rotation;
+
 use std::{path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
@@ -8,14 +10,15 @@ use bytes::Bytes;
 use hermod_api::{AccessPolicy, ErrorCode};
 use hermod_sdk::Secret;
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreKey, StoreObject,
+    ObjectKey, ObjectKind, ObjectPrecondition, RaftStore, ReadConsistency, StoreKey,
     StoreTransaction,
-    channel::{RpcHandler, RpcRequest, RpcTopic},
-    registry::{self, RegistryEntity},
+    channel::{RpcChannel, RpcHandler, RpcRequest, RpcTopic},
+    registry,
 };
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use self::rotation::KeyRecord;
 use super::NodeMetadata;
 use crate::{config::NodeConfig, error::CommandError};
 
@@ -43,11 +46,13 @@ pub(super) async fn obtain(
     let mut local = LocalStoreKey {
         key: load_local(config, directory)?,
         is_fresh: false,
+        is_configured: config.store_key.is_some(),
     };
     loop {
         match try_obtain(metadata, &mut local, &path).await {
             Ok(Some(key)) => {
                 serve(metadata, &key);
+                rotation::follow(metadata, &key, directory, local.is_configured);
                 return Ok(key);
             }
             Ok(None) => {}
@@ -90,6 +95,8 @@ struct LocalStoreKey {
     key: Option<StoreKey>,
     /// Whether this start generated it, so that nothing is encrypted with it yet.
     is_fresh: bool,
+    /// Whether it comes from `store_key`, so that the node cannot replace it.
+    is_configured: bool,
 }
 
 enum ObtainKeyError {
@@ -117,7 +124,53 @@ async fn try_obtain(
     let setting = ObjectKey::new(ObjectKind::Setting, SETTING);
     let object = metadata.store.get(&setting, ReadConsistency::Latest).await;
     let object = object.map_err(|error| ObtainKeyError::Retryable(error.to_string()))?;
-    let expected = object.as_ref().map(fingerprint).transpose()?;
+    let record = object.as_ref().map(KeyRecord::read).transpose();
+    let record = record.map_err(ObtainKeyError::Fatal)?;
+    if let Some(record) = &record {
+        catch_up(metadata, record, local, path).await?;
+    }
+    let expected = record.as_ref().map(|record| record.fingerprint.clone());
+    let key = resolve(metadata, expected, local, path).await?;
+    let with_history = |key| match &record {
+        Some(record) => record.with_previous_keys(&key),
+        None => Ok(key),
+    };
+    key.map(with_history)
+        .transpose()
+        .map_err(ObtainKeyError::Fatal)
+}
+
+/// Switches to the store's key if it was rotated while this node was stopped.
+async fn catch_up(
+    metadata: &NodeMetadata,
+    record: &KeyRecord,
+    local: &mut LocalStoreKey,
+    path: &Path,
+) -> Result<(), ObtainKeyError> {
+    let is_outdated = local
+        .key
+        .as_ref()
+        .is_some_and(|key| record.has_replaced(key));
+    if !is_outdated || local.is_configured {
+        return Ok(());
+    }
+    let key = match rotation::load_next(path, &record.fingerprint) {
+        Some(key) => key,
+        None => fetch(metadata, &record.fingerprint).await?,
+    };
+    rotation::activate(&key, path).map_err(ObtainKeyError::Fatal)?;
+    local.key = Some(key);
+    Ok(())
+}
+
+/// Returns the key with the expected fingerprint, or sets the key of a store that has none.
+async fn resolve(
+    metadata: &NodeMetadata,
+    expected: Option<String>,
+    local: &mut LocalStoreKey,
+    path: &Path,
+) -> Result<Option<StoreKey>, ObtainKeyError> {
+    let setting = ObjectKey::new(ObjectKind::Setting, SETTING);
     match (expected, local.key.clone()) {
         (Some(expected), Some(key)) if expected == key.fingerprint() => Ok(Some(key)),
         (Some(_), Some(_)) if local.is_fresh => {
@@ -189,16 +242,6 @@ async fn try_obtain(
     }
 }
 
-/// Reads the fingerprint of the key that the store's secrets are encrypted with.
-fn fingerprint(object: &StoreObject) -> Result<String, ObtainKeyError> {
-    let setting = RegistryEntity::read(object)?;
-    let text = setting.text("fingerprint").map(str::to_owned);
-    text.ok_or_else(|| {
-        let message = "cannot determine which key encrypts the store's secrets: the `.store-key` setting is corrupt";
-        ObtainKeyError::Fatal(CommandError::new(ErrorCode::Store, message))
-    })
-}
-
 /// Fetches the key from the other members.
 async fn fetch(metadata: &NodeMetadata, expected: &str) -> Result<StoreKey, ObtainKeyError> {
     let Some(raft) = &metadata.raft else {
@@ -209,6 +252,16 @@ async fn fetch(metadata: &NodeMetadata, expected: &str) -> Result<StoreKey, Obta
             message,
         )));
     };
+    let key = fetch_from_members(raft, &*metadata.channel, expected).await;
+    key.ok_or_else(|| ObtainKeyError::Retryable("no member returned the key".to_owned()))
+}
+
+/// Asks each of the other members for the key with a fingerprint.
+async fn fetch_from_members(
+    raft: &RaftStore,
+    channel: &dyn RpcChannel,
+    expected: &str,
+) -> Option<StoreKey> {
     let status = raft.status();
     for member in status
         .members
@@ -220,22 +273,17 @@ async fn fetch(metadata: &NodeMetadata, expected: &str) -> Result<StoreKey, Obta
             from: status.id,
             to: member.id,
             topic: RpcTopic::StoreKey,
-            body: Bytes::new(),
+            body: expected.to_owned().into(),
         };
-        let response = metadata
-            .channel
-            .call(&member.address, call, FETCH_TIMEOUT)
-            .await;
+        let response = channel.call(&member.address, call, FETCH_TIMEOUT).await;
         let key = response
             .ok()
             .and_then(|body| StoreKey::from_bytes(&body).ok());
         if let Some(key) = key.filter(|key| key.fingerprint() == expected) {
-            return Ok(key);
+            return Some(key);
         }
     }
-    Err(ObtainKeyError::Retryable(
-        "no member returned the key".to_owned(),
-    ))
+    None
 }
 
 /// Serves the key to members that do not have it.
@@ -243,8 +291,11 @@ struct StoreKeyHandler(StoreKey);
 
 #[async_trait]
 impl RpcHandler for StoreKeyHandler {
-    async fn handle(&self, _: RpcRequest, _: Duration) -> Result<Bytes, String> {
-        Ok(Bytes::copy_from_slice(self.0.expose()))
+    async fn handle(&self, call: RpcRequest, _: Duration) -> Result<Bytes, String> {
+        // Older versions name no fingerprint.
+        let requested = self.0.find(&String::from_utf8_lossy(&call.body));
+        let key = requested.unwrap_or_else(|| self.0.current());
+        Ok(Bytes::copy_from_slice(key.expose()))
     }
 }
 

@@ -2,13 +2,15 @@
 
 use std::{collections::HashSet, fmt, time::Duration};
 
-use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
+use hermod_api::platform::{
+    BufferGroupState, BufferGroupStatus, WorkflowState, extended::ExtendedWorkflowStatus,
+};
 use hermod_storage::{
     Lease, Revision, StoreObject,
     registry::{RegistryEntity, WorkerRecord},
 };
 use serde::Deserialize;
-use serde_json::{Map, json};
+use serde_json::{Map, Value, json};
 
 use super::checkpoint::has_saved_state;
 use crate::platform::{
@@ -17,6 +19,10 @@ use crate::platform::{
         duration::CoarseDuration,
         node_id::hex,
         worker_record::{is_live, shard},
+    },
+    cluster_buffer::{
+        group_of,
+        placement::{self, RequestedBuffer},
     },
     context::PlatformContext,
 };
@@ -81,6 +87,25 @@ pub(crate) enum UnassignedReason {
         "it is assigned to a node, but its source or a sink has not responded yet; retrying until it does"
     )]
     AwaitingConnectors,
+    #[error(
+        "{0}; start those nodes, or see `hermod cluster status`. The workflow resumes with its \
+         backlog once a majority is back"
+    )]
+    NoBufferQuorum(BufferGroupStatus),
+    #[error("{reason}; also, {group}")]
+    NoStoreOrBufferQuorum {
+        reason: Box<Self>,
+        group: BufferGroupStatus,
+    },
+    #[error("buffer group {group} has no leader; waiting for its replicas to elect one")]
+    NoBufferLeader { group: usize },
+    #[error("waiting for node `{node}`, the leader of buffer group {group}, to start it")]
+    AwaitingBufferLeader { group: usize, node: String },
+    #[error(
+        "waiting for buffer group {group} to be created, which takes a voting member that runs a \
+         worker"
+    )]
+    NoBufferGroup { group: usize },
 }
 
 /// Time since a worker's last heartbeat; `None` if it shut down cleanly.
@@ -102,6 +127,7 @@ pub(crate) struct WorkerPool {
     now_ms: u64,
     ttl: Duration,
     store_problem: Option<String>,
+    buffer_groups: Vec<BufferGroupStatus>,
 }
 
 impl WorkerPool {
@@ -113,6 +139,7 @@ impl WorkerPool {
             now_ms: core.store().now_ms(),
             ttl: core.ttl,
             store_problem: health.reason.filter(|_| !health.writable),
+            buffer_groups: core.cluster_buffer.observed(),
         }
     }
 
@@ -168,6 +195,32 @@ impl WorkerPool {
                 }
             }),
         )
+    }
+
+    /// Returns why a workflow that runs on the leader of its buffer group is unassigned.
+    fn buffer_reason(&self, workflow: &str) -> UnassignedReason {
+        let group = group_of(workflow);
+        let mut statuses = self.buffer_groups.iter();
+        let status = statuses.find(|status| status.group as usize == group);
+        match (self.global_reason(), status) {
+            (Some(reason @ UnassignedReason::StoreUnavailable { .. }), Some(status))
+                if status.state == BufferGroupState::NoQuorum =>
+            {
+                UnassignedReason::NoStoreOrBufferQuorum {
+                    reason: Box::new(reason),
+                    group: status.clone(),
+                }
+            }
+            (Some(reason), _) => reason,
+            (None, None) => UnassignedReason::NoBufferGroup { group },
+            (None, Some(status)) if !status.quorum => {
+                UnassignedReason::NoBufferQuorum(status.clone())
+            }
+            (None, Some(status)) => match status.leader.clone() {
+                Some(node) => UnassignedReason::AwaitingBufferLeader { group, node },
+                None => UnassignedReason::NoBufferLeader { group },
+            },
+        }
     }
 
     /// Returns why a pinned workflow is unassigned.
@@ -324,10 +377,12 @@ pub(crate) async fn waiting_status(
         return None;
     }
     let id = &*object.key.id;
-    let reason = if let Some(reason) = pool.global_reason() {
+    let document = serde_json::from_slice(&object.document).unwrap_or_default();
+    let reason = if uses_cluster_buffer(core, object, &document).await {
+        pool.buffer_reason(id)
+    } else if let Some(reason) = pool.global_reason() {
         reason
     } else {
-        let document = serde_json::from_slice(&object.document).unwrap_or_default();
         let has_local_state = hermod_engine::has_local_state(&document)
             && !has_saved_state(core, id, &document).await;
         let lease = core.lease(id).await;
@@ -349,6 +404,22 @@ pub(crate) async fn waiting_status(
     }
     status.reason = Some(reason.to_string());
     Some(status)
+}
+
+/// Returns whether a workflow runs on the leader of a buffer group.
+async fn uses_cluster_buffer(
+    core: &PlatformContext,
+    object: &StoreObject,
+    document: &Map<String, Value>,
+) -> bool {
+    let is_chosen = match RequestedBuffer::of(document) {
+        RequestedBuffer::Cluster => core.metadata.has_raft_store(),
+        RequestedBuffer::Other => false,
+        RequestedBuffer::Unspecified => placement::is_placed(core.registry(), &object.key.id)
+            .await
+            .unwrap_or(false),
+    };
+    is_chosen && pin(core, object).await == Ok(None)
 }
 
 /// Returns the worker that a workflow is pinned to, directly or through its source or sinks.

@@ -2,14 +2,15 @@
 //! the only authorization.
 
 mod administrator;
+mod backup;
 mod holds;
+mod key_rotation;
 
 use std::{
     fs::File,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -21,7 +22,6 @@ use hermod_storage::{
     StoreTransaction,
     registry::{self, AuditAction},
 };
-use hermod_wal::LogSnapshot;
 use serde_json::{Value, json};
 
 use crate::{
@@ -32,7 +32,9 @@ use crate::{
     },
     error::CommandError,
     platform::{
-        base::node_id::hex, cluster::members, context::PlatformContext,
+        base::{buffer_records, node_id::hex},
+        cluster::{buffer_groups, members},
+        context::PlatformContext,
         scheduler::worker::lost_marker_key,
     },
 };
@@ -40,9 +42,6 @@ use holds::CopyHolds;
 
 /// File name prefix of metadata store exports.
 const EXPORT_PREFIX: &str = "store.export";
-
-/// Maximum time for which log files are pinned for a backup, since they use disk space.
-const HOLD_TIMEOUT: Duration = Duration::from_hours(2);
 
 /// Writes an archive that only the owner of the data directory can read.
 fn write_archive(archive: &StoreArchive, path: &Path) -> std::io::Result<()> {
@@ -62,7 +61,7 @@ pub(crate) struct PlatformControlHandler {
     /// The data directory.
     directory: PathBuf,
     /// Log files pinned for backups in progress.
-    holds: CopyHolds<LogSnapshot>,
+    holds: CopyHolds<Arc<backup::BackupHold>>,
 }
 
 #[async_trait]
@@ -90,6 +89,7 @@ impl ControlHandler for PlatformControlHandler {
             }
             ControlRequest::RenewSetup => self.renew_setup().await,
             ControlRequest::Cluster => self.cluster().await,
+            ControlRequest::BufferGroups => self.buffer_groups().await,
             ControlRequest::RemoveNode { name } => {
                 let node = AuditObject::node(&name);
                 audit_log
@@ -110,12 +110,8 @@ impl ControlHandler for PlatformControlHandler {
                 audit_log.record(action, node, Value::Null).await?;
                 self.transfer_leader(to.as_deref()).await
             }
-            ControlRequest::CopyStore { hold } => {
-                let document = json!({"hold": hold});
-                audit_log
-                    .record("store.export", AuditObject::STORE, document)
-                    .await?;
-                self.copy_store(hold).await
+            ControlRequest::CopyStore { hold, allow_stale } => {
+                self.copy_store(&audit_log, hold, allow_stale).await
             }
             ControlRequest::ReleaseStore => {
                 let store = self.core.store();
@@ -127,12 +123,10 @@ impl ControlHandler for PlatformControlHandler {
                     .await?;
                 Ok(Value::Null)
             }
-            ControlRequest::HoldLog => {
-                audit_log
-                    .record("backup", AuditObject::node(""), Value::Null)
-                    .await?;
-                self.hold_log()
-            }
+            ControlRequest::RotateKey => self.rotate_key(&audit_log).await,
+            ControlRequest::HoldLog => self.hold_log(&audit_log).await,
+            ControlRequest::ExtendHold { hold } => self.extend_hold(hold),
+            ControlRequest::HoldRaftLog { hold } => self.hold_raft_log(hold).await,
             ControlRequest::ReleaseLog { hold } => self.release_log(hold),
             ControlRequest::Backlogs => self.backlogs().await,
             ControlRequest::DiscardBacklog { stream } => self.discard_backlog(&stream).await,
@@ -170,14 +164,32 @@ impl PlatformControlHandler {
     }
 
     /// Exports the whole store to a file in the data directory, for the caller to pick up.
-    async fn copy_store(&self, hold: bool) -> Result<Value, CommandError> {
+    async fn copy_store(
+        &self,
+        audit_log: &LocalAuditLog<'_>,
+        hold: bool,
+        allow_stale: bool,
+    ) -> Result<Value, CommandError> {
+        let (action, object) = ("store.export", AuditObject::STORE);
+        let details = json!({"hold": hold});
+        if allow_stale {
+            self.record_or_defer(audit_log, action, object, details)
+                .await?;
+        } else {
+            audit_log.record(action, object, details).await?;
+        }
         let (store, store_failed) = (self.core.store(), |error| {
             CommandError::new(ErrorCode::Store, error)
         });
         if hold {
             registry::hold(&**store).await.map_err(store_failed)?;
         }
-        let state = store.copy().await.map_err(store_failed)?;
+        let (state, is_stale) = match (store.copy().await, &self.core.metadata.raft) {
+            (Err(_), Some(raft)) if allow_stale => (raft.copy_local().await, true),
+            (state, _) => (state, false),
+        };
+        let state = state.map_err(store_failed)?;
+        let replicated = buffer_records::placed_workflows(&state);
         let name = format!("{EXPORT_PREFIX}-{:016x}", rand::random::<u64>());
         let (revision, destination) = (state.revision().0, self.directory.join(&name));
         let archive = StoreArchive::new(self.core.metadata.id(), state);
@@ -190,48 +202,14 @@ impl PlatformControlHandler {
                 format!("`{}`: {error}", destination.display()),
             )
         })?;
-        Ok(json!({"file": name, "revision": revision}))
-    }
-
-    /// Pins the log's files and lists them. The hold expires, because the caller may disappear
-    /// without releasing it.
-    fn hold_log(&self) -> Result<Value, CommandError> {
-        let snapshot = self.core.log.snapshot();
-        let files = snapshot
-            .files()
-            .iter()
-            .map(|file| json!({"name": file.name, "bytes": file.bytes, "length": file.length}));
-        let files: Vec<_> = files.collect();
-        let hold = self.holds.hold(snapshot).ok_or_else(|| {
-            let message = "too many backups of this node are in progress";
-            CommandError::new(ErrorCode::Control, message)
-        })?;
-        let holds = self.holds.clone();
-        self.core.tasks.spawn("backup", async move {
-            tokio::time::sleep(HOLD_TIMEOUT).await;
-            if holds.release(hold) {
-                tracing::warn!(
-                    "the hold on the log files expired; the backup in progress will fail"
-                );
-            }
-        });
-        Ok(json!({"hold": hold, "files": files}))
-    }
-
-    /// Releases the log files that a backup has finished copying.
-    fn release_log(&self, hold: u64) -> Result<Value, CommandError> {
-        if self.holds.release(hold) {
-            return Ok(Value::Null);
-        }
-        let message = "the node released the log files before they were copied: it restarted, or the \
-                 copy took too long";
-        Err(CommandError::new(ErrorCode::Control, message))
+        Ok(json!({"file": name, "revision": revision, "stale": is_stale, "replicated": replicated}))
     }
 
     /// Describes the cluster.
     async fn cluster(&self) -> Result<Value, CommandError> {
         let status = self.raft()?.status();
-        let cluster = members::cluster(&self.core).await;
+        let (cluster, groups) = tokio::join!(members::cluster(&self.core), self.buffer_groups());
+        let groups = groups?;
         let members: Vec<_> = status
             .members
             .iter()
@@ -249,7 +227,15 @@ impl PlatformControlHandler {
             "applied": status.applied, "last_log": status.last_log, "snapshot": status.snapshot,
             "members": members, "survives": cluster.survives,
             "outlook": cluster.fault_tolerance(), "advice": cluster.advice(), "quorum_lost": cluster.is_quorum_lost(),
+            "buffer_groups": groups["groups"],
         }))
+    }
+
+    /// Describes the buffer groups, and names this node.
+    async fn buffer_groups(&self) -> Result<Value, CommandError> {
+        let groups = buffer_groups::all(&self.core).await;
+        let groups = groups.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        Ok(json!({"node": self.core.name, "groups": groups}))
     }
 
     /// Removes a member.

@@ -19,7 +19,7 @@ use crate::{
     admin::dead_letters::to_json,
     platform::{
         cluster::{
-            buffer_migration, members,
+            buffer_groups, buffer_migration, members,
             peers::{self, PeerNode},
             rpc::{NodeErrorResponse, NodeRequest, NodeRuntimeRequest, call_peer},
         },
@@ -100,6 +100,7 @@ impl NodeRequestHandler {
                 workflow,
                 selection,
             } => to_json(&retained::resend(core, &workflow, &selection).await?),
+            NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(core).await?),
             NodeRuntimeRequest::BufferMigration(request) => {
                 buffer_migration::handle(core, request).await
             }

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod audit_export;
+mod buffer_monitor;
 mod notices;
 mod snapshot;
 mod vitals;
@@ -30,12 +31,22 @@ impl SingletonLease {
     }
 }
 
-/// Spawns all singleton tasks, and this node's health reporter.
+/// Spawns all singleton tasks, and this node's health reporter and buffer monitor.
 pub(crate) fn spawn_all(core: &Arc<PlatformContext>, vitals: VitalsReporter, tasks: &TaskGroup) {
     let stop = tasks.cancelled().clone();
+    let has_quota = vitals.has_quota();
     tasks.spawn("vitals", vitals.run(core.clone(), stop.clone()));
     if core.metadata.is_remote() {
         return;
+    }
+    match buffer_monitor::BufferMonitor::new(core.clone()) {
+        Ok(monitor) => {
+            let stop = stop.clone();
+            tasks.spawn("buffer monitor", async move {
+                stop.run_until_cancelled(monitor.run(has_quota)).await;
+            });
+        }
+        Err(error) => tracing::error!(%error, "cannot register the cluster buffer's metrics"),
     }
     let alerts_runner = SingletonRunner::new(core, "duty/alerts", &stop);
     tasks.spawn("alerts", async move {

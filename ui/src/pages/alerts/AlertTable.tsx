@@ -10,8 +10,15 @@ import { StackTable, type Column } from "../../components/StackTable";
 import { Ago, Timestamp } from "../../components/Time";
 import { alertsText as strings } from "../../text/alerts";
 
-/** Node-level alert kinds. All others refer to a workflow. */
-const NODE_ALERT_KINDS: readonly Alert["kind"][] = ["disk", "quota", "node_gone", "certificate"];
+/** Alert kinds that refer to a node or the cluster. All others refer to a workflow. */
+const NODE_ALERT_KINDS: readonly Alert["kind"][] = [
+  "disk",
+  "quota",
+  "node_gone",
+  "certificate",
+  "buffer_unavailable",
+  "buffer_under_replicated",
+];
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
   const client = useQueryClient();

@@ -2,13 +2,20 @@ import { Alert, Stack, Text, Title } from "@mantine/core";
 import { IconAlertTriangle, IconPlugConnectedX } from "@tabler/icons-react";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
-import { backlogsQuery, clusterQuery, workersQuery, type Cluster } from "../../api/cluster";
+import {
+  backlogsQuery,
+  bufferGroupsQuery,
+  clusterQuery,
+  workersQuery,
+  type Cluster,
+} from "../../api/cluster";
 import { useNow } from "../../app/clock";
 import { formatDuration } from "../../format/time";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { cluster as strings } from "../../text/cluster";
 import { Backlogs } from "./Backlogs";
+import { BufferGroups } from "./BufferGroups";
 import { Leases } from "./Leases";
 import { Nodes } from "./Nodes";
 import { NodeHistory } from "./NodeHistory";
@@ -21,6 +28,7 @@ export function ClusterPage() {
   const cluster = useQuery(clusterQuery);
   const workers = useQuery(workersQuery);
   const backlogs = useQuery(backlogsQuery);
+  const bufferGroups = useQuery(bufferGroupsQuery).data?.data ?? [];
   const isUnresponsive = useUnresponsive(cluster.dataUpdatedAt);
   // The page reports the error once, instead of in every section.
   const hideError = <T,>(query: T & { data: unknown; error: unknown }): T =>
@@ -46,6 +54,11 @@ export function ClusterPage() {
             </>
           )}
         </Loaded>
+        {bufferGroups.length > 0 && (
+          <Section title={strings.bufferGroups}>
+            <BufferGroups groups={bufferGroups} />
+          </Section>
+        )}
         <Section title={strings.workers}>
           <Loaded query={hideError(workers)}>{(data) => <Workers workers={data.data} />}</Loaded>
         </Section>

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { without } from "../../app/searchParams";
 import type { Backlog, Cluster, Member } from "../../api/cluster";
 import { UNRESPONSIVE_MS, useUnresponsive } from "./useUnresponsive";
-import { byUrgency, totalMessages, describeQuorum } from "./status";
+import { byUrgency, totalMessages, describeQuorum, describeReplica } from "./status";
 
 const member = (name: string, voter = true): Member => ({
   name,
@@ -77,4 +77,13 @@ test("reports an unresponsive node within three seconds, until it responds", () 
   expect(result.current).toBe(false);
   expect(UNRESPONSIVE_MS).toBeLessThan(3_000);
   vi.useRealTimers();
+});
+
+test("a replica that does not respond is not shown as in sync", () => {
+  const replica = { node: "a", voter: true, leader: false };
+  expect(describeReplica(replica)).toBe("a: down");
+  expect(describeReplica({ ...replica, lag: 0 })).toBe("a: in sync");
+  expect(describeReplica({ ...replica, lag: 1204, voter: false })).toBe(
+    "a: 1,204 entries behind, not voting yet",
+  );
 });

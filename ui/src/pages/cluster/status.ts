@@ -1,4 +1,4 @@
-import type { Backlog, Cluster } from "../../api/cluster";
+import type { Backlog, BufferGroup, Cluster } from "../../api/cluster";
 import { grouped } from "../../format/numbers";
 import { cluster as strings } from "../../text/cluster";
 import { isReachable } from "../dashboard/quorum";
@@ -41,4 +41,11 @@ export function byUrgency(backlogs: readonly Backlog[]): Backlog[] {
       (b.messages ?? 0) - (a.messages ?? 0) ||
       a.stream.localeCompare(b.stream),
   );
+}
+
+/** A replica's node, and how far it is behind. */
+export function describeReplica({ node, lag, voter }: BufferGroup["replicas"][number]): string {
+  if (lag == null) return strings.replicaDown(node);
+  const progress = lag === 0 ? strings.replicaInSync(node) : strings.replicaBehind(node, lag);
+  return voter ? progress : strings.replicaLearner(progress);
 }

@@ -6,6 +6,7 @@ import { useLive } from "../../app/live";
 import { count, grouped, rate } from "../../format/numbers";
 import { Ago, Timestamp } from "../../components/Time";
 import { workflowText } from "../../text/workflows";
+import { BufferFact } from "./BufferFact";
 import classes from "./live.module.css";
 
 const text = workflowText.facts;
@@ -30,6 +31,7 @@ export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
     [text.epoch, grouped(view.epoch)],
     [text.lease, <Timestamp key="lease" ms={view.lease_until} />],
     [text.in, rate(metrics?.inRate)],
+    [text.buffer, <BufferFact key="buffer" loaded={loaded} />],
     [text.buffered, count(status?.buffered)],
     [text.reported, <Ago key="reported" ms={status?.at_ms} />],
   ];

@@ -192,6 +192,17 @@ impl ClusterCompatibility {
 
     /// Returns an error message if a member would reject a setting's value.
     pub(crate) fn check_setting(&self, name: &str, value: &Value) -> Option<String> {
+        if name == hermod_alerts::RULES_SETTING {
+            let member = self.member_below(CLUSTER_BUFFER)?;
+            let mut rules = [
+                "buffer_unavailable",
+                "buffer_under_replicated",
+                "orphaned_backlog",
+            ]
+            .into_iter();
+            let rule = rules.find(|rule| value.get(rule).is_some())?;
+            return Some(problem(&member, "", rule).message);
+        }
         let member = self
             .member_below(OIDC_EMAIL_RULES)
             .filter(|_| name == "oidc")?;

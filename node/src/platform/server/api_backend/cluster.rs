@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use hermod_api::{
     LogRing,
     platform::{
-        ClusterOverview, ClusterService, DatabaseChange, EventHistoryResponse, EventQuery,
-        MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo, PlatformError, PlatformErrorKind,
-        StoreConnectionSettings, StreamBacklog,
+        BufferGroupStatus, ClusterOverview, ClusterService, DatabaseChange, EventHistoryResponse,
+        EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo, PlatformError,
+        PlatformErrorKind, StoreConnectionSettings, StreamBacklog,
     },
 };
 use hermod_storage::{AuditEntryDraft, RaftStore};
@@ -16,7 +16,10 @@ use serde_json::Value;
 
 use super::ApiBackend;
 use crate::platform::{
-    base::error::from_store_error, cluster::members, scheduler::backlogs, services::history,
+    base::error::from_store_error,
+    cluster::{buffer_groups, members},
+    scheduler::backlogs,
+    services::history,
 };
 
 #[async_trait]
@@ -62,6 +65,10 @@ impl ClusterService for ApiBackend {
 
     async fn overview(&self) -> Result<ClusterOverview, PlatformError> {
         Ok(members::cluster(&self.core).await)
+    }
+
+    async fn buffer_groups(&self) -> Result<Vec<BufferGroupStatus>, PlatformError> {
+        buffer_groups::all(&self.core).await
     }
 
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError> {

@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::ApiBackend;
 use crate::platform::{
     cluster::rpc::{self, NodeRuntimeRequest},
+    cluster_buffer::{self, placement},
     documents::{catalog, trace},
     scheduler::{
         cluster_status::{self, WorkflowOwner},
@@ -80,6 +81,11 @@ impl WorkflowService for ApiBackend {
         let mut statuses = cluster_status::reported(&self.core, workflow_ids).await;
         cluster_status::explain_unassigned(&self.core, &mut statuses, workflow_ids).await;
         Ok(statuses.remove(workflow).map(|reported| reported.status))
+    }
+
+    async fn buffer_group(&self, workflow: &str) -> Option<u32> {
+        let is_placed = placement::is_placed(self.core.registry(), workflow).await;
+        (is_placed.ok()?).then(|| cluster_buffer::group_of(workflow) as u32)
     }
 
     async fn tap(

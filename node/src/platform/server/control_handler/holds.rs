@@ -39,6 +39,14 @@ impl<T> CopyHolds<T> {
         })
     }
 
+    /// Returns an active hold.
+    pub(super) fn get(&self, id: u64) -> Option<T>
+    where
+        T: Clone,
+    {
+        self.lock().get(&id).cloned()
+    }
+
     /// Releases a hold, and returns whether it was still active. If not, the copy may be
     /// inconsistent.
     pub(super) fn release(&self, id: u64) -> bool {

@@ -55,7 +55,8 @@ async fn evaluate(
         }
     }
     let snapshot = snapshot::take(core).await?;
-    let update = evaluator.update(&alerts, &snapshot, &rules);
+    let buffers = snapshot::buffers(core).await;
+    let update = evaluator.update_with_buffers(&alerts, &snapshot, &buffers, &rules);
     for line in &update.told {
         tracing::warn!(alert = line.alert, what = ?line.what, "alert: {}", line.text);
     }

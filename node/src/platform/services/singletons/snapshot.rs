@@ -3,18 +3,23 @@
 use std::collections::BTreeMap;
 
 use hermod_alerts::{
-    BlockedConnector, NodeObservation, PlatformSnapshot, SlotRetention, WorkflowAlertStatus,
-    WorkflowObservation,
+    BlockedConnector, BufferObservation, NodeObservation, PlatformSnapshot, SlotRetention,
+    WorkflowAlertStatus, WorkflowObservation,
 };
 use hermod_api::platform::{
-    ConnectorOutageStatus, WorkflowState,
+    BufferGroupState, ConnectorOutageStatus, WorkflowState,
     extended::{ExtendedSourceState, ExtendedWorkflowStatus},
 };
 use hermod_storage::{ObjectKind, ReadConsistency, registry};
 use serde_json::Value;
 
 use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
-use crate::platform::{cluster::members, context::PlatformContext, scheduler::cluster_status};
+use crate::platform::{
+    cluster::members,
+    context::PlatformContext,
+    documents::compatibility::CLUSTER_BUFFER,
+    scheduler::{backlogs, cluster_status},
+};
 
 /// A node counts as up if it was heard from within this many milliseconds.
 const UNRESPONSIVE_AFTER_MS: u64 = 10_000;
@@ -32,6 +37,35 @@ pub(super) async fn take(
         workflows: workflows.collect(),
         nodes: nodes(core).await?,
     })
+}
+
+/// Describes the problems of the buffer groups, and the orphaned backlogs of active workflows.
+pub(super) async fn buffers(core: &PlatformContext) -> BufferObservation {
+    let mut observation = BufferObservation::default();
+    for group in core.cluster_buffer.observed() {
+        if !group.is_available() {
+            observation.unavailable.push(group.to_string());
+        } else if group.state == BufferGroupState::UnderReplicated {
+            observation.under_replicated.push(group.to_string());
+        }
+    }
+    // An older member cannot read this kind of alert.
+    if !core.compatibility.all_support(CLUSTER_BUFFER) {
+        return observation;
+    }
+    for backlog in backlogs::all(core).await.unwrap_or_default() {
+        let messages = backlog.messages.unwrap_or(0);
+        if !backlog.stranded || backlog.barred || messages == 0 {
+            continue;
+        }
+        // A stopped workflow keeps its backlog for its next start.
+        let workflow = (core.registry()).find(ObjectKind::Workflow, &backlog.workflow);
+        if matches!(workflow.await, Ok(Some(workflow)) if workflow.is("active")) {
+            let nodes = observation.orphaned.entry(backlog.workflow).or_default();
+            *nodes.entry(backlog.node).or_default() += messages;
+        }
+    }
+    observation
 }
 
 fn workflow_snapshot(status: ExtendedWorkflowStatus) -> WorkflowObservation {

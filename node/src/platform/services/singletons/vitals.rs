@@ -46,6 +46,10 @@ impl VitalsReporter {
         }
     }
 
+    pub(super) fn has_quota(&self) -> bool {
+        self.quota.is_some()
+    }
+
     fn measure(&self, core: &PlatformContext) -> VitalsReport {
         let space = core.log.space().ok();
         let disk_percent = space.and_then(|space| {

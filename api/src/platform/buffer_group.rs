@@ -1,0 +1,93 @@
+//! The buffer groups of the cluster buffer.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The health of a buffer group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum BufferGroupState {
+    /// All replicas are in sync.
+    Healthy,
+    /// The group works, but a replica is down or far behind.
+    UnderReplicated,
+    /// A majority of the voters responds, but has not elected a leader yet.
+    NoLeader,
+    /// No majority of the voters responds.
+    #[default]
+    NoQuorum,
+}
+
+/// A replicated log of the cluster buffer. Its leader runs its workflows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct BufferGroupStatus {
+    /// The group's number.
+    pub group: u32,
+    /// The group's health.
+    pub state: BufferGroupState,
+    /// Whether a majority of the voters responds.
+    pub quorum: bool,
+    /// The name of the node that leads the group. Absent if none does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<String>,
+    /// The Raft term, which increases with every election. Absent if no replica responds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub term: Option<u64>,
+    /// The replicas, as far as they are known.
+    pub replicas: Vec<BufferReplicaStatus>,
+    /// The IDs of the workflows whose data the group holds.
+    #[serde(default)]
+    pub workflows: Vec<String>,
+}
+
+/// One node's copy of a buffer group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct BufferReplicaStatus {
+    /// The node's name, or its ID if it has left the cluster.
+    pub node: String,
+    /// Whether it counts toward the quorum. A new replica does not until it has caught up.
+    pub voter: bool,
+    /// Whether it leads the group.
+    pub leader: bool,
+    /// How many Raft entries it is behind the most advanced replica. Absent if it does not respond.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u64>,
+    /// Why it is not running, if its node is up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+impl BufferGroupStatus {
+    /// Returns whether the group accepts writes, so that its workflows can run.
+    pub fn is_available(&self) -> bool {
+        use BufferGroupState::{Healthy, UnderReplicated};
+        matches!(self.state, Healthy | UnderReplicated)
+    }
+}
+
+/// Describes the group's health, naming the replicas that do not respond.
+impl fmt::Display for BufferGroupStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = match self.state {
+            BufferGroupState::Healthy => "is healthy",
+            BufferGroupState::UnderReplicated => "is under-replicated",
+            BufferGroupState::NoLeader => "has no leader",
+            BufferGroupState::NoQuorum => "has no quorum",
+        };
+        write!(f, "buffer group {} {state}", self.group)?;
+        let down = self.replicas.iter().filter(|replica| replica.lag.is_none());
+        let down: Vec<_> = down.map(|replica| &*replica.node).collect();
+        match (&down[..], self.state) {
+            ([], BufferGroupState::UnderReplicated) => f.write_str(": a replica is catching up"),
+            ([], BufferGroupState::NoQuorum) => f.write_str(": none of its replicas responds"),
+            ([], _) => Ok(()),
+            ([node], _) => write!(f, ": its replica on `{node}` is down"),
+            (nodes, _) => write!(f, ": its replicas on `{}` are down", nodes.join("`, `")),
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Which buffer a workflow uses, and the handler that migrates it to another.
+
+use std::sync::Arc;
+
+use hermod_storage::{ObjectKind, ObjectPrecondition, registry::WorkflowWrite};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::{checks::validate_and_claim, load_view, strip_read_only};
+use crate::{
+    http::problem::HttpProblem,
+    platform::extended::ExtendedWorkflowStatus,
+    rest::{
+        ApiContext,
+        dto::WorkflowBufferView,
+        error::conflict,
+        request::{ApiRequest, ApiResponse},
+    },
+};
+
+const FILE: &str = "file";
+const CLUSTER: &str = "cluster";
+
+/// A request to migrate a workflow to another buffer.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct MigrateRequest {
+    /// The type of the new buffer.
+    buffer: MigrationTarget,
+}
+
+/// A buffer that a workflow can migrate to.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum MigrationTarget {
+    /// The cluster buffer. The backlog, dead letters and operator state move with the workflow.
+    Cluster,
+    /// The log of one node. A workflow can leave the cluster buffer only without a backlog or open
+    /// dead letters.
+    File,
+}
+
+/// Returns the buffer type that a document asks for, if it names one.
+fn requested_type(document: &Map<String, Value>) -> Option<String> {
+    let kind = document.get("buffer")?.get("type")?.as_str()?;
+    let kind = kind.trim().to_ascii_lowercase();
+    // The Go version's names end in `_buffer`.
+    Some(kind.trim_end_matches("_buffer").to_owned())
+}
+
+/// Returns the buffer that holds a workflow's data, given the buffer group that does, if any.
+pub(super) fn in_use(
+    document: &Map<String, Value>,
+    status: &ExtendedWorkflowStatus,
+    group: Option<u32>,
+) -> WorkflowBufferView {
+    let has_run = status.source.is_some();
+    let kind = match requested_type(document) {
+        _ if group.is_some() => CLUSTER.to_owned(),
+        Some(kind) if kind != CLUSTER || !has_run => kind,
+        _ => FILE.to_owned(),
+    };
+    WorkflowBufferView { kind, group }
+}
+
+pub(crate) async fn migrate(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let MigrateRequest { buffer: target } = request.body()?;
+    let id = request.id();
+    let entity = context.registry.get(ObjectKind::Workflow, id).await?;
+    let is_replicated = context.platform.workflows.buffer_group(id).await.is_some();
+    let requested = requested_type(&entity.document);
+    let kind = match target {
+        MigrationTarget::Cluster => CLUSTER,
+        MigrationTarget::File => FILE,
+    };
+    if requested.as_deref().or(is_replicated.then_some(CLUSTER)) != Some(kind) {
+        if let Some(remote @ ("nats" | "kafka")) = requested.as_deref() {
+            return Err(conflict(format!(
+                "the data of a `{remote}` buffer cannot be migrated; drain workflow `{id}`, replay \
+                 or discard its dead letters, and then change its `buffer`"
+            )));
+        }
+        if is_replicated && target == MigrationTarget::File {
+            ensure_empty(&context, id).await?;
+        }
+        let mut document = strip_read_only(entity.document);
+        let mut buffer = json!({"type": kind});
+        // The `bytes` of a ring limit memory, and are no disk quota.
+        if matches!(requested.as_deref(), Some(FILE | CLUSTER))
+            && let Some(quota) = document.get("buffer").and_then(|old| old.get("bytes"))
+        {
+            buffer["bytes"] = quota.clone();
+        }
+        document.insert("buffer".to_owned(), buffer);
+        let _claim = validate_and_claim(&context, &request, &document).await?;
+        let write = WorkflowWrite {
+            document,
+            expect: ObjectPrecondition::Version(entity.version),
+            message: format!("migrated to the {kind} buffer"),
+            ends_draft: false,
+            audit: request.audit("workflow.migrate").with("buffer", kind),
+        };
+        context.registry.save_workflow(id, write).await?;
+    }
+    let (view, entity) = load_view(&context, &request, id).await?;
+    Ok(ApiResponse::json(&view).etag(entity.version))
+}
+
+/// Fails if the workflow could not start outside the cluster buffer, which still has its data (I3).
+async fn ensure_empty(context: &ApiContext, id: &str) -> Result<(), HttpProblem> {
+    let Some(status) = context.platform.workflows.status(id).await? else {
+        return Ok(());
+    };
+    let backlog = status.sinks.iter().map(|sink| sink.backlog).max();
+    match (backlog.unwrap_or(0), status.dead_letters.unwrap_or(0)) {
+        (0, 0) => Ok(()),
+        (messages, dead_letters) => Err(conflict(format!(
+            "workflow `{id}` cannot leave the cluster buffer with {messages} undelivered messages \
+             and {dead_letters} open dead letters; drain it, and replay or discard the dead letters"
+        ))),
+    }
+}
