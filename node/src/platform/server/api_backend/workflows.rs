@@ -19,7 +19,7 @@ use crate::platform::{
     documents::{catalog, trace},
     scheduler::{
         cluster_status::{self, WorkflowOwner},
-        grpc_sources,
+        grpc_sources, ordering,
     },
     services::{
         handler::{list_retained, send_source_command},
@@ -35,6 +35,7 @@ impl WorkflowService for ApiBackend {
         let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
         problems.extend(self.core.check_cluster_support(bundle));
         problems.extend(grpc_sources::warning(&self.server, bundle));
+        problems.extend(ordering::warnings(&self.core, bundle));
         problems
     }
 
