@@ -10,9 +10,9 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    replica::{Replica, replica_nodes},
-    timing::{ELECTION_TIMEOUT, HEARTBEAT_INTERVAL, VOTER_LEASE},
-    type_config::{GroupMembership, is_voter, members, quorum_value},
+    replica::Replica,
+    timing::{APPEND_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT_INTERVAL, VOTER_LEASE},
+    type_config::{GroupMembership, GroupMetrics, is_voter, members, quorum_value},
 };
 
 /// How long a follower leaves the election to a better candidate before it campaigns itself.
@@ -34,30 +34,15 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
     loop {
         sleep(HEARTBEAT_INTERVAL).await;
         let metrics = replica.metrics();
-        if metrics.last_log_index.is_none() && is_due_to_found(replica) {
-            // All founders use the same list, which is safe. It is rejected if another founder has
-            // reached this replica first.
-            drop(
-                replica
-                    .raft
-                    .initialize(replica_nodes(&replica.founders))
-                    .await,
-            );
-            continue;
-        }
+
         let membership = metrics.membership_config.membership();
         if metrics.state.is_leader() {
-            trigger.heartbeat().await.map_err(io::Error::other)?;
+            if !replica.are_heartbeats_paused() {
+                trigger.heartbeat().await.map_err(io::Error::other)?;
+            }
             continue;
         }
-        let silence = replica.liveness.leader_silence();
-        let is_sole_voter = quorum_value(membership, |voter| voter == metrics.id) == Some(true);
-        let is_due = is_sole_voter
-            || silence.map_or(
-                replica.is_new || replica.liveness.uptime() >= ELECTION_TIMEOUT,
-                |silence| silence >= ELECTION_TIMEOUT,
-            );
-        let pre_vote = if is_due && is_voter(membership, metrics.id) {
+        let pre_vote = if is_due(replica, &metrics) && is_voter(membership, metrics.id) {
             pre_vote(replica, membership).await?
         } else {
             PreVote::Rejected
@@ -67,15 +52,20 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
                 leaderless_since = None;
                 false
             }
+            PreVote::Deferred if metrics.current_term == 0 && replica.is_first_founder => true,
             PreVote::Deferred => {
                 leaderless_since.get_or_insert_with(Instant::now).elapsed() >= DEFER_TIMEOUT
             }
             PreVote::Granted => true,
         };
-        if should_campaign && replica.metrics().vote == metrics.vote {
+        // A leader or another candidate may have turned up during the pre-vote.
+        if should_campaign && is_due(replica, &metrics) && replica.metrics().vote == metrics.vote {
             leaderless_since = None;
             trigger.elect().await.map_err(io::Error::other)?;
             let mut updates = replica.raft.metrics();
+            // The requests are sent only once this replica's own vote is durable.
+            let saved = updates.wait_for(|new| new.vote > metrics.vote);
+            drop(tokio::time::timeout(APPEND_TIMEOUT, saved).await);
             let decided = updates.wait_for(|new| new.vote > metrics.vote && new.vote.committed);
             // After a timeout, the next iteration tries again.
             drop(tokio::time::timeout(VOTER_LEASE, decided).await);
@@ -83,15 +73,22 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
     }
 }
 
-/// Returns whether this replica should found the group. The first founder does so at once, which
-/// makes it the first leader; the others only if it seems to be down.
-fn is_due_to_found(replica: &Replica) -> bool {
-    let mut founders = replica.founders.iter();
-    match founders.position(|founder| *founder == replica.client.local) {
-        Some(0) => true,
-        Some(_) => replica.liveness.uptime() >= 2 * DEFER_TIMEOUT,
-        None => false,
+/// Returns whether this replica has been without a leader for long enough to seek an election.
+fn is_due(replica: &Replica, metrics: &GroupMetrics) -> bool {
+    let (liveness, membership) = (&replica.liveness, metrics.membership_config.membership());
+    if quorum_value(membership, |voter| voter == metrics.id) == Some(true) {
+        return true;
     }
+    let is_leader_overdue = match liveness.leader_silence() {
+        Some(silence) => silence >= ELECTION_TIMEOUT,
+        // The first founder becomes the first leader, unless it seems to be down.
+        None => replica.is_first_founder || liveness.uptime() >= 2 * DEFER_TIMEOUT,
+    };
+    // A candidate that has this replica's vote gets time to announce its victory.
+    is_leader_overdue
+        && liveness
+            .since_grant()
+            .is_none_or(|time| time >= ELECTION_TIMEOUT)
 }
 
 async fn pre_vote(replica: &Replica, membership: &GroupMembership) -> io::Result<PreVote> {

@@ -9,10 +9,13 @@
 mod backup;
 mod checkpoint;
 mod receive;
+mod replace;
+mod verify;
 
 use std::{
     collections::BTreeMap,
     io,
+    ops::Range,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex,
@@ -20,10 +23,11 @@ use std::{
     },
 };
 
-use hermod_wal::disk::{Disk, DiskFile, FileAccessMode};
+use hermod_wal::disk::{Disk, DiskCapacity, DiskFile, FileAccessMode};
 use tokio::sync::watch;
 
 use crate::{
+    repair::DamageReports,
     state::GroupState,
     sync::lock,
     type_config::{CommandOutcome, GroupEntry, PaddedBytes, SegmentOp},
@@ -33,6 +37,12 @@ pub(crate) use receive::SegmentChunk;
 
 const SEGMENT_PREFIX: &str = "segment-";
 const INDEX_PREFIX: &str = "index-";
+/// Starts the name under which a log preserves a damaged segment.
+pub(crate) const QUARANTINE_PREFIX: &str = "damaged-";
+
+/// Free space below which no further segment is started, unless an eighth of the file system is
+/// less. It is kept for the segments already handed out, the Raft logs and the metadata store (I8).
+const HEADROOM_BYTES: u64 = 1 << 30;
 
 /// Returns the file name of a segment, as in `docs/formats/log.md`.
 pub(crate) fn segment_name(segment: u64) -> String {
@@ -59,9 +69,9 @@ pub(crate) struct ReplicaFiles {
     /// Held while a checkpoint is written.
     checkpoint_lock: Mutex<()>,
     bytes_since_checkpoint: AtomicU64,
-    /// Number of outgoing transfers. While there are any, no file is deleted.
-    transfers: AtomicUsize,
-    /// Number of backups in progress. While there are any, the Raft log is not purged.
+    pub(crate) damage: DamageReports,
+    /// Number of backups in progress. While there are any, no segment is deleted and the Raft log is
+    /// not purged.
     backups: AtomicUsize,
 }
 
@@ -83,6 +93,8 @@ impl ReplicaFiles {
     /// `InvalidData` if the checkpoint is damaged or a segment is missing.
     pub(crate) fn open(disk: Arc<dyn Disk>, dir: PathBuf) -> io::Result<Self> {
         disk.create_dir(&dir)?;
+        // A crash may have left the checkpoint visible but not durable.
+        disk.sync_dir(&dir)?;
         let state = checkpoint::read(&*disk, &dir)?;
         Ok(Self {
             disk,
@@ -96,7 +108,7 @@ impl ReplicaFiles {
             checkpoint: watch::Sender::new(state),
             checkpoint_lock: Mutex::new(()),
             bytes_since_checkpoint: AtomicU64::new(0),
-            transfers: AtomicUsize::new(0),
+            damage: DamageReports::default(),
             backups: AtomicUsize::new(0),
         })
     }
@@ -185,7 +197,11 @@ impl ReplicaFiles {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let file = self.disk.open(&path, FileAccessMode::Fill)?;
                 match file.allocate(capacity) {
-                    Err(error) if error.kind() != io::ErrorKind::Unsupported => return Err(error),
+                    Err(error) if error.kind() != io::ErrorKind::Unsupported => {
+                        // A partial file would hold on to scarce space, and not be allocated again.
+                        drop(self.disk.remove(&path));
+                        return Err(error);
+                    }
                     _ => file,
                 }
             }
@@ -226,22 +242,42 @@ impl ReplicaFiles {
         self.dir.join(segment_name(segment))
     }
 
-    /// Prevents files from being deleted until the guard is dropped. Does not block.
-    pub(crate) fn pin(&self) -> PinnedFiles<'_> {
-        self.transfers.fetch_add(1, Ordering::AcqRel);
-        PinnedFiles(self)
+    fn index_path(&self, segment: u64) -> PathBuf {
+        self.dir.join(format!("{INDEX_PREFIX}{segment:016x}.wal"))
+    }
+
+    /// Reads part of a segment.
+    pub(crate) fn read(&self, segment: u64, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
+        let file = self
+            .disk
+            .open(&self.segment_path(segment), FileAccessMode::Read)?;
+        read_exact(&*file, offset, bytes)
+    }
+
+    /// Returns the disk's capacity, with the headroom deducted from its free space.
+    pub(crate) fn usable_space(&self) -> io::Result<DiskCapacity> {
+        let space = self.disk.space(&self.dir)?;
+        let headroom = HEADROOM_BYTES.min(space.total_bytes / 8);
+        Ok(DiskCapacity {
+            available_bytes: space.available_bytes.saturating_sub(headroom),
+            ..space
+        })
     }
 
     /// Deletes the segments that precede the latest checkpoint's, and their indexes.
     pub(crate) fn delete_obsolete(&self) -> io::Result<()> {
         let oldest = self.checkpoint.borrow().segments.keys().next().copied();
-        let Some(oldest) = oldest.filter(|_| self.transfers.load(Ordering::Acquire) == 0) else {
+        oldest.map_or(Ok(()), |oldest| self.delete_segments(&(0..oldest)))
+    }
+
+    fn delete_segments(&self, segments: &Range<u64>) -> io::Result<()> {
+        if self.is_being_backed_up() {
             return Ok(());
-        };
+        }
         for file in self.disk.list(&self.dir)? {
             let number = file_number(&file.name, SEGMENT_PREFIX)
                 .or_else(|| file_number(&file.name, INDEX_PREFIX));
-            if number.is_some_and(|number| number < oldest) {
+            if number.is_some_and(|number| segments.contains(&number)) {
                 match self.disk.remove(&self.dir.join(&file.name)) {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                     _ => {}
@@ -252,11 +288,12 @@ impl ReplicaFiles {
     }
 }
 
-/// Keeps a replica's files from being deleted.
-pub(crate) struct PinnedFiles<'a>(&'a ReplicaFiles);
-
-impl Drop for PinnedFiles<'_> {
-    fn drop(&mut self) {
-        self.0.transfers.fetch_sub(1, Ordering::AcqRel);
+/// Reads a range that must lie within the file.
+pub(crate) fn read_exact(file: &dyn DiskFile, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
+    let mut buffer = Vec::new();
+    file.read_into(&mut buffer, bytes, offset)?;
+    if buffer.len() < bytes {
+        return Err(io::ErrorKind::UnexpectedEof.into());
     }
+    Ok(buffer)
 }

@@ -12,9 +12,9 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::{
     election,
     error::ReplicationError,
-    membership,
+    keepalive, membership,
     replica::{Replica, ReplicaSetup},
-    rpc::GroupClient,
+    rpc::{GroupClient, ProbeResponse},
     session::{GroupSession, ResignRequest, SessionDriver},
     status::{self, GroupStatus},
     type_config::{GroupId, GroupMember, is_voter, members, quorum_value},
@@ -138,6 +138,37 @@ impl BufferGroup {
             && quorum_value(membership, |voter| voter == metrics.id) == Some(false)
     }
 
+    /// Returns whether the group can never reach a quorum again, and this replica has more of it
+    /// than any other. `hosts` are the replicas of all nodes, each of which must respond.
+    ///
+    /// Unlike [`is_last_survivor`](Self::is_last_survivor), this is safe on a replica that was
+    /// removed and does not know the current voters, and it also picks one of several survivors.
+    pub async fn is_best_survivor(
+        &self,
+        hosts: &[GroupMember],
+        exists: impl Fn(GroupMember) -> bool,
+    ) -> bool {
+        let Ok(replica) = self.replica() else {
+            return false;
+        };
+        let metrics = replica.metrics();
+        let membership = metrics.membership_config.membership();
+        let may_return =
+            |voter| members(membership).any(|member| member.replica == voter && exists(member));
+        if quorum_value(membership, may_return) != Some(false) {
+            return false;
+        }
+        let local = self.0.client.local;
+        let rank = |member: GroupMember| async move {
+            let response = self.probe(member).await?;
+            (!response.has_leader).then_some((response.last_log, member))
+        };
+        let ranks = join_all(hosts.iter().copied().map(rank)).await;
+        let ranks: Option<Vec<_>> = ranks.into_iter().collect();
+        let best = ranks.and_then(|ranks| ranks.into_iter().max());
+        best.is_some_and(|(last_log, member)| last_log.is_some() && member == local)
+    }
+
     /// Makes this replica the only voter, without the others' consent. Messages that only they had
     /// are lost. They must be gone for good, or the group would have two leaders.
     pub fn recover_as_sole_voter(&self) {
@@ -146,17 +177,19 @@ impl BufferGroup {
 
     /// Returns whether every one of these replicas responds and has no entry of the group.
     pub async fn is_unknown_to(&self, replicas: &[GroupMember]) -> bool {
-        let client = &self.0.client;
-        let probes = replicas.iter().map(|member| async move {
-            let response = if *member == client.local {
-                self.replica().ok()?.probe().await.ok()?
-            } else {
-                client.probe(*member).await.ok()?
-            };
-            Some(response.last_log.is_none())
-        });
-        let responses = join_all(probes).await;
-        responses.into_iter().all(|is_empty| is_empty == Some(true))
+        let responses = join_all(replicas.iter().map(|member| self.probe(*member))).await;
+        let is_empty = |response: ProbeResponse| response.last_log.is_none();
+        responses
+            .into_iter()
+            .all(|response| response.is_some_and(is_empty))
+    }
+
+    async fn probe(&self, member: GroupMember) -> Option<ProbeResponse> {
+        if member == self.0.client.local {
+            self.replica().ok()?.probe().await.ok()
+        } else {
+            self.0.client.probe(member).await.ok()
+        }
     }
 }
 
@@ -225,6 +258,7 @@ async fn run_replica(
         Err(error) = election::run(&replica) => ReplicaExit::Failed(error),
         Err(error) = replica.maintain() => ReplicaExit::Failed(error),
         never = sessions.run() => match never {},
+        never = keepalive::run(&replica) => match never {},
     };
     drop(
         shared

@@ -14,11 +14,10 @@ use openraft::raft::AppendEntriesResponse;
 use crate::{
     codec,
     host::ReplicaHost,
+    repair,
     replica::Replica,
     rpc::{AppendResponse, GroupMessage, GroupRequest},
-    state::GroupState,
     sync::blocking,
-    timing::VOTER_LEASE,
 };
 
 /// Serves the buffer groups' RPCs. They use the same topics as the metadata store's Raft group and
@@ -79,21 +78,29 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
             codec::encode(&AppendResponse {
                 result,
                 available_bytes: replica.available_bytes(),
+                sync_time: replica.log.sync_times.sustained(),
             })
         }
-        // I5: it may have confirmed a leader just before it restarted.
-        GroupMessage::Vote(_) if !replica.is_new && replica.liveness.uptime() <= VOTER_LEASE => {
-            Err(io::Error::other("the replica has just started"))
-        }
         GroupMessage::Vote(request) => {
-            codec::encode(&raft.vote(request).await.map_err(io::Error::other)?)
+            let bound = || io::Error::other("the replica has recently heard from a leader");
+            if replica.liveness.is_bound_to_leader() {
+                return Err(bound());
+            }
+            let response = raft.vote(request).await.map_err(io::Error::other)?;
+            if response.vote_granted && !replica.liveness.try_grant(response.vote) {
+                return Err(bound());
+            }
+            codec::encode(&response)
+        }
+        GroupMessage::Keepalive(vote) => {
+            codec::encode(&(replica.metrics().vote == vote && replica.liveness.try_confirm(vote)))
         }
         GroupMessage::Probe => codec::encode(&replica.probe().await?),
         GroupMessage::Elect => {
             codec::encode(&raft.trigger().elect().await.map_err(io::Error::other)?)
         }
         GroupMessage::MissingSegments(state) => {
-            codec::encode(&missing_segments(replica, state).await?)
+            codec::encode(&blocking(move || files.prepare_transfer(&state)).await?)
         }
         GroupMessage::Chunk(chunk) => {
             if !blocking(move || files.receive(&chunk)).await? {
@@ -103,16 +110,12 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
         }
         GroupMessage::Install { vote, state } => {
             let snapshot = state.to_snapshot()?;
-            if !missing_segments(replica, state).await?.is_empty() {
+            if !blocking(move || Ok(files.missing_segments(&state).is_empty())).await? {
                 return Err(io::Error::other("a segment of the snapshot is incomplete"));
             }
             let installed = raft.install_full_snapshot(vote, snapshot).await;
             codec::encode(&installed.map_err(io::Error::other)?)
         }
+        GroupMessage::Read(range) => codec::encode(&repair::read_range(replica, range).await?),
     }
-}
-
-async fn missing_segments(replica: &Replica, state: GroupState) -> io::Result<Vec<u64>> {
-    let files = Arc::clone(&replica.files);
-    blocking(move || Ok(files.missing_segments(&state))).await
 }

@@ -6,14 +6,15 @@ mod rebuild;
 use std::{
     collections::BTreeMap,
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use futures_util::future::join_all;
 use hermod_storage::channel::RpcChannel;
 use hermod_wal::{
-    Batch, Log, LogOptions,
+    Batch, LogOptions,
     disk::{Disk, NativeDisk},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -23,7 +24,9 @@ use crate::{
     group::BufferGroup,
     replica::ReplicaSetup,
     rpc::{GroupClient, NodeDirectory},
+    shared_wal::SharedWal,
     sync::{blocking, lock},
+    timing::boot_time,
     type_config::{GroupId, GroupMember},
 };
 
@@ -53,6 +56,9 @@ pub struct ReplicaHostOptions {
     /// The segment size of the groups' logs, which also limits the size of a batch. Defaults to
     /// 64 MiB.
     pub segment_bytes: u32,
+    /// The clock on which leases expire. Defaults to the time since boot, including time spent
+    /// suspended (I5); only a simulation needs another.
+    pub clock: fn() -> Duration,
 }
 
 impl ReplicaHostOptions {
@@ -70,6 +76,7 @@ impl ReplicaHostOptions {
             channel,
             directory,
             disk: Arc::new(NativeDisk),
+            clock: boot_time,
         }
     }
 }
@@ -82,7 +89,7 @@ pub struct ReplicaHost {
     options: ReplicaHostOptions,
     member: GroupMember,
     /// The Raft logs of all groups.
-    wal: Log,
+    wal: Arc<SharedWal>,
     groups: Mutex<BTreeMap<GroupId, BufferGroup>>,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -91,14 +98,12 @@ pub struct ReplicaHost {
 impl ReplicaHost {
     /// Opens or creates the directory. No replica runs until it is [started](Self::start_group).
     pub async fn open(options: ReplicaHostOptions) -> Result<Self, ReplicationError> {
-        let log_options = LogOptions {
-            segment_bytes: options.segment_bytes,
-            pending_bytes_max: 64 << 20,
-            spare_segments: 2,
-            ..LogOptions::new(options.dir.join(RAFT_LOG_DIRECTORY))
-        };
-        let disk = Arc::clone(&options.disk);
-        let opened = blocking(move || open_raft_wal(log_options, disk)).await;
+        let (disk, dir, segment_bytes) = (
+            Arc::clone(&options.disk),
+            options.dir.clone(),
+            options.segment_bytes,
+        );
+        let opened = blocking(move || open_raft_wal(disk, &dir, segment_bytes)).await;
         let (wal, replica) = opened.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => ReplicationError::Damaged {
                 path: options.dir.clone(),
@@ -115,7 +120,7 @@ impl ReplicaHost {
                 node: options.node,
             },
             options,
-            wal,
+            wal: Arc::new(wal),
             groups: Mutex::default(),
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
@@ -128,7 +133,8 @@ impl ReplicaHost {
     }
 
     /// Starts this node's replica of a group, unless it is already running. All nodes must pass the
-    /// same founders, with the preferred leader first. A replica that is not one of them stays empty until the leader adds it.
+    /// same founders, with the preferred leader first. A replica that is not one of them stays
+    /// empty until the leader adds it.
     pub fn start_group(&self, id: GroupId, founders: &[GroupMember]) -> BufferGroup {
         let start = || {
             let setup = ReplicaSetup {
@@ -138,13 +144,14 @@ impl ReplicaHost {
                     channel: Arc::clone(&self.options.channel),
                     directory: Arc::clone(&self.options.directory),
                 },
-                wal: self.wal.clone(),
+                wal: Arc::clone(&self.wal),
                 disk: Arc::clone(&self.options.disk),
                 // The replica ID is part of the name, so that files which outlive the Raft log are
                 // never mistaken for a new replica's.
                 dir: (self.options.dir).join(format!("group-{id}-{:016x}", self.member.replica)),
                 founders: founders.to_vec(),
                 segment_bytes: self.options.segment_bytes,
+                clock: self.options.clock,
             };
             BufferGroup::spawn(setup, &self.tasks, self.stop.clone())
         };
@@ -164,8 +171,8 @@ impl ReplicaHost {
         self.tasks.close();
         self.tasks.wait().await;
         drop(resigned);
-        let wal = self.wal.clone();
-        if let Err(error) = blocking(move || wal.close().map_err(io::Error::other)).await {
+        let wal = Arc::clone(&self.wal);
+        if let Err(error) = blocking(move || wal.close()).await {
             tracing::warn!(%error, "the Raft log of the cluster buffer was not closed cleanly");
         }
     }
@@ -178,26 +185,23 @@ impl Drop for ReplicaHost {
 }
 
 /// Opens the shared Raft log and returns it with the replica ID, which is generated on first use.
-fn open_raft_wal(options: LogOptions, disk: Arc<dyn Disk>) -> io::Result<(Log, u64)> {
-    let damaged = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
-    let wal = Log::open_on(options, disk).map_err(io::Error::other)?;
-    // I6: a replica with a hole in its log could vote without knowing what it has lost.
-    if let Some(damage) = wal.recovery().damage.first() {
-        let (segment, offset) = (damage.segment, damage.offset);
-        let reason = format!("its Raft log is corrupt in segment {segment} at offset {offset}");
-        return Err(damaged(reason));
-    }
-    if let Some(stored) = wal.register(REPLICA_ID) {
+fn open_raft_wal(
+    disk: Arc<dyn Disk>,
+    host_dir: &Path,
+    segment_bytes: u32,
+) -> io::Result<(SharedWal, u64)> {
+    let new_id = disk.entropy();
+    let wal = SharedWal::open(disk, &host_dir.join(RAFT_LOG_DIRECTORY), segment_bytes)?;
+    let log = wal.get()?;
+    if let Some(stored) = log.register(REPLICA_ID) {
         let id = stored.first_chunk().copied().map(u64::from_le_bytes);
-        return Ok((
-            wal,
-            id.ok_or_else(|| damaged("its ID is truncated".to_owned()))?,
-        ));
+        let truncated = || io::Error::new(io::ErrorKind::InvalidData, "its ID is truncated");
+        return Ok((wal, id.ok_or_else(truncated)?));
     }
-    let id: u64 = rand::random();
+
     let mut batch = Batch::new();
-    batch.set(REPLICA_ID, &id.to_le_bytes());
-    let written = wal.append(batch).and_then(hermod_wal::AppendTicket::wait);
+    batch.set(REPLICA_ID, &new_id.to_le_bytes());
+    let written = log.append(batch).and_then(hermod_wal::AppendTicket::wait);
     written.map_err(io::Error::other)?;
-    Ok((wal, id))
+    Ok((wal, new_id))
 }

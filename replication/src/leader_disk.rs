@@ -7,7 +7,10 @@ use std::{
     collections::HashMap,
     fmt, io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, OnceLock, mpsc::SyncSender},
+    sync::{
+        Arc, Mutex, OnceLock,
+        mpsc::{RecvTimeoutError, SyncSender},
+    },
 };
 
 use hermod_wal::disk::{Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode};
@@ -15,18 +18,17 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    files::{ReplicaFiles, segment_name, segment_number},
+    files::{QUARANTINE_PREFIX, ReplicaFiles, segment_name, segment_number},
     sync::lock,
+    timing::HEARTBEAT_INTERVAL,
     type_config::{PaddedBytes, SegmentOp},
 };
 
 /// Maximum bytes of segment data per entry. A larger write takes several entries; if the leader
 /// fails in between, the next one finds a torn write, as after a power loss.
-pub(crate) const MAX_ENTRY_BYTES: usize = 1 << 20;
-
-/// Free space below which no further segment is started, unless an eighth of the file system is
-/// less. It is kept for the segments already handed out, the Raft logs and the metadata store (I8).
-const HEADROOM_BYTES: u64 = 1 << 30;
+///
+/// An entry must fit in a segment of every replica's Raft log, which is 1 MiB on a small disk.
+pub(crate) const MAX_ENTRY_BYTES: usize = 832 << 10;
 
 /// Changes to commit as one entry. The sender is signaled once they have been applied locally, and
 /// dropped if their outcome is unknown.
@@ -103,13 +105,23 @@ impl LeaderDisk {
             let (applied, outcome) = std::sync::mpsc::sync_channel(1);
             let ops = pending.drain(..count).collect();
             let is_sent = self.0.proposals.try_send(Proposal { ops, applied }).is_ok();
-            if !is_sent || outcome.recv().is_err() {
+            if !is_sent || !self.wait_until_applied(&outcome) {
                 // I7: the entry may or may not be committed, so nothing may follow it.
                 self.0.ended.cancel();
                 return Err(deposed());
             }
         }
         Ok(())
+    }
+
+    /// Returns `false` if a proposal has failed, or was left in the queue of an ended session.
+    fn wait_until_applied(&self, outcome: &std::sync::mpsc::Receiver<()>) -> bool {
+        loop {
+            match outcome.recv_timeout(HEARTBEAT_INTERVAL) {
+                Err(RecvTimeoutError::Timeout) if !self.0.ended.is_cancelled() => {}
+                result => return result.is_ok(),
+            }
+        }
     }
 
     fn file(&self, state: Arc<LeaderFileState>) -> Arc<dyn DiskFile> {
@@ -142,7 +154,7 @@ fn is_spare(path: &Path) -> bool {
 
 /// Sessions exclude each other, and the node locks its data directory.
 #[derive(Debug)]
-struct SessionLock;
+pub(crate) struct SessionLock;
 
 impl DiskLockGuard for SessionLock {}
 
@@ -155,6 +167,8 @@ impl Disk for LeaderDisk {
         // The directory may also hold segments that have been removed but not yet deleted.
         let mut entries = self.local()?.list(dir)?;
         entries.retain(|entry| segment_number(Path::new(&entry.name)).is_none());
+        // The log reports no further damage in a segment that it knows to be quarantined.
+        entries.retain(|entry| !entry.name.starts_with(QUARANTINE_PREFIX));
         let segments = self.0.files.state().segments.into_iter();
         entries.extend(segments.map(|(segment, bytes)| DiskDirEntry {
             name: segment_name(segment),
@@ -210,8 +224,16 @@ impl Disk for LeaderDisk {
         Ok(())
     }
 
+    /// The log links a segment only to quarantine it, before it acts on the damage.
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.local()?.link(from, to)
+        let local = self.local()?;
+        if segment_number(from).is_some_and(|segment| self.0.files.damage.report(segment)) {
+            // I6: nothing may be skipped or recorded as lost while another replica may have it.
+            self.0.ended.cancel();
+            // To the log, this means that there is nothing to quarantine or to count.
+            return Err(io::ErrorKind::NotFound.into());
+        }
+        local.link(from, to)
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
@@ -228,12 +250,13 @@ impl Disk for LeaderDisk {
         self.commit()
     }
 
-    /// Returns the space that the log may still use on a quorum of the replicas.
-    fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
-        let local = self.local()?.space(dir)?;
-        let headroom = HEADROOM_BYTES.min(local.total_bytes / 8);
+    /// Returns the space that the log may still use, here and on a quorum of the replicas.
+    fn space(&self, _dir: &Path) -> io::Result<DiskCapacity> {
+        self.local()?;
+        let local = self.0.files.usable_space()?;
+        let on_quorum = (self.0.quorum_space)(local.available_bytes);
         Ok(DiskCapacity {
-            available_bytes: (self.0.quorum_space)(local.available_bytes).saturating_sub(headroom),
+            available_bytes: on_quorum.min(local.available_bytes),
             ..local
         })
     }
@@ -302,7 +325,9 @@ impl DiskFile for LeaderFile {
                     data: PaddedBytes::new(part),
                 });
             }
-            return Ok(());
+            // I6: the log never syncs the marker after its last batch. Without it, a successor
+            // would discard that batch as a torn write if it were damaged.
+            return self.disk.commit();
         }
         // A spare file is filled with zeros, and then receives its preamble in one write.
         let data = PaddedBytes::new(bytes);

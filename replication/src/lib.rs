@@ -15,6 +15,7 @@
 //! - The Raft logs of all groups on a node share one write-ahead log, and so one fsync.
 //! - A leader writes within a [`GroupSession`]. The session ends when a quorum has not confirmed the
 //!   leader for a fixed time, and a successor waits for that time to pass (I5).
+//! - Replicas have byte-identical segments, so a leader repairs a damaged one from a follower (I6).
 //!
 //! Consensus and replication are openraft's; its types do not leave this crate.
 
@@ -25,18 +26,22 @@ mod files;
 mod group;
 mod handler;
 mod host;
+mod keepalive;
 mod leader_disk;
 mod liveness;
 mod membership;
 mod network;
 mod raft_log;
+mod repair;
 mod replica;
 mod rpc;
 mod session;
+mod shared_wal;
 mod state;
 mod state_machine;
 mod status;
 mod sync;
+mod sync_times;
 mod timing;
 mod transfer;
 mod type_config;

@@ -4,14 +4,17 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use crate::{
     sync::lock,
-    timing::{OWNER_LEASE, boot_time},
+    timing::{HEARTBEAT_INTERVAL, OWNER_LEASE, VOTER_LEASE},
     type_config::{GroupMetrics, GroupVote, quorum_value},
 };
 
 /// What a replica knows about the other replicas' health.
 pub(crate) struct PeerLiveness {
+    clock: fn() -> Duration,
     started_at: Duration,
     leader_heard_at: Mutex<Option<Duration>>,
+    /// The latest vote for another replica, and when it was granted.
+    granted: Mutex<Option<(GroupVote, Duration)>>,
     acks: Mutex<BTreeMap<u64, FollowerAck>>,
 }
 
@@ -19,72 +22,157 @@ pub(crate) struct PeerLiveness {
 #[derive(Clone, Copy)]
 pub(crate) struct FollowerAck {
     pub(crate) vote: GroupVote,
-    /// When the confirmed request was sent, according to [`boot_time`].
+    /// When the confirmed request was sent, according to [`PeerLiveness::now`].
     pub(crate) sent_at: Duration,
+    /// Until when a keepalive may advance `sent_at`.
+    pub(crate) renewable_until: Duration,
+    /// The follower's free space, less its headroom.
     pub(crate) available_bytes: u64,
+    /// How long the follower's recent syncs took.
+    pub(crate) sync_time: Duration,
 }
 
 impl PeerLiveness {
-    pub(crate) fn new() -> Self {
+    /// A replica that is not new may have confirmed a leader just before it restarted (I5).
+    pub(crate) fn new(clock: fn() -> Duration, is_new: bool) -> Self {
         Self {
-            started_at: boot_time(),
-            leader_heard_at: Mutex::default(),
+            clock,
+            started_at: clock(),
+            leader_heard_at: Mutex::new((!is_new).then(clock)),
+            granted: Mutex::default(),
             acks: Mutex::default(),
         }
     }
 
+    pub(crate) fn now(&self) -> Duration {
+        (self.clock)()
+    }
+
+    fn since(&self, time: Duration) -> Duration {
+        self.now().saturating_sub(time)
+    }
+
     pub(crate) fn uptime(&self) -> Duration {
-        boot_time().saturating_sub(self.started_at)
+        self.since(self.started_at)
     }
 
     pub(crate) fn record_leader(&self) {
-        *lock(&self.leader_heard_at) = Some(boot_time());
+        *lock(&self.leader_heard_at) = Some(self.now());
     }
 
     /// Returns the time since this replica last heard from a leader, or `None` if it never has.
     pub(crate) fn leader_silence(&self) -> Option<Duration> {
-        lock(&self.leader_heard_at).map(|heard_at| boot_time().saturating_sub(heard_at))
+        lock(&self.leader_heard_at).map(|heard_at| self.since(heard_at))
     }
 
-    pub(crate) fn record_ack(&self, replica: u64, ack: FollowerAck) {
-        lock(&self.acks).insert(replica, ack);
+    /// Returns whether this replica has heard from a leader so recently that it must not vote (I5).
+    pub(crate) fn is_bound_to_leader(&self) -> bool {
+        self.leader_silence()
+            .is_some_and(|silence| silence <= VOTER_LEASE)
     }
 
-    /// Returns whether a follower used to confirm this replica under `vote` and no longer does.
-    pub(crate) fn has_gone_silent(&self, replica: u64, vote: GroupVote) -> bool {
-        let acks = lock(&self.acks);
-        acks.get(&replica)
-            .is_some_and(|ack| ack.vote == vote && !is_current(ack, vote))
+    /// Records a vote for another replica, which ends this one's lease. Returns `false` if the vote
+    /// must be withheld, because a leader was confirmed while it was being saved (I5).
+    pub(crate) fn try_grant(&self, vote: GroupVote) -> bool {
+        let mut granted = lock(&self.granted);
+        if granted.is_none_or(|(earlier, _)| earlier < vote) {
+            *granted = Some((vote, self.now()));
+        }
+        !self.is_bound_to_leader()
+    }
+
+    /// Confirms a leader, unless this replica has voted for a successor (I5).
+    pub(crate) fn try_confirm(&self, leader: GroupVote) -> bool {
+        let granted = lock(&self.granted);
+        let is_current = granted.is_none_or(|(vote, _)| vote <= leader);
+        if is_current {
+            self.record_leader();
+        }
+        is_current
+    }
+
+    /// Returns the time since this replica last voted for another.
+    pub(crate) fn since_grant(&self) -> Option<Duration> {
+        lock(&self.granted).map(|(_, granted_at)| self.since(granted_at))
+    }
+
+    pub(crate) fn record_ack(&self, replica: u64, mut ack: FollowerAck) {
+        let mut acks = lock(&self.acks);
+        if let Some(earlier) = acks
+            .get(&replica)
+            .filter(|earlier| earlier.vote == ack.vote)
+        {
+            // A keepalive may have overtaken this request.
+            ack.sent_at = ack.sent_at.max(earlier.sent_at);
+        }
+        acks.insert(replica, ack);
+    }
+
+    /// Returns whether a follower's confirmation is late, and may be renewed without Raft.
+    pub(crate) fn needs_keepalive(&self, replica: u64, vote: GroupVote) -> bool {
+        self.current_ack(replica, vote).is_some_and(|ack| {
+            self.since(ack.sent_at) >= 2 * HEARTBEAT_INTERVAL && self.now() < ack.renewable_until
+        })
+    }
+
+    /// Records when a keepalive was sent, or `None` if the follower did not confirm it.
+    pub(crate) fn record_keepalive(
+        &self,
+        replica: u64,
+        vote: GroupVote,
+        sent_at: Option<Duration>,
+    ) {
+        let mut acks = lock(&self.acks);
+        match (
+            acks.get_mut(&replica).filter(|ack| ack.vote == vote),
+            sent_at,
+        ) {
+            (Some(ack), Some(sent_at)) => ack.sent_at = ack.sent_at.max(sent_at),
+            // A leader that can send but not receive must not delay the election.
+            (Some(ack), None) => ack.renewable_until = Duration::ZERO,
+            (None, _) => {}
+        }
+    }
+
+    /// Returns a follower's free space, or 0 if it has not confirmed this replica within the lease.
+    pub(crate) fn available_bytes(&self, replica: u64, vote: GroupVote) -> u64 {
+        self.current_ack(replica, vote)
+            .map_or(0, |ack| ack.available_bytes)
+    }
+
+    /// Returns a follower's confirmation, if it is within the lease.
+    pub(crate) fn current_ack(&self, replica: u64, vote: GroupVote) -> Option<FollowerAck> {
+        let ack = lock(&self.acks).get(&replica).copied();
+        ack.filter(|ack| ack.vote == vote && self.since(ack.sent_at) < OWNER_LEASE)
     }
 
     /// Returns whether a follower has confirmed this replica within the lease.
     pub(crate) fn is_following(&self, replica: u64, vote: GroupVote) -> bool {
-        let acks = lock(&self.acks);
-        acks.get(&replica).is_some_and(|ack| is_current(ack, vote))
+        self.current_ack(replica, vote).is_some()
     }
 
     /// Returns whether this replica leads, and a quorum has confirmed that within the lease (I5).
     pub(crate) fn holds_lease(&self, metrics: &GroupMetrics) -> bool {
         let is_confirmed =
             |voter: u64| voter == metrics.id || self.is_following(voter, metrics.vote);
+        // The metrics lag while the Raft core waits for its disk.
+        let has_abdicated = lock(&self.granted).is_some_and(|(vote, _)| vote > metrics.vote);
         metrics.state.is_leader()
+            && !has_abdicated
             && metrics.running_state.is_ok()
             && quorum_value(metrics.membership_config.membership(), is_confirmed) == Some(true)
     }
 
-    /// Returns the free space that this leader and a quorum of the voters all have.
+    /// Returns the free space that a quorum of the voters has.
     pub(crate) fn quorum_available_bytes(&self, metrics: &GroupMetrics, local_bytes: u64) -> u64 {
-        let acks = lock(&self.acks);
-        let available = |voter: u64| match acks.get(&voter) {
-            _ if voter == metrics.id => local_bytes,
-            Some(ack) if is_current(ack, metrics.vote) => ack.available_bytes,
-            _ => 0,
+        let available = |voter: u64| {
+            if voter == metrics.id {
+                local_bytes
+            } else {
+                self.available_bytes(voter, metrics.vote)
+            }
         };
         let quorum = quorum_value(metrics.membership_config.membership(), available);
-        quorum.unwrap_or(0).min(local_bytes)
+        quorum.unwrap_or(0)
     }
-}
-
-fn is_current(ack: &FollowerAck, vote: GroupVote) -> bool {
-    ack.vote == vote && boot_time().saturating_sub(ack.sent_at) < OWNER_LEASE
 }

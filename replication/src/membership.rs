@@ -3,14 +3,16 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use openraft::ChangeMembers;
-use tokio::time::timeout;
+use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::{
     error::ReplicationError,
+    liveness::FollowerAck,
     replica::{Replica, replica_nodes},
     rpc::GroupMessage,
-    timing::{PROBE_TIMEOUT, VOTER_LEASE},
-    type_config::{GroupMember, GroupMetrics, is_voter, members, next_index},
+    sync_times::is_much_slower,
+    timing::{HEARTBEAT_INTERVAL, PROBE_TIMEOUT, VOTER_LEASE},
+    type_config::{GroupMember, GroupMetrics, is_voter, members, next_index, quorum_value},
 };
 
 /// Maximum number of entries that a replica may lag behind and still count as caught up.
@@ -27,15 +29,47 @@ fn lag(replica: &Replica, metrics: &GroupMetrics, follower: u64) -> Option<u64> 
     is_following.then(|| end.saturating_sub(next_index(Some(matched))))
 }
 
-/// Returns the other voters that respond and have caught up.
+/// Returns the other voters that respond, have caught up, and whose disks are fit to lead. A full
+/// disk qualifies only if the others are full too.
 pub(crate) fn successors(replica: &Replica) -> Vec<GroupMember> {
-    let metrics = replica.metrics();
+    let (metrics, liveness) = (replica.metrics(), &replica.liveness);
     let membership = metrics.membership_config.membership();
+    let is_group_full = liveness.quorum_available_bytes(&metrics, replica.available_bytes()) == 0;
+    let sync_time = replica.log.sync_times.sustained();
+    let is_fit = |ack: FollowerAck| {
+        (is_group_full || ack.available_bytes > 0) && !is_much_slower(ack.sync_time, sync_time)
+    };
     let is_ready = |member: &GroupMember| {
         is_voter(membership, member.replica)
             && lag(replica, &metrics, member.replica).is_some_and(|lag| lag <= MAX_LAG)
+            && liveness
+                .current_ack(member.replica, metrics.vote)
+                .is_some_and(is_fit)
     };
     members(membership).filter(is_ready).collect()
+}
+
+/// Returns what is wrong with this leader's disk, if a quorum of the others would do better (I13).
+pub(crate) fn disk_handicap(replica: &Replica) -> Option<&'static str> {
+    let metrics = replica.metrics();
+    let holds_for_quorum = |condition: &dyn Fn(FollowerAck) -> bool| {
+        let holds = |voter| {
+            replica
+                .liveness
+                .current_ack(voter, metrics.vote)
+                .is_some_and(condition)
+        };
+        quorum_value(metrics.membership_config.membership(), holds) == Some(true)
+    };
+    let has_space = |ack: FollowerAck| ack.available_bytes >= u64::from(replica.segment_bytes);
+    let sync_time = replica.log.sync_times.sustained();
+    if replica.available_bytes() == 0 && holds_for_quorum(&has_space) {
+        Some("its disk is full")
+    } else if holds_for_quorum(&|ack| has_space(ack) && is_much_slower(sync_time, ack.sync_time)) {
+        Some("its disk is much slower than those of the other replicas")
+    } else {
+        None
+    }
 }
 
 /// Makes one change toward the desired voters. A new replica is a learner until it has caught up,
@@ -92,9 +126,17 @@ pub(crate) async fn reconfigure(
     Ok(())
 }
 
-/// Has a follower start an election once it has the whole log. This leader votes for it, so it wins
-/// without waiting for any lease. The session must be closed.
+/// Has a follower start an election once it has the whole log. This leader votes for it, so among
+/// three voters it wins without waiting for any lease. The session must have ended.
 pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), ReplicationError> {
+    // openraft also refuses to vote within the lease that follows its own election.
+    let elected_at = replica
+        .raft
+        .with_raft_state(openraft::RaftState::vote_last_modified)
+        .await;
+    if let Some(elected_at) = elected_at.map_err(ReplicationError::unavailable)? {
+        sleep_until(elected_at + VOTER_LEASE + HEARTBEAT_INTERVAL / 10).await;
+    }
     let mut updates = replica.raft.metrics();
     let caught_up = updates.wait_for(|metrics| lag(replica, metrics, to.replica) == Some(0));
     if timeout(VOTER_LEASE, caught_up).await.is_err() {
@@ -102,11 +144,22 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
             "the successor has not caught up",
         ));
     }
+    let local = replica.client.local.replica;
+    let is_party = |voter| voter == local || voter == to.replica;
+    let metrics = replica.metrics();
+    let _pause = if quorum_value(metrics.membership_config.membership(), is_party) == Some(true) {
+        None
+    } else {
+        // With four voters, as while a leader is being replaced, a third must be free to vote.
+        let pause = replica.heartbeat_pause.lock().await;
+        sleep(VOTER_LEASE + HEARTBEAT_INTERVAL).await;
+        Some(pause)
+    };
     let elect = replica
         .client
         .call::<()>(to, GroupMessage::Elect, PROBE_TIMEOUT);
     elect.await.map_err(ReplicationError::unavailable)?;
-    let local = replica.client.local.replica;
+
     let deposed =
         updates.wait_for(|metrics| metrics.current_leader.is_some_and(|leader| leader != local));
     match timeout(2 * VOTER_LEASE, deposed).await {

@@ -20,9 +20,9 @@ use crate::{
     files::ReplicaFiles,
     liveness::{FollowerAck, PeerLiveness},
     rpc::{AppendResponse, GroupClient, GroupMessage},
-    timing::boot_time,
+    timing::MAX_STALL,
     transfer,
-    type_config::{GroupMember, GroupTypes, GroupVote, ReplicaNode},
+    type_config::{GroupMember, GroupTypes, GroupVote, ReplicaNode, next_index},
 };
 
 /// Backoff before retrying an unreachable replica.
@@ -48,6 +48,7 @@ impl RaftNetworkFactory<GroupTypes> for GroupNetwork {
                 replica,
                 node: host.node,
             },
+            is_unresponsive: false,
         }
     }
 }
@@ -56,6 +57,21 @@ impl RaftNetworkFactory<GroupTypes> for GroupNetwork {
 pub(crate) struct ReplicaClient {
     network: GroupNetwork,
     target: GroupMember,
+    /// Whether the last request to append entries got no response.
+    is_unresponsive: bool,
+}
+
+/// Returns whether a request's entries are those that follow its previous entry in its leader's
+/// log. openraft lets an obsolete replication task finish its read, even if the log is purged or
+/// overwritten by another leader in the meantime.
+fn is_consistent(request: &AppendEntriesRequest<GroupTypes>) -> bool {
+    let mut entries = request
+        .entries
+        .iter()
+        .zip(next_index(request.prev_log_id)..);
+    entries.all(|(entry, index)| {
+        entry.log_id.index == index && entry.log_id.leader_id <= request.vote.leader_id
+    })
 }
 
 /// Reports every failure as unreachable, which makes openraft back off before it retries.
@@ -73,23 +89,31 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
             client, liveness, ..
         } = &self.network;
         let vote = request.vote;
-        if liveness.has_gone_silent(self.target.replica, vote) {
+        if !is_consistent(&request) {
+            let error = std::io::Error::other("the log changed while it was read");
+            return Err(Unreachable::new(&error).into());
+        }
+        // Stays set if the call is canceled.
+        if std::mem::replace(&mut self.is_unresponsive, true) {
             // A leader that can send but not receive would keep the others from electing a new one.
             let probed = client.probe(self.target).await;
             probed.map_err(|error| unreachable(&error))?;
         }
-        let sent_at = boot_time();
+        let sent_at = liveness.now();
         let response = client.call(
             self.target,
             GroupMessage::Append(request),
             option.hard_ttl(),
         );
         let response: AppendResponse = response.await.map_err(|error| unreachable(&error))?;
+        self.is_unresponsive = false;
         if !matches!(response.result, AppendEntriesResponse::HigherVote(_)) {
             let ack = FollowerAck {
                 vote,
                 sent_at,
+                renewable_until: sent_at + MAX_STALL,
                 available_bytes: response.available_bytes,
+                sync_time: response.sync_time,
             };
             liveness.record_ack(self.target.replica, ack);
         }

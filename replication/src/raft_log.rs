@@ -7,6 +7,7 @@ use std::{
     io,
     ops::{Bound, Range, RangeBounds},
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use hermod_wal::{
@@ -25,6 +26,7 @@ use crate::{
     codec,
     state::GroupState,
     sync::{blocking, lock},
+    sync_times::SyncTimes,
     type_config::{
         GroupCommand, GroupEntry, GroupId, GroupLogId, GroupTypes, GroupVote, SegmentOp,
         StorageError, StorageIoError,
@@ -37,6 +39,9 @@ const MAX_REPLICATION_BYTES: usize = 1 << 20;
 /// Maximum bytes of recent entries cached in memory, unless a single entry is larger (I9).
 const MAX_CACHE_BYTES: usize = 4 << 20;
 
+/// An upper bound on what a record adds to a batch besides its payload.
+const RECORD_OVERHEAD_BYTES: usize = 128;
+
 /// The Raft log of one group. Clones refer to the same log.
 #[derive(Clone)]
 pub(crate) struct GroupRaftLog {
@@ -47,6 +52,7 @@ pub(crate) struct GroupRaftLog {
     checkpoints: watch::Receiver<GroupState>,
     /// Canceled when the state machine fails.
     failed: CancellationToken,
+    pub(crate) sync_times: Arc<SyncTimes>,
 }
 
 /// The newest entries, which are usually the ones being replicated and applied.
@@ -100,6 +106,7 @@ impl GroupRaftLog {
         group: GroupId,
         checkpoints: watch::Receiver<GroupState>,
         failed: CancellationToken,
+        clock: fn() -> Duration,
     ) -> io::Result<Self> {
         let stream = wal.stream(&format!("{group}/entries"));
         Ok(Self {
@@ -109,6 +116,7 @@ impl GroupRaftLog {
             cache: Arc::default(),
             checkpoints,
             failed,
+            sync_times: Arc::new(SyncTimes::new(clock)),
         })
     }
 
@@ -157,22 +165,40 @@ impl GroupRaftLog {
         &self,
         entries: Vec<GroupEntry>,
     ) -> io::Result<AppendTicket> {
-        let encoded = entries.iter().map(codec::encode);
-        let encoded = encoded.collect::<io::Result<Vec<_>>>()?;
+        let max_bytes = self.wal.batch_bytes_max();
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        for entry in entries {
+            let encoded = codec::encode(&entry)?;
+            let size = encoded.len() + RECORD_OVERHEAD_BYTES;
+            if !batch.is_empty() && bytes + size > max_bytes {
+                // Only a small disk has segments that are too small for a whole request.
+                let ticket = self.append_batch(std::mem::take(&mut batch)).await?;
+                ticket.await.map_err(io::Error::other)?;
+                bytes = 0;
+            }
+            bytes += size;
+            batch.push((entry, encoded));
+        }
+        self.append_batch(batch).await
+    }
+
+    async fn append_batch(&self, entries: Vec<(GroupEntry, Vec<u8>)>) -> io::Result<AppendTicket> {
         let next = self.stored_range().end;
-        let first = entries.first().map_or(next, |entry| entry.log_id.index);
+        let first = entries
+            .first()
+            .map_or(next, |(entry, _)| entry.log_id.index);
         let ticket = self.enqueue(|batch| {
             if first != next {
                 // Only an empty stream may start at another index; the log rejects a hole.
                 batch.start_at(self.stream, Seq(first));
             }
-            for entry in &encoded {
-                batch.append(self.stream, entry);
+            for (_, encoded) in &entries {
+                batch.append(self.stream, encoded);
             }
         });
         let ticket = ticket.await?;
         let mut cache = lock(&self.cache);
-        for entry in entries {
+        for (entry, _) in entries {
             cache.push(entry);
         }
         Ok(ticket)
@@ -224,7 +250,7 @@ impl GroupRaftLog {
     pub(crate) async fn last_log_id(&self) -> io::Result<Option<GroupLogId>> {
         let end = self.stored_range().end;
         let last = self.read(end.saturating_sub(1)..end, 1).await?.pop();
-        Ok(last.map(|entry| entry.log_id).max(self.purged()?))
+        Ok(last.map(|entry| entry.log_id).or(self.purged()?))
     }
 
     async fn purge_through(&mut self, id: GroupLogId) -> io::Result<()> {
@@ -336,8 +362,10 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
         }
         let ticket = self.append_entries(entries).await;
         let ticket = ticket.map_err(|error| write_error(&error))?;
+        let (sync_times, started_at) = (Arc::clone(&self.sync_times), self.sync_times.now());
         // I1: an entry counts toward the quorum only after the group commit's fsync.
-        ticket.on_durable(|outcome| {
+        ticket.on_durable(move |outcome| {
+            sync_times.record(started_at);
             callback.log_io_completed(outcome.map(drop).map_err(io::Error::other));
         });
         Ok(())
@@ -354,3 +382,6 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
         purged.map_err(|error| write_error(&error))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use hermod_wal::{Log, disk::Disk};
+use hermod_wal::disk::Disk;
 use openraft::{CommittedLeaderId, EntryPayload, SnapshotPolicy, storage::RaftLogStorage as _};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -22,6 +22,7 @@ use crate::{
     network::GroupNetwork,
     raft_log::GroupRaftLog,
     rpc::{GroupClient, ProbeResponse},
+    shared_wal::SharedWal,
     state_machine::SegmentStateMachine,
     sync::blocking,
     timing::{APPEND_TIMEOUT, VOTER_LEASE},
@@ -45,11 +46,12 @@ const RECOVERY_TERM_STEP: u64 = 1 << 20;
 #[derive(Clone)]
 pub(crate) struct ReplicaSetup {
     pub(crate) client: GroupClient,
-    pub(crate) wal: Log,
+    pub(crate) wal: Arc<SharedWal>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: PathBuf,
     pub(crate) founders: Vec<GroupMember>,
     pub(crate) segment_bytes: u32,
+    pub(crate) clock: fn() -> Duration,
 }
 
 /// A running replica.
@@ -60,10 +62,11 @@ pub(crate) struct Replica {
     pub(crate) files: Arc<ReplicaFiles>,
     pub(crate) liveness: Arc<PeerLiveness>,
     pub(crate) segment_bytes: u32,
-    pub(crate) founders: Vec<GroupMember>,
-    /// Whether the log was empty at the start, so that this replica had never followed a leader.
-    pub(crate) is_new: bool,
-    /// Free space on the local disk, as of the last maintenance.
+    /// Whether it should be the group's first leader.
+    pub(crate) is_first_founder: bool,
+    /// Locked while this leader sends no heartbeats, so that its followers may vote for a successor.
+    pub(crate) heartbeat_pause: tokio::sync::Mutex<()>,
+    /// Free space on the local disk, less the headroom, as of the last maintenance.
     available_bytes: AtomicU64,
     failed: CancellationToken,
 }
@@ -76,24 +79,27 @@ impl Replica {
     /// `InvalidData` if its data is damaged.
     pub(crate) async fn start(setup: &ReplicaSetup, as_sole_voter: bool) -> io::Result<Self> {
         let (disk, dir) = (Arc::clone(&setup.disk), setup.dir.clone());
+        let wal = Arc::clone(&setup.wal);
         let opened = blocking(move || {
             let files = ReplicaFiles::open(disk, dir)?;
-            Ok((files.disk.space(&files.dir)?, Arc::new(files)))
+            Ok((wal.get()?, files.usable_space()?, Arc::new(files)))
         });
-        let (space, files) = opened.await?;
+        let (wal, space, files) = opened.await?;
         let (client, failed) = (setup.client.clone(), CancellationToken::new());
         let checkpoints = files.checkpoints();
-        let checkpointed = checkpoints.borrow().next_index();
-        let log = GroupRaftLog::open(setup.wal.clone(), client.group, checkpoints, failed.clone())?;
-        if next_index(log.purged()?) > checkpointed {
-            let reason = "its checkpoint is missing or older than its Raft log";
-            return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+        let checkpointed = checkpoints.borrow().applied;
+        let mut log =
+            GroupRaftLog::open(wal, client.group, checkpoints, failed.clone(), setup.clock)?;
+        align_with_checkpoint(&mut log, checkpointed).await?;
+        if log.last_log_id().await?.is_none() && setup.founders.contains(&client.local) {
+            // Every founder starts with the same entry, so any majority of them can elect a leader.
+            append_membership(&log, GroupLogId::default(), &setup.founders).await?;
         }
         if as_sole_voter {
             force_sole_voter(log.clone(), client.local).await?;
         }
-        let is_new = log.last_log_id().await?.is_none();
-        let liveness = Arc::new(PeerLiveness::new());
+        let is_new = log.read_vote().await.map_err(io::Error::other)?.is_none();
+        let liveness = Arc::new(PeerLiveness::new(setup.clock, is_new));
         let network = GroupNetwork {
             client: client.clone(),
             liveness: Arc::clone(&liveness),
@@ -113,8 +119,8 @@ impl Replica {
             files,
             liveness,
             segment_bytes: setup.segment_bytes,
-            founders: setup.founders.clone(),
-            is_new,
+            is_first_founder: setup.founders.first() == Some(&setup.client.local),
+            heartbeat_pause: tokio::sync::Mutex::default(),
             available_bytes: space.available_bytes.into(),
             failed,
         })
@@ -124,6 +130,10 @@ impl Replica {
         self.raft.metrics().borrow().clone()
     }
 
+    pub(crate) fn are_heartbeats_paused(&self) -> bool {
+        self.heartbeat_pause.try_lock().is_err()
+    }
+
     pub(crate) fn available_bytes(&self) -> u64 {
         self.available_bytes.load(Ordering::Relaxed)
     }
@@ -131,9 +141,9 @@ impl Replica {
     /// Returns this replica's view of the group.
     pub(crate) async fn probe(&self) -> io::Result<ProbeResponse> {
         let is_leader = self.liveness.holds_lease(&self.metrics());
-        let silence = self.liveness.leader_silence();
+
         Ok(ProbeResponse {
-            has_leader: is_leader || silence.is_some_and(|silence| silence <= VOTER_LEASE),
+            has_leader: is_leader || self.liveness.is_bound_to_leader(),
             is_leader,
             last_log: self.log.last_log_id().await?,
         })
@@ -187,7 +197,7 @@ impl Replica {
                     files.delete_obsolete()?;
                 }
                 files.ensure_open()?;
-                files.disk.space(&files.dir)
+                files.usable_space()
             });
             let available = space.await?.available_bytes;
             self.available_bytes.store(available, Ordering::Relaxed);
@@ -227,6 +237,24 @@ fn openraft_config() -> openraft::Config {
     }
 }
 
+/// Checks that the log continues where the checkpoint ends.
+async fn align_with_checkpoint(
+    log: &mut GroupRaftLog,
+    checkpointed: Option<GroupLogId>,
+) -> io::Result<()> {
+    if next_index(log.purged()?) > next_index(checkpointed) {
+        let reason = "its checkpoint is missing or older than its Raft log";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+    }
+    match checkpointed {
+        // The replica stopped between installing a snapshot and purging the log.
+        Some(id) if log.last_log_id().await? < checkpointed => {
+            log.purge(id).await.map_err(io::Error::other)
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Appends a membership of one in a new term. Every entry in the local log then commits, including
 /// those that were acknowledged but not yet applied here.
 pub(crate) async fn force_sole_voter(mut log: GroupRaftLog, local: GroupMember) -> io::Result<()> {
@@ -235,10 +263,18 @@ pub(crate) async fn force_sole_voter(mut log: GroupRaftLog, local: GroupMember) 
     let saved = log.save_vote(&GroupVote::new(term, local.replica)).await;
     saved.map_err(io::Error::other)?;
     let index = next_index(log.last_log_id().await?);
-    let membership = GroupMembership::new(vec![[local.replica].into()], replica_nodes(&[local]));
+    let log_id = GroupLogId::new(CommittedLeaderId::new(term, local.replica), index);
+    append_membership(&log, log_id, &[local]).await
+}
+
+async fn append_membership(
+    log: &GroupRaftLog,
+    log_id: GroupLogId,
+    voters: &[GroupMember],
+) -> io::Result<()> {
     let entry = GroupEntry {
-        log_id: GroupLogId::new(CommittedLeaderId::new(term, local.replica), index),
-        payload: EntryPayload::Membership(membership),
+        log_id,
+        payload: EntryPayload::Membership(GroupMembership::from(replica_nodes(voters))),
     };
     let ticket = log.append_entries(vec![entry]).await?;
     ticket.await.map(drop).map_err(io::Error::other)

@@ -56,13 +56,29 @@ pub(crate) enum GroupMessage {
         vote: GroupVote,
         state: GroupState,
     },
+    /// Returns the `PaddedBytes` in a range.
+    Read(SegmentRange),
+    /// Returns whether the replica confirms this leader, without waiting for its disk.
+    Keepalive(GroupVote),
+}
+
+/// Part of a segment that the leader needs for a repair.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct SegmentRange {
+    /// The index after the last entry that the replica must have applied.
+    pub(crate) applied: u64,
+    pub(crate) segment: u64,
+    pub(crate) offset: u64,
+    pub(crate) bytes: usize,
 }
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AppendResponse {
     pub(crate) result: AppendEntriesResponse<u64>,
-    /// Free space on the follower's disk.
+    /// Free space on the follower's disk, less its headroom.
     pub(crate) available_bytes: u64,
+    /// How long the follower's recent syncs took.
+    pub(crate) sync_time: Duration,
 }
 
 /// A replica's view of its group.
@@ -103,7 +119,7 @@ impl GroupClient {
         };
         // The two topics use separate connections, so a transfer does not delay heartbeats.
         let topic = match message {
-            GroupMessage::Chunk(_) => RpcTopic::RaftSnapshot,
+            GroupMessage::Chunk(_) | GroupMessage::Read(_) => RpcTopic::RaftSnapshot,
             _ => RpcTopic::RaftAppend,
         };
         let body = codec::encode(&GroupRequest {

@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
-use hermod_wal::{Log, LogOptions};
+use hermod_wal::{Log, LogOptions, LogWriteState};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::{Instant, sleep, sleep_until},
@@ -11,14 +11,18 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     leader_disk::{LeaderDisk, MAX_ENTRY_BYTES, Proposal},
+    membership, repair,
     replica::Replica,
     sync::blocking,
-    timing::{HEARTBEAT_INTERVAL, TAKEOVER_DELAY},
+    timing::{HEARTBEAT_INTERVAL, SESSION_EXPIRY, TAKEOVER_DELAY},
     type_config::{CommandOutcome, GroupCommand, GroupVote},
 };
 
 /// Backoff after the log could not be opened.
 const REOPEN_BACKOFF: Duration = Duration::from_secs(1);
+
+/// Interval between checks of whether the leader can still write.
+const HEALTH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A group's log, open on its leader.
 #[derive(Clone, Debug)]
@@ -78,7 +82,8 @@ impl SessionDriver<'_> {
                 resigned = self.serve() => resigned,
             };
             match resigned {
-                Ok(request) => {
+                Ok(None) => {}
+                Ok(Some(request)) => {
                     let (guard, released) = oneshot::channel();
                     drop(request.send(guard));
                     // Completes when the guard is dropped.
@@ -86,8 +91,8 @@ impl SessionDriver<'_> {
                 }
                 Err(error) => {
                     if replica.liveness.holds_lease(&replica.metrics()) {
-                        tracing::error!(%group, %error, "cannot serve a buffer group; retrying");
-                        sleep(REOPEN_BACKOFF).await;
+                        tracing::error!(%group, %error, "this node cannot serve a buffer group");
+                        step_aside(replica).await;
                     }
                 }
             }
@@ -110,8 +115,8 @@ impl SessionDriver<'_> {
         }
     }
 
-    /// Runs one session until it fails or is closed on request.
-    async fn serve(&mut self) -> io::Result<ResignRequest> {
+    /// Runs one session. Returns the request that closed it, or `None` if another should follow.
+    async fn serve(&mut self) -> io::Result<Option<ResignRequest>> {
         let replica = self.replica;
         let owner = replica.client.local.replica;
         let elected_at = Instant::now();
@@ -122,12 +127,18 @@ impl SessionDriver<'_> {
             .raft
             .client_write(GroupCommand::OpenSession { replica: owner });
         let opened = opened.await.map_err(io::Error::other)?;
+        if let Some(silence) = replica.liveness.leader_silence() {
+            // I5: its own vote was not delayed by a lease, as in a handover that arrives too late.
+            let expiry = Instant::now() + SESSION_EXPIRY.saturating_sub(silence);
+            self.not_before = self.not_before.max(expiry);
+        }
         if let CommandOutcome::Opened { previous_owner } = opened.data
             && previous_owner.is_none_or(|previous| previous == owner)
         {
             self.not_before = earlier;
         }
         let session = opened.log_id.index;
+        repair::repair_reported(replica).await?;
         let mut guard = SessionGuard {
             ended: CancellationToken::new(),
             published: self.published,
@@ -137,14 +148,19 @@ impl SessionDriver<'_> {
         let disk = leader_disk(replica, proposals, guard.ended.clone());
         let request = tokio::select! {
             error = propose_all(replica, session, queue) => return Err(error),
-            request = self.publish_log(session, disk, &mut guard) => request?,
+            request = self.publish_log(session, disk, &mut guard) => request,
+        };
+        let request = match request {
+            Ok(request) => request,
+            Err(_) if guard.ended.is_cancelled() => return Ok(None),
+            Err(error) => return Err(error),
         };
         drop(guard);
         let closed = replica
             .raft
             .client_write(GroupCommand::CloseSession { session });
         closed.await.map_err(io::Error::other)?;
-        Ok(request)
+        Ok(Some(request))
     }
 
     /// Opens and publishes the log, and closes it when asked to resign.
@@ -171,14 +187,47 @@ impl SessionDriver<'_> {
             ended: guard.ended.clone(),
         }));
         tracing::info!(group = %self.replica.client.group, session, "this node leads a buffer group");
-        let request = tokio::select! {
-            Some(request) = self.resignations.recv() => request,
-            () = guard.ended.cancelled() => return Err(io::Error::other("a write was not committed")),
+        let request = loop {
+            tokio::select! {
+                // A request that has timed out was meant for an earlier session.
+                Some(request) = self.resignations.recv() => if !request.is_closed() {
+                    break request;
+                },
+                () = self.replica.files.damage.requested() => guard.ended.cancel(),
+                () = guard.ended.cancelled() => return Err(io::Error::other("the session has ended")),
+                error = unable_to_write(self.replica, &log) => return Err(error),
+            }
         };
         self.published.send_replace(None);
         blocking(move || log.close().map_err(io::Error::other)).await?;
         Ok(request)
     }
+}
+
+/// Waits until this leader cannot write, or another would do much better.
+async fn unable_to_write(replica: &Replica, log: &Log) -> io::Error {
+    loop {
+        sleep(HEALTH_INTERVAL).await;
+        if let LogWriteState::Poisoned { .. } = log.state() {
+            return io::Error::other("the log has failed");
+        }
+        if let Some(handicap) = membership::disk_handicap(replica)
+            && !membership::successors(replica).is_empty()
+        {
+            return io::Error::other(handicap);
+        }
+    }
+}
+
+/// I13: lets another replica lead after a local fault, or else waits before the next attempt. The
+/// session is not closed, because its users may not have stopped yet.
+async fn step_aside(replica: &Replica) {
+    for successor in membership::successors(replica) {
+        if membership::transfer(replica, successor).await.is_ok() {
+            return;
+        }
+    }
+    sleep(REOPEN_BACKOFF).await;
 }
 
 fn leader_disk(

@@ -15,14 +15,22 @@ pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(700);
 /// How long a leader keeps its session after sending the last request that a quorum confirmed.
 pub(crate) const OWNER_LEASE: Duration = Duration::from_millis(1200);
 
+/// How long a session can outlast the last request that a quorum confirmed. The margin covers the
+/// interval between lease checks and clock drift.
+pub(crate) const SESSION_EXPIRY: Duration = OWNER_LEASE
+    .saturating_add(HEARTBEAT_INTERVAL)
+    .saturating_add(Duration::from_millis(50));
+
 /// How long a new leader waits before it serves, unless its predecessor closed its session.
 ///
 /// I5: one of its voters was in the predecessor's last quorum, and did not vote for
-/// [`VOTER_LEASE`] after that. The margin covers the interval between lease checks and clock drift.
-pub(crate) const TAKEOVER_DELAY: Duration = OWNER_LEASE
-    .saturating_sub(VOTER_LEASE)
-    .saturating_add(HEARTBEAT_INTERVAL)
-    .saturating_add(Duration::from_millis(50));
+/// [`VOTER_LEASE`] after that. If that voter is the new leader itself, it waits for
+/// [`SESSION_EXPIRY`] after its own last confirmation.
+pub(crate) const TAKEOVER_DELAY: Duration = SESSION_EXPIRY.saturating_sub(VOTER_LEASE);
+
+/// For how long after a follower's last response to Raft the leader may renew its lease without
+/// Raft.
+pub(crate) const MAX_STALL: Duration = Duration::from_secs(2);
 
 /// Timeout for appending entries on a follower, including its fsync.
 pub(crate) const APPEND_TIMEOUT: Duration = Duration::from_secs(3);

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     codec,
-    files::{ReplicaFiles, SegmentChunk},
+    files::{ReplicaFiles, SegmentChunk, read_exact},
     rpc::{GroupClient, GroupMessage},
     state::GroupState,
     sync::blocking,
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Size of a chunk. Only one is in memory at a time (I9).
-const CHUNK_BYTES: usize = 1 << 20;
+pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
 /// Timeout for a request that may sync whole segments.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,14 +33,15 @@ pub(crate) async fn send_snapshot(
     vote: GroupVote,
     snapshot: &[u8],
 ) -> io::Result<SnapshotResponse<u64>> {
-    let _pinned = files.pin();
     let state: GroupState = codec::decode(snapshot)?;
     let request = GroupMessage::MissingSegments(state.clone());
     let missing = client.call(to, request, APPEND_TIMEOUT).await;
     let missing: Vec<u64> = missing.map_err(io::Error::other)?;
     let (group, node) = (client.group, format!("{:016x}", to.node));
     tracing::info!(%group, node, segments = missing.len(), "copying segments to a replica");
-    for segment in missing {
+    // If the group removes a segment in the meantime, the transfer fails, and the next one resumes
+    // with a newer snapshot. The newest segments are the most likely to be in that one too.
+    for segment in missing.into_iter().rev() {
         send_segment(client, files, to, &state, segment).await?;
     }
     let installed = client.call(to, GroupMessage::Install { vote, state }, SYNC_TIMEOUT);
@@ -55,6 +56,11 @@ async fn send_segment(
     segment: u64,
 ) -> io::Result<()> {
     let capacity = state.segments.get(&segment).copied().unwrap_or(0);
+    let local = Arc::clone(files);
+    if !blocking(move || local.is_intact(segment)).await? {
+        // I6: damage is copied only if no replica can repair it.
+        files.damage.report_and_wait(segment).await;
+    }
     let (disk, path) = (Arc::clone(&files.disk), files.segment_path(segment));
     let file = blocking(move || disk.open(&path, FileAccessMode::Read)).await?;
     for offset in (0..capacity).step_by(CHUNK_BYTES) {
@@ -63,14 +69,7 @@ async fn send_segment(
             Arc::clone(&file),
             CHUNK_BYTES.min((capacity - offset) as usize),
         );
-        let data = blocking(move || {
-            let mut buffer = Vec::new();
-            file.read_into(&mut buffer, bytes, offset)?;
-            if buffer.len() < bytes {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            Ok(PaddedBytes::new(&buffer))
-        });
+        let data = blocking(move || Ok(PaddedBytes::new(&read_exact(&*file, offset, bytes)?)));
         let chunk = SegmentChunk {
             snapshot: state.next_index(),
             segment,

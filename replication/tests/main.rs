@@ -1,1 +1,11 @@
-//! Tests of the buffer groups.
+//! Buffer groups on simulated disks, a simulated network and a simulated clock.
+#![allow(clippy::unwrap_used, reason = "test setup may panic on failure")]
+
+mod catch_up;
+mod disks;
+mod durability;
+mod membership;
+mod repair;
+mod sessions;
+mod sim;
+mod sweep;

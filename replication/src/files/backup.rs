@@ -15,7 +15,6 @@ pub(crate) struct BackupPin(Arc<ReplicaFiles>);
 
 impl BackupPin {
     pub(crate) fn new(files: Arc<ReplicaFiles>) -> Self {
-        files.transfers.fetch_add(1, Ordering::AcqRel);
         files.backups.fetch_add(1, Ordering::AcqRel);
         Self(files)
     }
@@ -23,7 +22,6 @@ impl BackupPin {
 
 impl Drop for BackupPin {
     fn drop(&mut self) {
-        self.0.transfers.fetch_sub(1, Ordering::AcqRel);
         self.0.backups.fetch_sub(1, Ordering::AcqRel);
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn read(disk: &dyn Disk, dir: &Path) -> io::Result<GroupState> {
         files.iter().map(|file| (&*file.name, file.bytes)).collect();
     for (segment, capacity) in &state.segments {
         let name = segment_name(*segment);
-        if sizes.get(&*name) != Some(capacity) {
+        if sizes.get(&*name) < Some(capacity) {
             return Err(damaged(format!("`{name}` is missing or truncated")));
         }
     }
@@ -59,16 +59,42 @@ impl ReplicaFiles {
         if state.next_index() <= self.checkpoint.borrow().next_index() {
             return Ok(());
         }
+        let mut state = state.clone();
+        if let Some(oldest) = self.checkpoint.borrow().segments.keys().next() {
+            // Segments may have been released since the state was captured.
+            state.segments = state.segments.split_off(oldest);
+        }
         let dirty = self.modify(|current| Ok(std::mem::take(&mut current.dirty)))?;
         self.bytes_since_checkpoint.store(0, Ordering::Relaxed);
         let synced = dirty.values().try_for_each(|file| file.sync_data());
-        if let Err(error) = synced.and_then(|()| write(&*self.disk, &self.dir, state)) {
+        if let Err(error) = synced.and_then(|()| write(&*self.disk, &self.dir, &state)) {
             // I7: a second sync could succeed without writing anything. The replica restarts from
             // the previous checkpoint instead, which writes the same bytes again.
             lock(&self.current).is_closed = true;
             return Err(error);
         }
-        self.checkpoint.send_replace(state.clone());
+        self.checkpoint.send_replace(state);
         Ok(())
+    }
+
+    /// Deletes the segments before `oldest`, which the group has removed, without waiting for the
+    /// entries that say so. The newest is kept, because entries may still be applied to it.
+    pub(super) fn release_before(&self, oldest: u64) -> io::Result<()> {
+        let _checkpoint = lock(&self.checkpoint_lock);
+        let mut state = self.checkpoint.borrow().clone();
+        let newest = state.segments.keys().next_back().copied();
+        let oldest = oldest.min(newest.unwrap_or(0));
+        if state.segments.range(..oldest).next().is_none() {
+            return Ok(());
+        }
+        state.segments = state.segments.split_off(&oldest);
+        self.modify(|current| {
+            write(&*self.disk, &self.dir, &state)?;
+            current.state.segments = current.state.segments.split_off(&oldest);
+            current.dirty = current.dirty.split_off(&oldest);
+            Ok(())
+        })?;
+        self.checkpoint.send_replace(state);
+        self.delete_obsolete()
     }
 }

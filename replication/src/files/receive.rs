@@ -72,6 +72,32 @@ impl ReplicaFiles {
         lock(&self.current).missing_segments(snapshot)
     }
 
+    /// Makes room for a snapshot's segments, and returns those that must be copied.
+    pub(crate) fn prepare_transfer(&self, snapshot: &GroupState) -> io::Result<Vec<u64>> {
+        let missing = self.missing_segments(snapshot);
+        let Some(&oldest) = snapshot.segments.keys().next() else {
+            return Ok(missing);
+        };
+        self.modify(|current| {
+            // I9: earlier transfers may have left segments that the group has removed since.
+            let newest = current.state.segments.keys().next_back();
+            let leftovers = newest.map_or(0, |newest| newest + 1)..oldest;
+            (current.incoming.complete).retain(|segment, _| !leftovers.contains(segment));
+            (current.incoming.expected).take_if(|chunk| leftovers.contains(&chunk.segment));
+            (current.dirty).retain(|segment, _| !leftovers.contains(segment));
+            self.delete_segments(&leftovers)
+        })?;
+        let needed_bytes: u64 = missing
+            .iter()
+            .filter_map(|segment| snapshot.segments.get(segment))
+            .sum();
+        if needed_bytes > self.usable_space()?.available_bytes {
+            // I8: otherwise a replica that has filled its disk could never catch up.
+            self.release_before(oldest)?;
+        }
+        Ok(missing)
+    }
+
     /// Writes a chunk. Returns `false` if it is out of order or outdated, and was ignored.
     pub(crate) fn receive(&self, chunk: &SegmentChunk) -> io::Result<bool> {
         let position = ChunkPosition {

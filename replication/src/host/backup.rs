@@ -7,7 +7,7 @@
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use hermod_wal::{AppendError, Batch, LogSnapshot};
+use hermod_wal::{AppendError, Batch, Log, LogSnapshot};
 use tokio::time::{Instant, sleep};
 
 use super::ReplicaHost;
@@ -99,9 +99,11 @@ impl ReplicaHost {
             path: self.options.dir.clone(),
             error,
         };
+        let wal = Arc::clone(&self.wal);
+        let wal = blocking(move || wal.get()).await.map_err(io_error)?;
         // A snapshot covers only what is durable, and an entry can be applied before that.
-        self.sync_raft_log().await.map_err(io_error)?;
-        let snapshot = self.wal.snapshot();
+        sync(&wal).await.map_err(io_error)?;
+        let snapshot = wal.snapshot();
         for held in replicas {
             let files = Arc::clone(&held.replica.files);
             let is_open = blocking(move || files.ensure_open()).await.is_ok();
@@ -113,22 +115,22 @@ impl ReplicaHost {
         }
         Ok(snapshot)
     }
+}
 
-    /// Waits until everything appended so far is durable.
-    async fn sync_raft_log(&self) -> io::Result<()> {
-        loop {
-            let mut batch = Batch::new();
-            // This register never exists.
-            batch.unset("barrier");
-            batch.reserved();
-            let ticket = match self.wal.append(batch) {
-                Err(AppendError::Busy) => None,
-                appended => Some(appended.map_err(io::Error::other)?),
-            };
-            match ticket {
-                Some(ticket) => return ticket.await.map(drop).map_err(io::Error::other),
-                None => self.wal.wait_for_capacity().await,
-            }
+/// Waits until everything appended so far is durable.
+async fn sync(wal: &Log) -> io::Result<()> {
+    loop {
+        let mut batch = Batch::new();
+        // This register never exists.
+        batch.unset("barrier");
+        batch.reserved();
+        let ticket = match wal.append(batch) {
+            Err(AppendError::Busy) => None,
+            appended => Some(appended.map_err(io::Error::other)?),
+        };
+        match ticket {
+            Some(ticket) => return ticket.await.map(drop).map_err(io::Error::other),
+            None => wal.wait_for_capacity().await,
         }
     }
 }

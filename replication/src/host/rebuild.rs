@@ -24,6 +24,7 @@ use crate::{
     files::ReplicaFiles,
     raft_log::GroupRaftLog,
     replica::force_sole_voter,
+    timing::boot_time,
     type_config::{GroupEntry, GroupId, GroupLogId, GroupMember, GroupVote},
 };
 
@@ -143,11 +144,9 @@ impl ReplicaHostBuilder {
     pub fn create(dir: &Path, node: u64) -> Result<Self, ReplicationError> {
         let create = || {
             fs::create_dir(dir)?;
-            let options = LogOptions {
-                spare_segments: 1,
-                ..LogOptions::new(dir.join(RAFT_LOG_DIRECTORY))
-            };
-            open_raft_wal(options, Arc::new(NativeDisk))
+            let segment_bytes = LogOptions::new(dir).segment_bytes;
+            let (wal, replica) = open_raft_wal(Arc::new(NativeDisk), dir, segment_bytes)?;
+            Ok((wal.get()?, replica))
         };
         let (wal, replica) = create().map_err(|error| ReplicationError::Io {
             path: dir.to_owned(),
@@ -195,7 +194,7 @@ impl ReplicaHostBuilder {
         }
         files.write_checkpoint(&state)?;
         let (checkpoints, failed) = (files.checkpoints(), CancellationToken::new());
-        let mut log = GroupRaftLog::open(self.wal.clone(), id, checkpoints, failed)?;
+        let mut log = GroupRaftLog::open(self.wal.clone(), id, checkpoints, failed, boot_time)?;
         let vote = GroupVote::new(source.last_log.leader_id.term, self.member.replica);
         log.save_vote(&vote).await.map_err(io::Error::other)?;
         log.purge(source.last_log).await.map_err(io::Error::other)?;

@@ -1,0 +1,199 @@
+//! Repairs a leader's damaged segments from its followers, whose files are byte-identical (I6).
+//!
+//! Damage ends the session at once, so the log cannot record any message as lost. The next session
+//! replaces the file before it opens the log. Only if no intact copy can be had does the log get to
+//! report the loss.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+    time::Duration,
+};
+
+use tokio::{sync::watch, time::timeout};
+
+use crate::{
+    replica::Replica,
+    rpc::{GroupMessage, SegmentRange},
+    state::GroupState,
+    sync::blocking,
+    timing::APPEND_TIMEOUT,
+    transfer::CHUNK_BYTES,
+    type_config::{GroupMember, PaddedBytes, members, next_index},
+};
+
+/// Maximum number of repairs of one segment, each of which costs a session.
+const MAX_ATTEMPTS: u8 = 3;
+
+/// How long a transfer waits for the repair of the segment that it is about to send.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The segments in which damage has been found.
+#[derive(Default)]
+pub(crate) struct DamageReports(watch::Sender<ReportedSegments>);
+
+#[derive(Default)]
+struct ReportedSegments {
+    pending: BTreeSet<u64>,
+    attempts: BTreeMap<u64, u8>,
+}
+
+impl DamageReports {
+    /// Requests a repair. Returns `false` if the segment is beyond repair.
+    pub(crate) fn report(&self, segment: u64) -> bool {
+        self.0.send_if_modified(|reported| {
+            let is_repairable = reported.attempts.get(&segment) < Some(&MAX_ATTEMPTS);
+            if is_repairable {
+                reported.pending.insert(segment);
+            }
+            is_repairable
+        })
+    }
+
+    /// Waits until a repair has been requested.
+    pub(crate) async fn requested(&self) {
+        let mut updates = self.0.subscribe();
+        drop(updates.wait_for(|new| !new.pending.is_empty()).await);
+    }
+
+    /// Requests a repair, and waits a limited time for the attempt to end.
+    pub(crate) async fn report_and_wait(&self, segment: u64) {
+        self.report(segment);
+        let mut updates = self.0.subscribe();
+        let attempted = updates.wait_for(|new| !new.pending.contains(&segment));
+        drop(timeout(REPAIR_TIMEOUT, attempted).await);
+    }
+}
+
+/// Attempts all requested repairs. Nothing may be written to the group in the meantime.
+pub(crate) async fn repair_reported(replica: &Replica) -> io::Result<()> {
+    let (group, reports) = (replica.client.group, &replica.files.damage.0);
+    let pending = reports.borrow().pending.clone();
+    for segment in pending {
+        let files = Arc::clone(&replica.files);
+        let state = blocking(move || Ok(files.state())).await?;
+        let outcome = repair(replica, &state, segment).await;
+        let attempts = match outcome {
+            Ok(true) => 1,
+            Ok(false) => {
+                tracing::error!(%group, segment, "no replica has an intact copy of a damaged segment");
+                MAX_ATTEMPTS
+            }
+            Err(error) => {
+                tracing::error!(%group, segment, %error, "cannot repair a damaged segment");
+                1
+            }
+        };
+        reports.send_modify(|reported| {
+            reported.pending.remove(&segment);
+            *reported.attempts.entry(segment).or_default() += attempts;
+            (reported.attempts).retain(|segment, _| state.segments.contains_key(segment));
+        });
+        let files = Arc::clone(&replica.files);
+        drop(tokio::task::spawn_blocking(move || files.discard_replacement()).await);
+    }
+    Ok(())
+}
+
+/// Returns whether the segment is intact afterward, and an error if another attempt might succeed.
+async fn repair(replica: &Replica, state: &GroupState, segment: u64) -> io::Result<bool> {
+    let files = Arc::clone(&replica.files);
+    let needs_repair = move || {
+        // A file that cannot be read is replaced too.
+        let is_intact = files.is_intact(segment).unwrap_or(false);
+        if !is_intact && let Err(error) = files.quarantine(segment) {
+            tracing::warn!(segment, %error, "cannot preserve a damaged segment");
+        }
+        Ok(!is_intact)
+    };
+    if !state.segments.contains_key(&segment) || !blocking(needs_repair).await? {
+        return Ok(true);
+    }
+    let metrics = replica.metrics();
+    let mut peers: Vec<_> = members(metrics.membership_config.membership()).collect();
+    peers.retain(|peer| *peer != replica.client.local);
+    // The group has no session meanwhile, so a replica that may not respond is asked last.
+    peers.sort_by_key(|peer| !replica.liveness.is_following(peer.replica, metrics.vote));
+    let mut outcome = Ok(false);
+    for sources in peers.chunks(1).chain(peers.windows(2)) {
+        match replace_from(replica, state, segment, sources).await {
+            Ok(true) => {
+                tracing::warn!(group = %replica.client.group, segment, "repaired a damaged segment from another replica; no messages were lost");
+                return Ok(true);
+            }
+            Ok(false) => {}
+            Err(error) => outcome = Err(error),
+        }
+    }
+    outcome
+}
+
+/// Replaces a segment with one source's copy, or with the majority of each byte in two sources'
+/// copies and the local one. Returns `false` if the result is damaged too.
+async fn replace_from(
+    replica: &Replica,
+    state: &GroupState,
+    segment: u64,
+    sources: &[GroupMember],
+) -> io::Result<bool> {
+    let files = Arc::clone(&replica.files);
+    let replacement = blocking(move || files.create_replacement()).await?;
+    let capacity = state.segments.get(&segment).copied().unwrap_or(0);
+    for offset in (0..capacity).step_by(CHUNK_BYTES) {
+        let range = SegmentRange {
+            applied: state.next_index(),
+            segment,
+            offset,
+            bytes: CHUNK_BYTES.min((capacity - offset) as usize),
+        };
+        let mut copies = Vec::new();
+        for source in sources {
+            let request = GroupMessage::Read(range);
+            let copy = replica.client.call(*source, request, APPEND_TIMEOUT).await;
+            let copy: PaddedBytes = copy.map_err(io::Error::other)?;
+            let mut bytes = Vec::from(copy.bytes);
+            bytes.resize(range.bytes, 0);
+            copies.push(bytes);
+        }
+        let (files, replacement) = (Arc::clone(&replica.files), Arc::clone(&replacement));
+        let write = move || {
+            if let [first, second] = &mut copies[..] {
+                let local = files.read(segment, offset, range.bytes)?;
+                for ((first, second), local) in first.iter_mut().zip(second).zip(local) {
+                    if first != second {
+                        *first = local;
+                    }
+                }
+            }
+            replacement.write_at(&copies[0], offset)
+        };
+        blocking(write).await?;
+    }
+    let (files, state) = (Arc::clone(&replica.files), state.clone());
+    blocking(move || {
+        replacement.sync_data()?;
+        files.replace(&state, segment)
+    })
+    .await
+}
+
+/// Reads part of a segment for the leader, once this replica has applied as much as it has.
+pub(crate) async fn read_range(replica: &Replica, range: SegmentRange) -> io::Result<PaddedBytes> {
+    let mut updates = replica.raft.metrics();
+    let applied = updates.wait_for(|metrics| next_index(metrics.last_applied) >= range.applied);
+    drop(
+        timeout(APPEND_TIMEOUT, applied)
+            .await?
+            .map_err(io::Error::other)?,
+    );
+    let (files, bytes) = (Arc::clone(&replica.files), range.bytes.min(CHUNK_BYTES));
+    blocking(move || {
+        Ok(PaddedBytes::new(&files.read(
+            range.segment,
+            range.offset,
+            bytes,
+        )?))
+    })
+    .await
+}

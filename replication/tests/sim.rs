@@ -1,0 +1,27 @@
+//! A cluster in one process, driven step by step from the test's thread.
+//!
+//! Each node has its own single-threaded runtime, so it can be paused or killed as a process can.
+//! Time advances only while every runtime and every thread is idle, so a busy machine makes a test
+//! slower but causes no timeout in it.
+//!
+//! A seed fixes the faults, the load, the replica IDs and the generators of the network and the
+//! disks. It does not fix how the logs' threads interleave, their real-time timers, or the branch
+//! that `select!` polls first. A failing seed therefore fails often, but not always.
+//!
+//! `HERMOD_SWEEP_SEED` also changes the seed of the directed tests.
+//! `HERMOD_LOG=hermod=info` prints the nodes' logs with simulated timestamps.
+
+mod clock;
+mod cluster;
+mod disk;
+mod model;
+mod network;
+mod process;
+
+pub(crate) use clock::{millis, now, secs};
+pub(crate) use cluster::{Cluster, ClusterOptions, Shutdown};
+pub(crate) use model::STREAM;
+pub(crate) use network::LinkQuality;
+
+/// The segment size of the groups' logs, the smallest possible.
+pub(crate) const SEGMENT_BYTES: u32 = 64 << 10;
