@@ -6,7 +6,9 @@
 #   docker compose -f packaging/compose.yaml up --detach --wait
 #   docker compose -f packaging/compose.yaml exec n1 hermod setup
 #
-# The cluster is then available at http://127.0.0.1:8080.
+# The cluster is then available at http://127.0.0.1:8080, and runs workflows/orders.yaml with the cluster buffer:
+#
+#   curl http://127.0.0.1:8080/api/webhooks/orders -H 'Idempotency-Key: order-1' -d '{"total": 12.50}'
 name: hermod
 
 x-node: &node
@@ -14,12 +16,14 @@ x-node: &node
   # Use the locally built image. A registry may have an unrelated image with this name.
   pull_policy: never
   secrets: [cluster]
+  configs:
+    - { source: orders, target: /etc/hermod/workflows/orders.yaml }
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
-  # Must exceed `drain_timeout`.
-  stop_grace_period: 45s
+  # Must exceed `drain_timeout`, so that the node can hand over its buffer groups.
+  stop_grace_period: 60s
   healthcheck:
     test:
       - CMD
@@ -34,6 +38,7 @@ x-environment: &environment
   HERMOD_PEERS: n1=n1:7400,n2=n2:7400,n3=n3:7400
   HERMOD_CLUSTER_LISTEN: 0.0.0.0:7400
   HERMOD_CLUSTER_SECRET_FILE: /run/secrets/cluster
+  HERMOD_WORKFLOWS: /etc/hermod/workflows
 
 services:
   n1:
@@ -61,10 +66,12 @@ services:
 
 configs:
   balancer: { file: haproxy.cfg }
+  orders: { file: workflows/orders.yaml }
 
 secrets:
   cluster: { file: secrets/cluster }
 
+# Each holds the backlog, dead letters and retained messages of every workflow.
 volumes:
   n1:
   n2:

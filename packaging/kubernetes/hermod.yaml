@@ -1,4 +1,4 @@
-# A three-node cluster that tolerates the loss of one node. Set `image`, then run:
+# A three-node cluster that keeps every acknowledged message when a node is lost with its volume. Set `image`, then run:
 #
 #   head -c 32 /dev/urandom | base64 >cluster.secret
 #   kubectl create secret generic hermod-cluster --from-file=secret=cluster.secret
@@ -29,7 +29,32 @@ spec:
   ports:
     - { name: cluster, port: 7400, targetPort: cluster }
 ---
-# The cluster needs a quorum of two out of three nodes.
+# Workflows that the nodes import at startup. The example accepts unauthenticated requests, so replace it before you
+# expose the service.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: hermod-workflows
+  labels: { app.kubernetes.io/name: hermod }
+data:
+  orders.yaml: |
+    # Responds to each request posted to /api/webhooks/orders once a majority of the nodes has synced it, then prints it.
+    workflow:
+      id: orders
+      name: Orders
+      acknowledge: durable
+      buffer: { type: cluster }
+      nodes:
+        - { id: in, type: source, ref_id: orders-webhook }
+        - { id: out, type: sink, ref_id: orders-stdout }
+      edges:
+        - { id: in-out, source_id: in, target_id: out }
+    sources:
+      - { id: orders-webhook, type: webhook, config: { path: orders } }
+    sinks:
+      - { id: orders-stdout, type: stdout, config: {} }
+---
+# The metadata store and each buffer group need two of the three nodes.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -51,13 +76,15 @@ spec:
   replicas: 3
   # With ordered startup, the first pod would wait forever for the second.
   podManagementPolicy: Parallel
+  # Lets a restarted node's replicas catch up before a rolling update stops the next one.
+  minReadySeconds: 10
   selector:
     matchLabels: { app.kubernetes.io/name: hermod }
   template:
     metadata:
       labels: { app.kubernetes.io/name: hermod }
     spec:
-      # Must exceed `drain_timeout` plus the preStop delay.
+      # Must exceed the preStop delay plus `drain_timeout`, so that the node can hand over its buffer groups.
       terminationGracePeriodSeconds: 60
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -92,6 +119,8 @@ spec:
             # The volume's root directory is owned by root.
             - name: HERMOD_DATA_DIR
               value: /var/lib/hermod/data
+            - name: HERMOD_WORKFLOWS
+              value: /etc/hermod/workflows
           ports:
             - { name: http, containerPort: 8080 }
             - { name: grpc, containerPort: 50051 }
@@ -124,13 +153,17 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/hermod }
             - { name: cluster, mountPath: /run/secrets/hermod, readOnly: true }
+            - { name: workflows, mountPath: /etc/hermod/workflows, readOnly: true }
       volumes:
         - name: cluster
           secret: { secretName: hermod-cluster, defaultMode: 0440 }
+        - name: workflows
+          configMap: { name: hermod-workflows }
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
         resources:
+          # Each node holds the backlog, dead letters and retained messages of every workflow.
           requests: { storage: 20Gi }
