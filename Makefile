@@ -90,7 +90,7 @@ lint: ## Checks formatting, lints, API docs, licenses, banned crates and advisor
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
 	@$(MAKE) --no-print-directory licenses lint-python
 
-packaging: ## Validates packaging/ with each target system's own tools (Debian, as root; needs Python, Node.js and Go)
+packaging: ## Validates packaging/ with each target system's own tools (Debian, as root; needs Python, Node.js, Go and micromamba)
 	@scripts/servers packaging
 	$(CARGO) build --bin hermod
 	@scripts/packaging $(or $(CARGO_TARGET_DIR),target)/debug/hermod
@@ -158,13 +158,18 @@ bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open 
 	$(CARGO) build --release --bin hermod
 	@cd ui && HERMOD_BIN=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/hermod npm run --silent figures
 
-# Without NEMESIS, one node is killed CYCLES times. With it, three nodes behind a load balancer run ROUNDS rounds.
+# Without NEMESIS, one node is killed CYCLES times. With it, three nodes behind a load balancer run ROUNDS rounds, or
+# for MINUTES. The long form is `make chaos NEMESIS=all RUNS=50 MINUTES=10`; its progress output names the FIRST to
+# resume from, and SEED=n repeats one run.
 ROUNDS ?= 10
-chaos: ## Kills a node under load CYCLES (1000) times; NEMESIS=kill|pause|partition|mix ROUNDS=n SEED=s tests a three-node cluster
+BUFFER ?= cluster
+CHAOS_RUNS = $(if $(SEED),--seed $(SEED),$(if $(FIRST),--seed $(FIRST)) $(if $(filter-out file,$(origin RUNS)),--runs $(RUNS)))
+chaos: ## Kills a node under load CYCLES (1000) times; NEMESIS=all|kill,wipe,... ROUNDS=n|MINUTES=n RUNS=n FIRST=s tests a three-node cluster
 ifdef NEMESIS
 	@scripts/servers chaos
 	@$(CARGO) build --release --bin hermod --bin hermod-chaos -p hermod-node -p hermod-chaos
-	@$(or $(CARGO_TARGET_DIR),target)/release/hermod-chaos --nemesis $(NEMESIS) --rounds $(ROUNDS) $(if $(SEED),--seed $(SEED)) \
+	@$(or $(CARGO_TARGET_DIR),target)/release/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
+		$(if $(MINUTES),--minutes $(MINUTES),--rounds $(ROUNDS)) $(CHAOS_RUNS) \
 		--program $(or $(CARGO_TARGET_DIR),target)/release/hermod
 else
 	$(CARGO) run --release --bin hermod -- prove --cycles $(CYCLES)

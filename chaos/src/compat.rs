@@ -4,12 +4,7 @@
 #[doc(hidden)]
 pub use crate::MachineInfo as Machine;
 
-pub(crate) mod cluster {
-    #[doc(hidden)]
-    pub use crate::cluster::{
-        ChaosOptions as Options, ChaosReport as Report, DurationSummary as Times,
-    };
-}
+pub(crate) mod cluster;
 
 pub(crate) mod prove {
     #[doc(hidden)]

@@ -74,6 +74,17 @@ impl KeepAliveConnection {
         self.read_response()
     }
 
+    /// Returns whether an idle connection is still open.
+    pub(crate) fn is_open(&self) -> bool {
+        let peek = || {
+            self.stream.set_nonblocking(true)?;
+            let peeked = self.stream.peek(&mut [0]);
+            self.stream.set_nonblocking(false)?;
+            peeked
+        };
+        peek().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+    }
+
     fn read_response(&mut self) -> io::Result<RawHttpResponse> {
         self.buffer.clear();
         let head_end = loop {
@@ -137,6 +148,15 @@ impl RawHttpResponse {
 pub(crate) fn get(port: u16, path: &str) -> io::Result<RawHttpResponse> {
     KeepAliveConnection::open(port)?
         .request(&format!("GET {path} HTTP/1.1\r\nConnection: close"), "")
+}
+
+/// Returns whether a node passes its readiness check within `timeout`.
+pub(crate) fn is_ready(address: SocketAddr, timeout: Duration) -> bool {
+    KeepAliveConnection::open_at(address, timeout)
+        .and_then(|mut connection| {
+            connection.request("GET /readyz HTTP/1.1\r\nConnection: close", "")
+        })
+        .is_ok_and(|response| response.status == 200)
 }
 
 fn parse_head(bytes: &[u8]) -> io::Result<RawResponseHead> {

@@ -1,7 +1,8 @@
-//! A short run of `hermod prove`, which kills the built binary under load.
+//! Short runs of `hermod prove`, which kills the built binary under load.
 
 use std::process::Command;
 
+use hermod_chaos::cluster::{ClusterTestOptions, FaultKind, TestedBuffer, run_test};
 use serde_json::Value;
 
 fn prove(arguments: &[&str]) -> std::process::Output {
@@ -45,6 +46,42 @@ fn i1_acknowledged_messages_survive_repeated_kills() {
     let file = std::fs::read_to_string(run_dir.join("delivered.ndjson")).expect("the sink's file");
     let duplicated = report["duplicated"].as_u64().expect("a count");
     assert_eq!(file.lines().count() as u64, delivered + duplicated);
+}
+
+#[test]
+fn i1_i4_cluster_buffer_keeps_every_message_once_and_in_order_when_the_owner_is_lost() {
+    let output = prove(&["--cluster", "--faults", "kill,wipe", "--seed", "7"]);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let report: Value = serde_json::from_slice(&output.stdout)
+        .unwrap_or_else(|error| panic!("no report ({error}): {stderr}"));
+    assert!(output.status.success(), "{report:#} {stderr}");
+    for field in ["lost", "duplicated", "regressions", "stale_keys"] {
+        assert_eq!(report[field], 0, "{field} in {report:#}");
+    }
+    assert_eq!(report["delivered"], report["acknowledged"]);
+    for fault in ["kill", "wipe"] {
+        assert_eq!(report["faults"][fault]["gap_ms"]["n"], 1, "{report:#}");
+    }
+}
+
+#[test]
+fn i4_cluster_checker_detects_that_a_file_buffer_takeover_restores_older_values() {
+    let mut options = ClusterTestOptions::new(env!("CARGO_BIN_EXE_hermod"));
+    let dir = tempfile::tempdir().expect("failed to create a temp directory");
+    options.dir = Some(dir.path().to_owned());
+    options.buffer = TestedBuffer::File;
+    options.strict = true;
+    options.faults = vec![FaultKind::Kill];
+    options.rounds = 1;
+    options.seed = Some(7);
+    let report = run_test(&options).expect("a verdict");
+    for check in ["regressions", "stale_keys"] {
+        assert!(report.violations.contains(&check), "{check}: {report:#?}");
+    }
+    assert!(
+        report.totals.holds(),
+        "the file buffer's own guarantees: {report:#?}"
+    );
 }
 
 #[test]

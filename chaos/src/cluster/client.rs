@@ -1,6 +1,8 @@
 //! HTTP API client for the chaos test.
 
 use std::{
+    collections::HashMap,
+    io,
     net::SocketAddr,
     time::{Duration, Instant},
 };
@@ -8,26 +10,27 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 
+use super::balancer::Route;
 use crate::http::{KeepAliveConnection, RawHttpResponse};
 
 /// Default response timeout. The load senders set their own.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// An API client with a single keep-alive connection.
+/// An API client with one keep-alive connection per address.
 pub(super) struct ChaosApiClient {
-    address: SocketAddr,
+    route: Route,
     token: String,
     timeout: Duration,
-    connection: Option<KeepAliveConnection>,
+    connections: HashMap<SocketAddr, KeepAliveConnection>,
 }
 
 impl ChaosApiClient {
-    pub(super) fn new(address: SocketAddr, token: &str) -> Self {
+    pub(super) fn new(route: impl Into<Route>, token: &str) -> Self {
         Self {
-            address,
+            route: route.into(),
             token: token.to_owned(),
             timeout: RESPONSE_TIMEOUT,
-            connection: None,
+            connections: HashMap::new(),
         }
     }
 
@@ -44,20 +47,30 @@ impl ChaosApiClient {
         path: &str,
         headers: &str,
         body: &str,
-    ) -> std::io::Result<RawHttpResponse> {
-        let mut connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => KeepAliveConnection::open_at(self.address, self.timeout)?,
-        };
+    ) -> io::Result<RawHttpResponse> {
+        let (address, mut connection) = self.connect()?;
         let mut head = format!("{method} {path} HTTP/1.1\r\nContent-Type: application/json");
         if !self.token.is_empty() {
             head += &format!("\r\nAuthorization: Bearer {}", self.token);
         }
         let response = connection.request(&(head + headers), body)?;
         if response.is_keep_alive() {
-            self.connection = Some(connection);
+            self.connections.insert(address, connection);
         }
         Ok(response)
+    }
+
+    fn connect(&mut self) -> io::Result<(SocketAddr, KeepAliveConnection)> {
+        let mut last_error = io::Error::other("no node is ready");
+        for address in self.route.candidates() {
+            let idle = self.connections.remove(&address);
+            let idle = idle.filter(KeepAliveConnection::is_open);
+            match idle.map_or_else(|| KeepAliveConnection::open_at(address, self.timeout), Ok) {
+                Ok(connection) => return Ok((address, connection)),
+                Err(error) => last_error = error,
+            }
+        }
+        Err(last_error)
     }
 
     /// Fetches a JSON document.
@@ -70,22 +83,6 @@ impl ChaosApiClient {
             body_text(&response)
         );
         Ok(serde_json::from_slice(&response.body)?)
-    }
-
-    /// Fetches a JSON document, retrying until it succeeds or `timeout` has elapsed.
-    pub(super) fn get_with_retry(
-        &mut self,
-        path: &str,
-        timeout: Duration,
-    ) -> anyhow::Result<Value> {
-        let started = Instant::now();
-        loop {
-            match self.get(path) {
-                Ok(value) => return Ok(value),
-                Err(error) if started.elapsed() > timeout => return Err(error),
-                Err(_) => std::thread::sleep(Duration::from_millis(50)),
-            }
-        }
     }
 
     /// Posts a JSON document, retrying on 503, which means that the request had no effect.

@@ -9,11 +9,12 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 
 use super::{
-    ChaosCluster, NODES, OPERATION_TIMEOUT, REGISTERS,
+    ChaosCluster, OPERATION_TIMEOUT, REGISTERS,
     effects::{DeliveryVerdict, SinkEffects},
+    key_order::{self, KeyOrderVerdict},
     pushes::PushHistory,
     registers::{self, RegisterHistory},
-    report::ChaosReport,
+    report::{ChaosReport, MAX_LISTED_IDS},
 };
 
 /// Time allowed for draining.
@@ -22,23 +23,26 @@ const DRAIN_TIMEOUT: Duration = Duration::from_mins(4);
 /// How long all nodes must report an empty backlog before missing messages count as lost.
 const QUIET_PERIOD: Duration = Duration::from_secs(20);
 
-/// Maximum number of IDs that a report lists per kind of violation.
-const MAX_LISTED_IDS: usize = 20;
+/// The results of comparing the database with the recorded history.
+struct SinkVerdicts {
+    pushed: DeliveryVerdict,
+    generated: DeliveryVerdict,
+    key_order: KeyOrderVerdict,
+    dead_letters: usize,
+}
 
 /// Waits until all messages are delivered, then compares the effects with the recorded history.
 pub(super) fn drain_and_verify(
     cluster: &mut ChaosCluster,
     push_history: &PushHistory,
     register_history: &RegisterHistory,
-) -> anyhow::Result<ChaosReport> {
-    for node in &mut cluster.nodes {
-        node.wait_ready()?;
-    }
+) -> anyhow::Result<(ChaosReport, KeyOrderVerdict)> {
     eprintln!("all nodes are up; draining");
     cluster
         .balanced_client()
         .post("/api/workflows/generated/stop", &json!({}))?;
-    let (pushed, generated, dead_letters) = drain(cluster, push_history)?;
+    let verdicts = drain(cluster, push_history)?;
+    let (pushed, generated) = (verdicts.pushed, verdicts.generated);
     let registers = registers::check(register_history, &last_values(cluster)?);
     let acknowledged = push_history
         .pushes
@@ -58,7 +62,7 @@ pub(super) fn drain_and_verify(
         .iter()
         .filter(|write| write.outcome == registers::RegisterWriteOutcome::Acknowledged)
         .count();
-    Ok(ChaosReport {
+    let totals = ChaosReport {
         nemesis: "",
         rounds: 0,
         sent: push_history.pushes.len() as u64,
@@ -66,7 +70,7 @@ pub(super) fn drain_and_verify(
         delivered: pushed.delivered,
         lost: (pushed.lost.len() + generated.lost.len()) as u64,
         lost_ids: truncated([&pushed.lost, &generated.lost]),
-        dead_lettered: dead_letters as u64,
+        dead_lettered: verdicts.dead_letters as u64,
         duplicated: pushed.duplicated,
         duplicated_by_platform: (pushed.unexplained_duplicates.len()
             + generated.unexplained_duplicates.len()) as u64,
@@ -96,32 +100,31 @@ pub(super) fn drain_and_verify(
         victims: std::collections::BTreeMap::new(),
         seed: 0,
         duration_s: 0,
-    })
+    };
+    Ok((totals, verdicts.key_order))
 }
 
-fn drain(
-    cluster: &mut ChaosCluster,
-    push_history: &PushHistory,
-) -> anyhow::Result<(DeliveryVerdict, DeliveryVerdict, usize)> {
+fn drain(cluster: &mut ChaosCluster, push_history: &PushHistory) -> anyhow::Result<SinkVerdicts> {
     let started = Instant::now();
     let mut quiet_since = None;
     loop {
-        for node in &mut cluster.nodes {
-            node.ensure_running()?;
-        }
+        cluster.ensure_running()?;
         let backlog = remaining_backlog(cluster);
         if matches!(&backlog, Ok(None)) {
             let quiet_start = *quiet_since.get_or_insert_with(Instant::now);
-            let (pushed, generated, dead_letters) = compare(cluster, push_history)?;
-            let nothing_lost = pushed.lost.is_empty() && generated.lost.is_empty();
+            let verdicts = compare(cluster, push_history)?;
+            let nothing_lost =
+                verdicts.pushed.lost.is_empty() && verdicts.generated.lost.is_empty();
             if nothing_lost || quiet_start.elapsed() > QUIET_PERIOD {
-                return Ok((pushed, generated, dead_letters));
+                return Ok(verdicts);
             }
         } else {
             quiet_since = None;
         }
         if started.elapsed() > DRAIN_TIMEOUT {
-            let (pushed, generated, _) = compare(cluster, push_history)?;
+            let SinkVerdicts {
+                pushed, generated, ..
+            } = compare(cluster, push_history)?;
             bail!(
                 "the cluster did not drain: {}; {} pushed and {} generated messages are missing",
                 match backlog {
@@ -157,21 +160,18 @@ fn remaining_backlog(cluster: &ChaosCluster) -> anyhow::Result<Option<String>> {
     Ok(None)
 }
 
-fn compare(
-    cluster: &ChaosCluster,
-    push_history: &PushHistory,
-) -> anyhow::Result<(DeliveryVerdict, DeliveryVerdict, usize)> {
+fn compare(cluster: &ChaosCluster, push_history: &PushHistory) -> anyhow::Result<SinkVerdicts> {
     let mut dead_letters = HashSet::new();
     collect_dead_letters(cluster, "pushed", &mut dead_letters)?;
     collect_dead_letters(cluster, "generated", &mut dead_letters)?;
-    let database = &cluster.database;
-    let pushed = SinkEffects::read(database, "pushed", "pushed", "key")?;
-    let generated = SinkEffects::read(database, "generated", "generated", "'g'")?;
-    Ok((
-        pushed.verify_pushed(&push_history.pushes, &dead_letters),
-        generated.verify_generated(&dead_letters),
-        dead_letters.len(),
-    ))
+    let pushed = SinkEffects::read(&*cluster.database, "pushed")?;
+    let generated = SinkEffects::read(&*cluster.database, "generated")?;
+    Ok(SinkVerdicts {
+        pushed: pushed.verify_pushed(&push_history.pushes, &dead_letters),
+        generated: generated.verify_generated(&dead_letters),
+        key_order: key_order::check(&pushed.rows, &push_history.pushes, &dead_letters),
+        dead_letters: dead_letters.len(),
+    })
 }
 
 fn collect_dead_letters(
@@ -208,8 +208,8 @@ fn last_values(cluster: &ChaosCluster) -> anyhow::Result<Vec<u64>> {
     let started = Instant::now();
     loop {
         let mut values_by_node = Vec::new();
-        for node in 0..NODES {
-            let mut client = cluster.node_client(node);
+        for node in &cluster.members {
+            let mut client = cluster.node_client(*node);
             let values = (0..REGISTERS)
                 .map(|register| {
                     let path = format!("/api/workflows/{}", registers::name(register));

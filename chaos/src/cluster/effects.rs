@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use anyhow::Context as _;
 
 use super::{
-    database::ChaosDatabase,
+    database::SinkDatabase,
     pushes::{self, PushRecord},
 };
 
@@ -27,7 +27,7 @@ pub(super) struct OffsetUpdate {
     pub(super) epoch: u64,
 }
 
-/// One workflow's rows and its offset updates in commit order.
+/// One workflow's rows and its offset updates, both in commit order.
 #[derive(Default)]
 pub(super) struct SinkEffects {
     pub(super) rows: Vec<SinkRow>,
@@ -55,15 +55,8 @@ pub(super) struct DeliveryVerdict {
 
 impl SinkEffects {
     /// Reads a workflow's rows and offset updates from the database.
-    pub(super) fn read(
-        database: &ChaosDatabase,
-        workflow: &str,
-        table: &str,
-        key: &str,
-    ) -> anyhow::Result<Self> {
-        let rows = database.sql(&format!(
-            "SELECT seq, xact, {key}, n FROM {table} ORDER BY seq"
-        ))?;
+    pub(super) fn read(database: &dyn SinkDatabase, workflow: &str) -> anyhow::Result<Self> {
+        let rows = database.sql(&format!("SELECT * FROM {workflow}_in_commit_order"))?;
         let parse_row = |line: &str| {
             let mut columns = line.split('\t');
             Some(SinkRow {

@@ -46,6 +46,13 @@ impl RecoveryTracker {
         };
     }
 
+    /// Like [`Self::arm`], but keeps measuring the longest gap.
+    pub(super) fn expect_success_after(&self, armed_at: Micros) {
+        let mut state = self.lock();
+        state.armed_at = armed_at;
+        state.first_success = None;
+    }
+
     /// Records a successful request.
     pub(super) fn record_success(&self, started: Micros, ended: Micros) {
         let mut state = self.lock();
@@ -111,6 +118,7 @@ mod tests {
         let tracker = RecoveryTracker::default();
         tracker.arm(100);
         tracker.record_success(100, 110);
+        tracker.expect_success_after(150);
         tracker.record_success(110, 200);
         tracker.record_success(190, 195);
         tracker.record_success(195, 210);

@@ -2,37 +2,101 @@
 
 use std::time::Duration;
 
+use anyhow::anyhow;
 use rand::{RngExt as _, rngs::StdRng};
 
-use super::network::PartitionKind;
+use super::{NODES, TestedBuffer, network::PartitionKind};
 
-/// The kind of fault that a run injects.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum Nemesis {
-    /// Kill the process with SIGKILL, then restart it.
+/// A kind of fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FaultKind {
+    /// Kills a node with SIGKILL, then restarts it.
     Kill,
-    /// Pause the process with SIGSTOP for longer than the lease TTL, then send SIGCONT.
+    /// Pauses a node with SIGSTOP, then sends SIGCONT.
     Pause,
-    /// Partition the node from its peers, or from everything, for longer than the lease TTL.
+    /// Partitions a node from its peers, or from everything.
     Partition,
-    /// Pick one of the other faults at random in each round.
-    Mix,
+    /// Kills a node and deletes its data. It is removed from the cluster and joins under a new ID.
+    Wipe,
+    /// Stalls a node's disk repeatedly.
+    SlowDisk,
+    /// Fills a node's disk, then frees the space.
+    FullDisk,
+    /// Kills all nodes at once and discards everything that they had not synced.
+    PowerLoss,
+    /// Adds a fourth node, then stops and removes one of the others.
+    Membership,
+    /// Stops each node with SIGTERM and restarts it, one at a time.
+    RollingRestart,
 }
 
-impl Nemesis {
-    /// Returns the name used on the command line.
+impl FaultKind {
+    const ALL: [Self; 9] = [
+        Self::Kill,
+        Self::Pause,
+        Self::Partition,
+        Self::Wipe,
+        Self::SlowDisk,
+        Self::FullDisk,
+        Self::PowerLoss,
+        Self::Membership,
+        Self::RollingRestart,
+    ];
+
+    /// The faults that do not require root.
+    pub(super) const UNPRIVILEGED: [Self; 5] = [
+        Self::Kill,
+        Self::Pause,
+        Self::Wipe,
+        Self::Membership,
+        Self::RollingRestart,
+    ];
+
+    /// Returns the name used on the command line and in reports.
     pub fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill",
             Self::Pause => "pause",
             Self::Partition => "partition",
-            Self::Mix => "mix",
+            Self::Wipe => "wipe",
+            Self::SlowDisk => "slow-disk",
+            Self::FullDisk => "full-disk",
+            Self::PowerLoss => "power-loss",
+            Self::Membership => "membership",
+            Self::RollingRestart => "rolling-restart",
         }
     }
 
-    /// Returns whether each node needs its own network namespace.
-    pub(super) fn needs_namespaces(self) -> bool {
-        matches!(self, Self::Partition | Self::Mix)
+    /// Parses comma-separated names. `mix` stands for `kill,pause,partition`, and `all` for every
+    /// fault that `buffer` should tolerate.
+    pub fn parse_list(text: &str, buffer: TestedBuffer) -> anyhow::Result<Vec<Self>> {
+        let mut faults = Vec::new();
+        for name in text.split(',').map(str::trim) {
+            let mut all = Self::ALL.into_iter();
+            match name {
+                "mix" => faults.extend([Self::Kill, Self::Pause, Self::Partition]),
+                "all" => faults.extend(all.filter(|fault| fault.is_tolerated_by(buffer))),
+                _ => faults.push(all.find(|fault| fault.name() == name).ok_or_else(|| {
+                    let names = Self::ALL.map(Self::name).join("`, `");
+                    anyhow!("unknown fault `{name}`; expected `{names}`, `mix` or `all`")
+                })?),
+            }
+        }
+        Ok(faults)
+    }
+
+    pub(super) fn is_tolerated_by(self, buffer: TestedBuffer) -> bool {
+        buffer == TestedBuffer::Cluster || !matches!(self, Self::Wipe | Self::Membership)
+    }
+
+    /// Returns whether each node needs its own file system.
+    pub(super) fn needs_own_disks(self) -> bool {
+        matches!(self, Self::SlowDisk | Self::FullDisk | Self::PowerLoss)
+    }
+
+    pub(super) fn affects_all_nodes(self) -> bool {
+        matches!(self, Self::PowerLoss | Self::RollingRestart)
     }
 }
 
@@ -41,19 +105,8 @@ impl Nemesis {
 pub(super) enum VictimSelector {
     Leader,
     Owner,
+    /// An index into the current members.
     Any(usize),
-}
-
-/// The fault injected in one round.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NodeFault {
-    /// Kills the node. It either stays down until its work has been taken over or is restarted
-    /// shortly after.
-    Kill {
-        until_taken_over: bool,
-    },
-    Pause,
-    Partition(PartitionKind),
 }
 
 /// The randomly chosen parameters of one round.
@@ -61,44 +114,63 @@ pub(super) enum NodeFault {
 pub(super) struct RoundPlan {
     pub(super) quiet_period: Duration,
     pub(super) victim: VictimSelector,
-    pub(super) fault: NodeFault,
+    pub(super) fault: FaultKind,
+    pub(super) partition: PartitionKind,
+    /// Whether the sink is blocked before the fault, so that the owner has a backlog.
+    pub(super) has_backlog: bool,
+    /// Whether a kill, pause or partition lasts only `extra_duration`, so that the node returns
+    /// before or during the failover.
+    pub(super) is_brief: bool,
     /// Time that the fault lasts beyond its required minimum.
     pub(super) extra_duration: Duration,
 }
 
-impl RoundPlan {
-    pub(super) fn sample(nemesis: Nemesis, nodes: usize, rng: &mut StdRng) -> Self {
-        let millis = |min: u64, max: u64, rng: &mut StdRng| {
-            Duration::from_millis(rng.random_range(min..max))
-        };
-        let quiet_period = millis(200, 1500, rng);
-        let victim = match rng.random_range(0..4) {
-            0 => VictimSelector::Leader,
-            1 | 2 => VictimSelector::Owner,
-            _ => VictimSelector::Any(rng.random_range(0..nodes)),
-        };
-        let fault_index = match nemesis {
-            Nemesis::Kill => 0,
-            Nemesis::Pause => 1,
-            Nemesis::Partition => 2,
-            Nemesis::Mix => rng.random_range(0..3),
-        };
-        let fault = match fault_index {
-            0 => NodeFault::Kill {
-                until_taken_over: rng.random_range(0..2) == 0,
+/// Plans rounds that go through all faults in random order, again and again.
+pub(super) struct RoundPlanner {
+    faults: Vec<FaultKind>,
+    remaining: Vec<FaultKind>,
+    planned: usize,
+    rng: StdRng,
+}
+
+impl RoundPlanner {
+    /// `faults` must not be empty.
+    pub(super) fn new(faults: &[FaultKind], rng: StdRng) -> Self {
+        Self {
+            faults: faults.to_vec(),
+            remaining: Vec::new(),
+            planned: 0,
+            rng,
+        }
+    }
+
+    /// The first occurrence of each fault hits an owner with a backlog and outlasts the failover,
+    /// so that even a short run covers the hardest case.
+    pub(super) fn next_round(&mut self) -> RoundPlan {
+        if self.remaining.is_empty() {
+            self.remaining.clone_from(&self.faults);
+        }
+        let is_first_pass = self.planned < self.faults.len();
+        self.planned += 1;
+        let rng = &mut self.rng;
+        let index = rng.random_range(0..self.remaining.len());
+        RoundPlan {
+            fault: self.remaining.swap_remove(index),
+            quiet_period: Duration::from_millis(rng.random_range(200..1500)),
+            victim: match rng.random_range(0..4) {
+                _ if is_first_pass => VictimSelector::Owner,
+                0 => VictimSelector::Leader,
+                1 | 2 => VictimSelector::Owner,
+                _ => VictimSelector::Any(rng.random_range(0..NODES)),
             },
-            1 => NodeFault::Pause,
-            _ => NodeFault::Partition(match rng.random_range(0..4) {
+            partition: match rng.random_range(0..4) {
                 0 | 1 => PartitionKind::Peers,
                 2 => PartitionKind::All,
                 _ => PartitionKind::Inbound,
-            }),
-        };
-        Self {
-            quiet_period,
-            victim,
-            fault,
-            extra_duration: millis(0, 2000, rng),
+            },
+            has_backlog: is_first_pass || rng.random_range(0..2) == 0,
+            is_brief: !is_first_pass && rng.random_range(0..3) == 0,
+            extra_duration: Duration::from_millis(rng.random_range(300..2500)),
         }
     }
 }
@@ -109,40 +181,67 @@ mod tests {
 
     use super::*;
 
+    fn plan(seed: u64) -> Vec<RoundPlan> {
+        let mut planner = RoundPlanner::new(&FaultKind::ALL, StdRng::seed_from_u64(seed));
+        (0..200).map(|_| planner.next_round()).collect()
+    }
+
     #[test]
-    fn rounds_are_deterministic_and_cover_all_faults_and_victims() {
-        let draw = |seed| {
-            let mut rng = StdRng::seed_from_u64(seed);
-            (0..200)
-                .map(|_| RoundPlan::sample(Nemesis::Mix, 3, &mut rng))
-                .collect::<Vec<_>>()
-        };
-        let rounds = draw(3);
-        assert_eq!(rounds, draw(3));
-        assert_ne!(rounds, draw(4));
+    fn rounds_are_deterministic_and_cover_all_victims_and_partitions() {
+        let rounds = plan(3);
+        assert_eq!(rounds, plan(3));
+        assert_ne!(rounds, plan(4));
         for victim in [
             VictimSelector::Leader,
             VictimSelector::Owner,
             VictimSelector::Any(0),
             VictimSelector::Any(2),
         ] {
-            assert!(
-                rounds.iter().any(|round| round.victim == victim),
-                "{victim:?}"
-            );
+            let is_covered = rounds.iter().any(|round| round.victim == victim);
+            assert!(is_covered, "{victim:?}");
         }
         for partition in [
             PartitionKind::Peers,
             PartitionKind::All,
             PartitionKind::Inbound,
         ] {
+            let mut partitions = rounds
+                .iter()
+                .filter(|round| round.fault == FaultKind::Partition);
             assert!(
-                rounds
-                    .iter()
-                    .any(|round| round.fault == NodeFault::Partition(partition)),
+                partitions.any(|round| round.partition == partition),
                 "{partition:?}"
             );
         }
-        assert!(rounds.iter().any(|round| round.fault == NodeFault::Pause));
+    }
+
+    #[test]
+    fn first_pass_aims_every_fault_at_an_owner_with_a_backlog() {
+        let first_pass = &plan(5)[..FaultKind::ALL.len()];
+        for fault in FaultKind::ALL {
+            let round = first_pass
+                .iter()
+                .find(|round| round.fault == fault)
+                .unwrap();
+            assert_eq!(round.victim, VictimSelector::Owner);
+            assert!(round.has_backlog && !round.is_brief);
+        }
+    }
+
+    #[test]
+    fn all_omits_the_faults_that_the_buffer_cannot_survive() {
+        let parse = FaultKind::parse_list;
+        assert_eq!(parse("all", TestedBuffer::Cluster).unwrap(), FaultKind::ALL);
+        assert!(
+            !parse("all", TestedBuffer::File)
+                .unwrap()
+                .contains(&FaultKind::Wipe)
+        );
+        assert_eq!(
+            parse("wipe, power-loss", TestedBuffer::Cluster).unwrap(),
+            [FaultKind::Wipe, FaultKind::PowerLoss]
+        );
+        let error = parse("kill,", TestedBuffer::File).unwrap_err().to_string();
+        assert!(error.contains("`slow-disk`"), "{error}");
     }
 }

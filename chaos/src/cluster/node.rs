@@ -12,7 +12,13 @@ use anyhow::{Context as _, bail, ensure};
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::{client::ChaosApiClient, network::ChaosNetwork, process::ChildServer};
+use super::{
+    OPERATION_TIMEOUT,
+    disk::LoopDisk,
+    network::ChaosNetwork,
+    process::{self, ChildServer},
+};
+use crate::http;
 
 /// Time allowed for a node to become ready on a machine that it shares with two others.
 const READY_TIMEOUT: Duration = Duration::from_mins(1);
@@ -22,7 +28,7 @@ pub(super) struct ClusterNodeSettings {
     pub(super) program: PathBuf,
     pub(super) lease_ttl: Duration,
     pub(super) secret: PathBuf,
-    /// Comma-separated `name=address` pairs of all nodes.
+    /// Comma-separated `name=address` pairs of the founding members.
     pub(super) peers: String,
 }
 
@@ -33,7 +39,11 @@ pub(super) struct ChaosNode {
     dir: PathBuf,
     address: SocketAddr,
     cluster_address: SocketAddr,
+    /// The member to join through, if the node's data is not that of a founding member.
+    join: Option<SocketAddr>,
     server: Option<ChildServer>,
+    /// Dropped after the process that uses it.
+    disk: Option<LoopDisk>,
 }
 
 impl ChaosNode {
@@ -42,6 +52,7 @@ impl ChaosNode {
         dir: &Path,
         index: usize,
         network: &ChaosNetwork,
+        has_own_disk: bool,
     ) -> anyhow::Result<Self> {
         let name = format!("n{}", index + 1);
         let dir = dir.join(&name);
@@ -52,9 +63,11 @@ impl ChaosNode {
         Ok(Self {
             name,
             index,
+            disk: has_own_disk.then(|| LoopDisk::create(&dir)).transpose()?,
             dir,
             address: SocketAddr::from((host, port)),
             cluster_address: SocketAddr::from((host, cluster_port)),
+            join: None,
             server: None,
         })
     }
@@ -67,8 +80,29 @@ impl ChaosNode {
         format!("{}={}", self.name, self.cluster_address)
     }
 
-    pub(super) fn data_dir(&self) -> PathBuf {
-        self.dir.join("data")
+    pub(super) fn cluster_address(&self) -> SocketAddr {
+        self.cluster_address
+    }
+
+    pub(super) fn disk(&self) -> anyhow::Result<&LoopDisk> {
+        self.disk
+            .as_ref()
+            .context("the node has no disk of its own")
+    }
+
+    fn data_dir(&self) -> PathBuf {
+        let parent: &Path = self.disk.as_ref().map_or(&self.dir, LoopDisk::path);
+        parent.join("data")
+    }
+
+    /// Deletes the data of the stopped node.
+    pub(super) fn wipe(&self) -> anyhow::Result<()> {
+        Ok(fs::remove_dir_all(self.data_dir())?)
+    }
+
+    /// Makes the node join an existing cluster instead of founding one.
+    pub(super) fn join_through(&mut self, member: SocketAddr) {
+        self.join = Some(member);
     }
 
     /// Starts the node's process.
@@ -88,11 +122,15 @@ impl ChaosNode {
 
     fn configuration(&self, settings: &ClusterNodeSettings) -> String {
         let lease_ttl = format!("{}s", settings.lease_ttl.as_secs());
+        let (discovery_key, members) = match self.join {
+            Some(member) => ("join", member.to_string()),
+            None => ("peers", settings.peers.clone()),
+        };
         let text = [
             ("mode", "standalone"),
             ("node_name", &self.name),
             ("cluster_listen", &self.cluster_address.to_string()),
-            ("peers", &settings.peers),
+            (discovery_key, &members),
             (
                 "cluster_secret_file",
                 &settings.secret.display().to_string(),
@@ -108,17 +146,12 @@ impl ChaosNode {
     }
 
     /// Waits until the node reports that it is ready.
-    pub(super) fn wait_ready(&mut self) -> anyhow::Result<Duration> {
+    pub(super) fn wait_ready(&mut self) -> anyhow::Result<()> {
         let started = Instant::now();
         loop {
             self.ensure_running()?;
-            let mut client =
-                ChaosApiClient::new(self.address, "").with_timeout(Duration::from_secs(2));
-            if client
-                .call("GET", "/readyz", "", "")
-                .is_ok_and(|response| response.status == 200)
-            {
-                return Ok(started.elapsed());
+            if http::is_ready(self.address, Duration::from_secs(2)) {
+                return Ok(());
             }
             ensure!(
                 started.elapsed() < READY_TIMEOUT,
@@ -155,28 +188,44 @@ impl ChaosNode {
             .kill()
     }
 
+    /// Stops the node gracefully, and fails unless it exits with 0.
+    pub(super) fn terminate(&mut self) -> anyhow::Result<()> {
+        self.ensure_running()?;
+        let mut server = self.server.take().context("the node is not running")?;
+        server.signal(Signal::TERM)?;
+        let started = Instant::now();
+        let outcome = loop {
+            match server.exit_status()? {
+                Some(status) if status.success() => return Ok(()),
+                Some(status) => break format!("failed ({status})"),
+                None if started.elapsed() > OPERATION_TIMEOUT => break "did not exit".to_owned(),
+                None => std::thread::sleep(Duration::from_millis(20)),
+            }
+        };
+        let log = self.log();
+        bail!(
+            "`{}` {outcome} after SIGTERM; see `{}`",
+            self.name,
+            log.display()
+        )
+    }
+
     /// Sends a signal to pause or resume the process.
     pub(super) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
         let server = self.server.as_ref().context("the node is not running")?;
         server.signal(signal)
     }
 
-    /// Creates the `admin` user through the node's control socket.
-    pub(super) fn set_up(
+    /// Runs a command that talks to the node through its control socket, and returns its output.
+    pub(super) fn run_command(
         &self,
         settings: &ClusterNodeSettings,
-        password_file: &Path,
-    ) -> anyhow::Result<()> {
+        arguments: &[&str],
+    ) -> anyhow::Result<String> {
         let mut command = Command::new(&settings.program);
-        command
-            .arg("setup")
-            .arg("--password-file")
-            .arg(password_file);
-        command
-            .arg("--data-dir")
-            .arg(self.data_dir())
-            .current_dir(&self.dir);
-        super::process::run(&mut command, "").map(drop)
+        command.args(arguments).current_dir(&self.dir);
+        process::clear_settings(&mut command);
+        process::run(command.arg("--data-dir").arg(self.data_dir()), "")
     }
 
     fn log(&self) -> PathBuf {

@@ -16,15 +16,7 @@ impl ChildServer {
     /// Starts a process and appends its output to `log`.
     pub(super) fn start(command: &mut Command, log: &Path) -> anyhow::Result<Self> {
         let log = fs::OpenOptions::new().create(true).append(true).open(log)?;
-        for (name, _) in std::env::vars_os() {
-            // Do not inherit Hermod settings from the environment.
-            if name
-                .to_str()
-                .is_some_and(|name| name.starts_with("HERMOD_"))
-            {
-                command.env_remove(name);
-            }
-        }
+        clear_settings(command);
         let child = command
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
@@ -61,6 +53,15 @@ impl Drop for ChildServer {
         // Both calls are no-ops after `kill`.
         self.0.kill().ok();
         self.0.wait().ok();
+    }
+}
+
+/// Keeps a command from inheriting Hermod settings from the environment.
+pub(super) fn clear_settings(command: &mut Command) {
+    for (name, _) in std::env::vars_os() {
+        if name.as_encoded_bytes().starts_with(b"HERMOD_") {
+            command.env_remove(name);
+        }
     }
 }
 

@@ -2,10 +2,9 @@
 
 use std::{
     collections::BTreeMap,
-    net::SocketAddr,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering},
     },
     thread::JoinHandle,
     time::{Duration, Instant},
@@ -14,12 +13,17 @@ use std::{
 use anyhow::{anyhow, ensure};
 
 use super::{
+    balancer::Route,
     client::ChaosApiClient,
     history::{Micros, RecoveryTracker, RunClock},
 };
 
 /// Response timeout, after which a sender treats the outcome as unknown.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Response timeout of the first sender. Its retries race with the requests that it gave up on, and
+/// they show when service resumes while the other senders still wait for a stalled node.
+const IMPATIENT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Delay between a sender's messages. The load exists to detect loss, not to measure throughput.
 const SEND_INTERVAL: Duration = Duration::from_millis(15);
@@ -57,29 +61,45 @@ pub(super) struct PushLoad {
 }
 
 struct PushLoadState {
-    balancer: SocketAddr,
+    balancer: Route,
     clock: RunClock,
     recovery: RecoveryTracker,
     acknowledged: AtomicU64,
+    failed_requests: AtomicU64,
+    /// Number of keys in use at any time.
+    keys: u32,
+    /// How often keys have been retired.
+    key_generation: AtomicU32,
+    padding_bytes: AtomicUsize,
     stopping: AtomicBool,
     abandoned: AtomicBool,
 }
 
+struct SenderClients {
+    patient: ChaosApiClient,
+    /// If present, used for all but the last message.
+    impatient: Option<ChaosApiClient>,
+}
+
 impl PushLoad {
     /// Starts the senders, each with its own set of keys.
-    pub(super) fn start(balancer: SocketAddr, clock: RunClock, senders: u32, keys: u32) -> Self {
+    pub(super) fn start(balancer: Route, clock: RunClock, senders: u32, keys: u32) -> Self {
         let shared = Arc::new(PushLoadState {
             balancer,
             clock,
             recovery: RecoveryTracker::default(),
             acknowledged: AtomicU64::new(0),
+            failed_requests: AtomicU64::new(0),
+            keys,
+            key_generation: AtomicU32::new(0),
+            padding_bytes: AtomicUsize::new(0),
             stopping: AtomicBool::new(false),
             abandoned: AtomicBool::new(false),
         });
         let sender = |index: u32| {
             let keys: Vec<u32> = (index..keys).step_by(senders as usize).collect();
             let shared = shared.clone();
-            std::thread::spawn(move || shared.send(&keys))
+            std::thread::spawn(move || shared.send(&keys, index == 0))
         };
         let senders = (0..senders).map(sender).collect();
         Self { shared, senders }
@@ -92,6 +112,22 @@ impl PushLoad {
 
     pub(super) fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Acquire)
+    }
+
+    /// Returns how many requests got no 200, not counting those of the impatient sender.
+    pub(super) fn failed_requests(&self) -> u64 {
+        self.shared.failed_requests.load(Ordering::Acquire)
+    }
+
+    /// Replaces half of the keys with new ones. Otherwise later messages would repair the final
+    /// value of every key that a returning node overwrites.
+    pub(super) fn retire_keys(&self) {
+        self.shared.key_generation.fetch_add(1, Ordering::Release);
+    }
+
+    /// Sets the number of filler bytes in each new message.
+    pub(super) fn set_padding(&self, bytes: usize) {
+        self.shared.padding_bytes.store(bytes, Ordering::Release);
     }
 
     /// Stops each sender once its last message is acknowledged and returns the combined history.
@@ -116,16 +152,21 @@ impl Drop for PushLoad {
 }
 
 impl PushLoadState {
-    fn send(&self, keys: &[u32]) -> anyhow::Result<PushHistory> {
+    fn send(&self, keys: &[u32], is_impatient: bool) -> anyhow::Result<PushHistory> {
         let mut history = PushHistory::default();
-        let mut client = ChaosApiClient::new(self.balancer, "").with_timeout(RESPONSE_TIMEOUT);
+        let client = |timeout| ChaosApiClient::new(self.balancer.clone(), "").with_timeout(timeout);
+        let mut sender = SenderClients {
+            patient: client(RESPONSE_TIMEOUT),
+            impatient: is_impatient.then(|| client(IMPATIENT_TIMEOUT)),
+        };
         for n in 1.. {
             for key in keys {
                 if self.stopping.load(Ordering::Acquire) || self.abandoned.load(Ordering::Acquire) {
                     return Ok(history);
                 }
+                let key = self.current_key(*key);
                 let push =
-                    self.send_until_acknowledged(*key, n, &mut client, &mut history.status_counts)?;
+                    self.send_until_acknowledged(key, n, &mut sender, &mut history.status_counts)?;
                 history.pushes.push(push);
                 std::thread::sleep(SEND_INTERVAL);
             }
@@ -133,15 +174,24 @@ impl PushLoadState {
         Ok(history)
     }
 
+    /// Returns the key that has taken the place of one of the initial keys.
+    fn current_key(&self, initial: u32) -> u32 {
+        if initial < self.keys / 2 {
+            return initial;
+        }
+        initial + self.keys * self.key_generation.load(Ordering::Acquire)
+    }
+
     fn send_until_acknowledged(
         &self,
         key: u32,
         n: u64,
-        client: &mut ChaosApiClient,
+        sender: &mut SenderClients,
         status_counts: &mut BTreeMap<u16, u64>,
     ) -> anyhow::Result<PushRecord> {
         let headers = format!("\r\nIdempotency-Key: {}", message_id(key, n));
-        let body = format!("{{\"key\":\"k{key}\",\"n\":{n}}}");
+        let padding = "x".repeat(self.padding_bytes.load(Ordering::Acquire));
+        let body = format!(r#"{{"key":"k{key}","n":{n},"padding":"{padding}"}}"#);
         let mut push = PushRecord {
             key,
             n,
@@ -161,6 +211,10 @@ impl PushLoadState {
             }
             push.attempts += 1;
             let started = self.clock.now();
+            let client = match &mut sender.impatient {
+                Some(impatient) if stopping_since.is_none() => impatient,
+                _ => &mut sender.patient,
+            };
             let response = client.call("POST", "/api/webhooks/chaos", &headers, &body);
             let status = response.as_ref().map_or(0, |response| response.status);
             *status_counts.entry(status).or_default() += 1;
@@ -170,6 +224,9 @@ impl PushLoadState {
                 self.recovery.record_success(started, now);
                 self.acknowledged.fetch_add(1, Ordering::Release);
                 break;
+            }
+            if sender.impatient.is_none() {
+                self.failed_requests.fetch_add(1, Ordering::Release);
             }
             std::thread::sleep(RETRY_DELAY);
         }

@@ -7,7 +7,6 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    net::SocketAddr,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -21,6 +20,7 @@ use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use serde_json::Value;
 
 use super::{
+    balancer::Route,
     client::ChaosApiClient,
     history::{Micros, RecoveryTracker, RunClock},
 };
@@ -77,7 +77,7 @@ pub(super) struct RegisterLoad {
 }
 
 struct RegisterLoadState {
-    balancer: SocketAddr,
+    balancer: Route,
     token: String,
     clock: RunClock,
     recovery: RecoveryTracker,
@@ -101,7 +101,7 @@ pub(super) fn value(document: &Value) -> anyhow::Result<u64> {
 
 impl RegisterLoad {
     pub(super) fn start(
-        balancer: SocketAddr,
+        balancer: Route,
         token: &str,
         clock: RunClock,
         writers: u64,
@@ -155,7 +155,7 @@ impl RegisterLoadState {
     fn write(&self, mut rng: StdRng) -> RegisterHistory {
         let mut history = RegisterHistory::default();
         let mut client =
-            ChaosApiClient::new(self.balancer, &self.token).with_timeout(RESPONSE_TIMEOUT);
+            ChaosApiClient::new(self.balancer.clone(), &self.token).with_timeout(RESPONSE_TIMEOUT);
         while !self.stopping.load(Ordering::Acquire) {
             let register = rng.random_range(0..self.registers);
             match self.read_modify_write(register, &mut client, &mut history) {

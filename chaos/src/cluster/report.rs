@@ -4,6 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde::Serialize;
 
+use super::{
+    ClusterTestOptions, TestedBuffer, key_order::KeyOrderVerdict, rounds::RoundMeasurements,
+};
+
+/// Maximum number of examples that a report lists per kind of violation.
+pub(super) const MAX_LISTED_IDS: usize = 20;
+
 /// Summary of a set of durations, in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct DurationSummary {
@@ -36,7 +43,7 @@ impl DurationSummary {
     }
 }
 
-/// The result of a run.
+/// The counts and times of a run that apply to every buffer.
 #[derive(Clone, Debug, Serialize)]
 pub struct ChaosReport {
     /// The kind of fault that was injected.
@@ -83,7 +90,7 @@ pub struct ChaosReport {
     /// Time from a fault on the owner to the end of the first acknowledged push that started after
     /// it, in rounds where the owner stayed down.
     pub workflow_back_ms: DurationSummary,
-    /// The same, in rounds where the killed owner was restarted immediately.
+    /// The same, in rounds where the owner returned at once.
     pub workflow_restarted_ms: DurationSummary,
     /// Longest gap without a successful write, per round.
     pub api_gap_ms: DurationSummary,
@@ -104,17 +111,105 @@ pub struct ChaosReport {
 }
 
 impl ChaosReport {
+    /// Returns whether the cluster upheld the guarantees of every buffer.
+    pub fn holds(&self) -> bool {
+        self.checks().iter().all(|(_, count)| *count == 0)
+    }
+
+    /// Returns the fields that must be 0.
+    fn checks(&self) -> Vec<(&'static str, u64)> {
+        vec![
+            ("lost", self.lost),
+            ("duplicated_by_platform", self.duplicated_by_platform),
+            ("stale_effects", self.stale_effects),
+            ("inversions", self.inversions),
+            ("strangers", self.strangers),
+            ("metadata_violations", self.metadata_violations),
+        ]
+    }
+}
+
+/// What the senders noticed of one kind of fault.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
+pub struct FaultSummary {
+    /// Longest time without a 200, per round.
+    pub gap_ms: DurationSummary,
+    /// Requests that got no 200 within ten seconds, including retries.
+    pub failed_requests: u64,
+}
+
+/// The result of a run.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct ClusterTestReport {
+    /// Names of the fields that should be 0 and are not.
+    pub violations: Vec<&'static str>,
+    /// The buffer of the workflows.
+    pub buffer: TestedBuffer,
+    /// Rows that were committed after a newer value of their key, by any owner.
+    pub regressions: u64,
+    /// IDs of the first such rows.
+    pub regression_ids: Vec<String>,
+    /// Keys whose final value is older than their last acknowledged one.
+    pub stale_keys: u64,
+    /// Descriptions of the first such keys.
+    pub stale_key_values: Vec<String>,
+    /// The remaining counts and times.
+    #[serde(flatten)]
+    pub totals: ChaosReport,
+    /// Downtime by kind of fault.
+    pub faults: BTreeMap<&'static str, FaultSummary>,
+}
+
+impl ClusterTestReport {
+    pub(super) fn new(
+        options: &ClusterTestOptions,
+        mut totals: ChaosReport,
+        key_order: KeyOrderVerdict,
+        measurements: RoundMeasurements,
+    ) -> Self {
+        let summarize = DurationSummary::from_samples;
+        totals.api_back_ms = summarize(measurements.api_recovery);
+        totals.workflow_back_ms = summarize(measurements.workflow_recovery);
+        totals.workflow_restarted_ms = summarize(measurements.workflow_restarted);
+        totals.api_gap_ms = summarize(measurements.api_gap);
+        totals.workflow_gap_ms = summarize(measurements.workflow_gap);
+        totals.victims = measurements.victims;
+        let faults = measurements.by_fault.into_iter().map(|(name, measured)| {
+            let summary = FaultSummary {
+                gap_ms: summarize(measured.gaps),
+                failed_requests: measured.failed_requests,
+            };
+            (name, summary)
+        });
+        let regressions = key_order.regressions.len() as u64;
+        let stale_keys = key_order.stale_keys.len() as u64;
+        let mut checks = totals.checks();
+        if options.is_strict() {
+            checks.extend([
+                ("duplicated", totals.duplicated),
+                ("regressions", regressions),
+                ("stale_keys", stale_keys),
+            ]);
+        }
+        let failed_checks = checks.into_iter().filter(|(_, count)| *count > 0);
+        let first = |examples: Vec<String>| examples.into_iter().take(MAX_LISTED_IDS).collect();
+        Self {
+            violations: failed_checks.map(|(name, _)| name).collect(),
+            buffer: options.buffer,
+            regressions,
+            regression_ids: first(key_order.regressions),
+            stale_keys,
+            stale_key_values: first(key_order.stale_keys),
+            totals,
+            faults: faults.collect(),
+        }
+    }
+
     /// Returns whether the cluster upheld its guarantees.
     pub fn holds(&self) -> bool {
-        let violations = [
-            self.lost,
-            self.duplicated_by_platform,
-            self.stale_effects,
-            self.inversions,
-            self.strangers,
-            self.metadata_violations,
-        ];
-        violations.iter().all(|count| *count == 0)
+        self.violations.is_empty()
     }
 }
 

@@ -1,26 +1,24 @@
-//! Runs the rounds: inject a fault, wait until the cluster works without the victim, then restore
-//! it.
+//! Runs the rounds: inject a fault, restore the cluster, and measure what the clients noticed.
 
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
 
-use anyhow::{bail, ensure};
-use rand::rngs::StdRng;
-use rustix::process::Signal;
+use anyhow::{Context as _, anyhow, bail};
 
 use super::{
-    ChaosCluster, NODES, OPERATION_TIMEOUT,
+    ChaosCluster, FaultKind, OPERATION_TIMEOUT,
     history::{RecoveryTracker, RunClock},
-    nemesis::{Nemesis, NodeFault, RoundPlan, VictimSelector},
+    nemesis::{RoundPlan, VictimSelector},
     pushes::PushLoad,
     registers::RegisterLoad,
 };
 
-/// How long a fault lasts beyond the lease TTL, so that takeover has happened before the node
-/// returns.
-const LEASE_MARGIN: Duration = Duration::from_secs(2);
+mod faults;
+
+/// How long the sink is blocked before a fault that should find a backlog, and again after it.
+const BACKLOG_PERIOD: Duration = Duration::from_millis(800);
 
 /// Measurements from all rounds.
 #[derive(Default)]
@@ -31,6 +29,15 @@ pub(super) struct RoundMeasurements {
     pub(super) api_gap: Vec<Duration>,
     pub(super) workflow_gap: Vec<Duration>,
     pub(super) victims: BTreeMap<&'static str, u32>,
+    pub(super) by_fault: BTreeMap<&'static str, FaultMeasurements>,
+}
+
+/// What the senders noticed of one kind of fault.
+#[derive(Default)]
+pub(super) struct FaultMeasurements {
+    /// The longest time without a 200, per round.
+    pub(super) gaps: Vec<Duration>,
+    pub(super) failed_requests: u64,
 }
 
 /// Runs the rounds and collects their measurements.
@@ -40,13 +47,34 @@ pub(super) struct RoundRunner<'a> {
     registers: &'a RegisterLoad,
     clock: RunClock,
     measurements: RoundMeasurements,
-    completed: u32,
 }
 
-/// Indexes of the current Raft leader and workflow owner.
-struct NodeRoles {
-    leader: usize,
-    owner: usize,
+/// The target of a fault, and its roles just before it.
+#[derive(Clone, Copy)]
+struct Victim {
+    node: usize,
+    /// Whether it leads the metadata store.
+    is_leader: bool,
+    /// Whether it runs the push workflow.
+    is_owner: bool,
+}
+
+impl Victim {
+    fn role(self, fault: FaultKind) -> &'static str {
+        match (self.is_leader, self.is_owner) {
+            _ if fault.affects_all_nodes() => "all",
+            (true, true) => "leader_and_owner",
+            (true, false) => "leader",
+            (false, true) => "owner",
+            (false, false) => "neither",
+        }
+    }
+}
+
+/// Times from a fault to the first successful requests that started after it.
+struct RecoveryTimes {
+    api: Duration,
+    workflow: Duration,
 }
 
 impl<'a> RoundRunner<'a> {
@@ -62,7 +90,6 @@ impl<'a> RoundRunner<'a> {
             registers,
             clock,
             measurements: RoundMeasurements::default(),
-            completed: 0,
         }
     }
 
@@ -70,162 +97,118 @@ impl<'a> RoundRunner<'a> {
         self.measurements
     }
 
-    /// Waits until both pushes and register writes succeed.
+    /// Waits until the cluster can tolerate a fault, and both pushes and register writes succeed.
     pub(super) fn wait_until_busy(&mut self) -> anyhow::Result<()> {
-        self.arm();
-        self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
-        self.wait_for(self.registers.recovery(), "no document write succeeded")?;
-        Ok(())
+        self.cluster.wait_ready()?;
+        self.cluster.wait_until_replicated()?;
+        self.expect_recovery();
+        self.wait_for_recovery().map(drop)
     }
 
-    /// Runs one round.
-    pub(super) fn run_round(&mut self, nemesis: Nemesis, rng: &mut StdRng) -> anyhow::Result<()> {
-        let round = RoundPlan::sample(nemesis, NODES, rng);
-        std::thread::sleep(round.quiet_period);
-        let roles = self.roles()?;
-        let victim = match round.victim {
-            VictimSelector::Leader => roles.leader,
-            VictimSelector::Owner => roles.owner,
-            VictimSelector::Any(index) => index,
-        };
-        let is_owner = victim == roles.owner;
-        let is_leader = victim == roles.leader;
-        self.count_victim(&roles, victim);
-
-        self.inject_fault(round.fault, victim)?;
-        self.arm();
-        let restarted_immediately = matches!(
-            round.fault,
-            NodeFault::Kill {
-                until_taken_over: false
-            }
-        );
-        match round.fault {
-            NodeFault::Kill { until_taken_over } => {
-                if until_taken_over && is_owner {
-                    self.wait_for(self.pushes.recovery(), "the workflow was not taken over")?;
-                }
-                std::thread::sleep(round.extra_duration);
-            }
-            NodeFault::Pause | NodeFault::Partition(_) => {
-                let lease_ttl = self.cluster.settings.lease_ttl;
-                std::thread::sleep(lease_ttl + LEASE_MARGIN + round.extra_duration);
-            }
-        }
-        self.clear_fault(round.fault, victim)?;
-        let api_recovery =
-            self.wait_for(self.registers.recovery(), "no document write succeeded")?;
-        let workflow_recovery =
-            self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
-        self.measurements.api_recovery.push(api_recovery);
-        if is_owner && restarted_immediately {
-            self.measurements.workflow_restarted.push(workflow_recovery);
-        } else if is_owner {
-            self.measurements.workflow_recovery.push(workflow_recovery);
-        }
-        let ready_time = self.cluster.nodes[victim].wait_ready()?;
+    /// Runs one round. Its measurements start where those of the previous round ended, so that they
+    /// also cover a workflow's return to a recovered node.
+    pub(super) fn run_round(&mut self, number: u32, round: RoundPlan) -> anyhow::Result<()> {
         let now = self.clock.now();
-        self.measurements
-            .api_gap
-            .push(self.registers.recovery().longest_gap(now));
+        self.pushes.recovery().arm(now);
+        self.registers.recovery().arm(now);
+        let failed_before = self.pushes.failed_requests();
+        let victim = self.choose_victim(round.victim)?;
+        self.inject_with_backlog(round, victim)?;
+        let recovery = self.wait_for_recovery()?;
+        self.wait_until_busy()?;
+        std::thread::sleep(round.quiet_period);
+
+        let now = self.clock.now();
         let gap = self.pushes.recovery().longest_gap(now);
-        if is_owner && !restarted_immediately {
-            self.measurements.workflow_gap.push(gap);
+        let failed_requests = self.pushes.failed_requests() - failed_before;
+        let role = victim.role(round.fault);
+        let measurements = &mut self.measurements;
+        *measurements.victims.entry(role).or_default() += 1;
+        measurements.api_recovery.push(recovery.api);
+        let api_gap = self.registers.recovery().longest_gap(now);
+        measurements.api_gap.push(api_gap);
+        let is_owner_lost = victim.is_owner && faults::interrupts_victim(round.fault);
+        if is_owner_lost && round.is_brief {
+            measurements.workflow_restarted.push(recovery.workflow);
+        } else if is_owner_lost {
+            measurements.workflow_recovery.push(recovery.workflow);
+            measurements.workflow_gap.push(gap);
         }
-        // Check that everything works with all three nodes back up.
-        self.arm();
-        self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
-        self.wait_for(self.registers.recovery(), "no document write succeeded")?;
-        self.completed += 1;
+        let of_fault = measurements.by_fault.entry(round.fault.name()).or_default();
+        of_fault.gaps.push(gap);
+        of_fault.failed_requests += failed_requests;
+        let target = if round.fault.affects_all_nodes() {
+            "all nodes".to_owned()
+        } else {
+            format!("{} ({role})", self.cluster.nodes[victim.node].name)
+        };
         eprintln!(
-            "round {}: {:?} on n{}{}{}; API recovered in {} ms, pushes in {} ms (longest gap {} \
-             ms), ready in {} ms; {} acknowledged",
-            self.completed,
-            round.fault,
-            victim + 1,
-            if is_owner { ", owner" } else { "" },
-            if is_leader { ", leader" } else { "" },
-            api_recovery.as_millis(),
-            workflow_recovery.as_millis(),
+            "round {number}: {} on {target}; no 200 for {} ms, {failed_requests} failed requests; \
+             {} acknowledged so far",
+            round.fault.name(),
             gap.as_millis(),
-            ready_time.as_millis(),
             self.pushes.acknowledged(),
         );
         Ok(())
     }
 
-    fn count_victim(&mut self, roles: &NodeRoles, victim: usize) {
-        let role = match (victim == roles.leader, victim == roles.owner) {
-            (true, true) => "leader_and_owner",
-            (true, false) => "leader",
-            (false, true) => "owner",
-            (false, false) => "neither",
-        };
-        *self.measurements.victims.entry(role).or_default() += 1;
-    }
-
-    fn inject_fault(&mut self, fault: NodeFault, victim: usize) -> anyhow::Result<()> {
-        match fault {
-            NodeFault::Kill { .. } => self.cluster.nodes[victim].kill(),
-            NodeFault::Pause => self.cluster.nodes[victim].signal(Signal::STOP),
-            NodeFault::Partition(partition) => self.cluster.network.partition(victim, partition),
+    fn inject_with_backlog(&mut self, round: RoundPlan, victim: Victim) -> anyhow::Result<()> {
+        if !round.has_backlog {
+            return self.inject(round, victim);
         }
+        let database = self.cluster.database.clone();
+        std::thread::scope(|scope| {
+            let blocker = scope.spawn(|| database.block_writes(2 * BACKLOG_PERIOD));
+            std::thread::sleep(BACKLOG_PERIOD);
+            self.inject(round, victim)?;
+            let blocked = blocker.join();
+            blocked.map_err(|_| anyhow!("the thread that blocks the sink panicked"))?
+        })
     }
 
-    fn clear_fault(&mut self, fault: NodeFault, victim: usize) -> anyhow::Result<()> {
-        let ChaosCluster {
-            nodes,
-            settings,
-            network,
-            ..
-        } = &mut *self.cluster;
-        match fault {
-            NodeFault::Kill { .. } => nodes[victim].start(settings, network),
-            NodeFault::Pause => nodes[victim].signal(Signal::CONT),
-            NodeFault::Partition(_) => network.heal(victim),
-        }
-    }
-
-    /// Queries the current leader and the owner of the push workflow.
-    fn roles(&self) -> anyhow::Result<NodeRoles> {
-        let started = Instant::now();
-        loop {
-            let mut client = self.cluster.balanced_client();
-            let cluster = client.get_with_retry("/api/cluster", OPERATION_TIMEOUT)?;
-            let workflow = client.get_with_retry("/api/workflows/pushed", OPERATION_TIMEOUT)?;
-            let index = |name: Option<&str>| {
-                let nodes = &self.cluster.nodes;
-                nodes
-                    .iter()
-                    .position(|node| Some(node.name.as_str()) == name)
+    fn choose_victim(&mut self, selector: VictimSelector) -> anyhow::Result<Victim> {
+        self.cluster.retry("no leader or no owner", |cluster| {
+            let mut client = cluster.balanced_client();
+            let mut member_named_in = |path: &str, field: &str| {
+                let document = client.get(path)?;
+                let mut members = cluster.members.iter().copied();
+                members
+                    .find(|member| document[field] == cluster.nodes[*member].name)
+                    .with_context(|| format!("`{path}` returned {document}"))
             };
-            let (leader, owner) = (
-                index(cluster["leader"].as_str()),
-                index(workflow["owner"].as_str()),
-            );
-            if let (Some(leader), Some(owner)) = (leader, owner) {
-                return Ok(NodeRoles { leader, owner });
-            }
-            ensure!(
-                started.elapsed() < OPERATION_TIMEOUT,
-                "timed out waiting for a leader and an owner: {cluster} {workflow}"
-            );
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            let leader = member_named_in("/api/cluster", "leader")?;
+            let owner = member_named_in("/api/workflows/pushed", "owner")?;
+            let node = match selector {
+                VictimSelector::Leader => leader,
+                VictimSelector::Owner => owner,
+                VictimSelector::Any(index) => cluster.members[index],
+            };
+            Ok(Victim {
+                node,
+                is_leader: node == leader,
+                is_owner: node == owner,
+            })
+        })
     }
 
-    fn arm(&self) {
+    /// From now on, only a request that starts later counts as recovery.
+    fn expect_recovery(&self) {
         let now = self.clock.now();
-        self.pushes.recovery().arm(now);
-        self.registers.recovery().arm(now);
+        self.pushes.recovery().expect_success_after(now);
+        self.registers.recovery().expect_success_after(now);
+    }
+
+    fn wait_for_recovery(&mut self) -> anyhow::Result<RecoveryTimes> {
+        Ok(RecoveryTimes {
+            api: self.wait_for(self.registers.recovery(), "no document write succeeded")?,
+            workflow: self.wait_for(self.pushes.recovery(), "no message was acknowledged")?,
+        })
     }
 
     fn wait_for(&mut self, tracker: &RecoveryTracker, failure: &str) -> anyhow::Result<Duration> {
         let started = Instant::now();
         loop {
-            for node in &mut self.cluster.nodes {
-                node.ensure_running()?;
-            }
+            self.cluster.ensure_running()?;
             if let Some(recovery_time) = tracker.recovery_time() {
                 return Ok(recovery_time);
             }

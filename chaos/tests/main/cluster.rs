@@ -1,9 +1,19 @@
-//! `make chaos` tests a real three-node cluster. This only checks that the harness reports nodes
-//! that fail to start.
+//! `make chaos` tests a real three-node cluster. This only checks that the harness reports runs
+//! that cannot start.
 
 use std::time::Duration;
 
-use hermod_chaos::cluster::{ChaosOptions, Nemesis, run};
+use hermod_chaos::cluster::{
+    ChaosOptions, ClusterTestOptions, Nemesis, TestedBuffer, run, run_test,
+};
+
+#[test]
+fn rejects_a_wiped_disk_with_the_file_buffer() {
+    let mut options = ClusterTestOptions::new("/bin/false");
+    options.buffer = TestedBuffer::File;
+    let error = run_test(&options).unwrap_err().to_string();
+    assert!(error.contains("`wipe` discards a disk"), "{error}");
+}
 
 #[test]
 fn startup_failure_gives_no_verdict_and_keeps_run_directory() {

@@ -10,15 +10,15 @@ use std::{
 
 use anyhow::Context as _;
 
-use super::process::ChildServer;
+use crate::cluster::process::ChildServer;
 
 /// A running HAProxy.
-pub(super) struct LoadBalancer {
+pub(in crate::cluster) struct Haproxy {
     _server: ChildServer,
     address: SocketAddr,
 }
 
-impl LoadBalancer {
+impl Haproxy {
     pub(super) fn start(dir: &Path, nodes: &[SocketAddr]) -> anyhow::Result<Self> {
         let port = crate::prove::node::free_port()?;
         let path = dir.join("haproxy.cfg");

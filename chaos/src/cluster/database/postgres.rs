@@ -1,10 +1,8 @@
-//! The PostgreSQL target of the sinks, and the history it records for each write.
+//! A dedicated PostgreSQL server.
 //!
-//! The output tables have no primary key, so duplicates stay visible. Each row stores the ID of the
-//! transaction that wrote it, and a trigger logs every change to the sink's committed offset along
-//! with its transaction ID. This shows under which stream and epoch each row was written,
-//! regardless of later offsets. The trigger runs under the offset row's lock, so its serial numbers
-//! follow commit order within a stream.
+//! Each row and each offset change stores the ID of its transaction. The offset trigger runs under
+//! the offset row's lock, so its serial numbers follow commit order within a stream. A second
+//! trigger numbers the transactions of all streams as they commit.
 
 use std::{
     fs,
@@ -16,8 +14,10 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
+use serde_json::{Value, json};
 
-use super::process::{self, ChildServer};
+use super::SinkDatabase;
+use crate::cluster::process::{self, ChildServer};
 
 const START_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -33,6 +33,18 @@ CREATE FUNCTION note_token() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
     INSERT INTO token_history (workflow, stream, epoch) VALUES (NEW.workflow, NEW.stream, NEW.epoch);
     RETURN NULL;
 END $$;
+CREATE TABLE commits (serial bigserial, xact xid8 PRIMARY KEY DEFAULT pg_current_xact_id());
+CREATE FUNCTION note_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    PERFORM pg_advisory_xact_lock(1);
+    INSERT INTO commits DEFAULT VALUES ON CONFLICT DO NOTHING;
+    RETURN NULL;
+END $$;
+CREATE CONSTRAINT TRIGGER note_commit AFTER INSERT ON token_history INITIALLY DEFERRED
+    FOR EACH ROW EXECUTE FUNCTION note_commit();
+CREATE VIEW pushed_in_commit_order AS
+    SELECT seq, xact, key, n FROM pushed LEFT JOIN commits USING (xact) ORDER BY serial, seq;
+CREATE VIEW generated_in_commit_order AS
+    SELECT seq, xact, 'g' AS key, n FROM generated LEFT JOIN commits USING (xact) ORDER BY serial, seq;
 ";
 
 const TRIGGER: &str = "\
@@ -41,7 +53,7 @@ CREATE TRIGGER note_token AFTER INSERT OR UPDATE ON hermod_tokens FOR EACH ROW E
 ";
 
 /// A PostgreSQL server dedicated to one run. Dropping it stops the server and deletes its files.
-pub(super) struct ChaosDatabase {
+pub(super) struct PostgresDatabase {
     _server: ChildServer,
     _dir: tempfile::TempDir,
     bin_dir: PathBuf,
@@ -49,7 +61,7 @@ pub(super) struct ChaosDatabase {
     port: u16,
 }
 
-impl ChaosDatabase {
+impl PostgresDatabase {
     /// Starts a server on `host` and creates the tables.
     pub(super) fn start(host: Ipv4Addr, log: &Path) -> anyhow::Result<Self> {
         let bin_dir = find_bin_dir()
@@ -104,16 +116,37 @@ impl ChaosDatabase {
         Ok(database)
     }
 
-    pub(super) fn url(&self) -> String {
+    fn url(&self) -> String {
         format!(
             "postgres://postgres@{}:{}/postgres?sslmode=disable",
             self.host, self.port
         )
     }
+}
 
-    /// Installs the trigger that logs offset changes. Returns `false` if the offset table does not
-    /// exist yet.
-    pub(super) fn install_offset_trigger(&self) -> anyhow::Result<bool> {
+impl SinkDatabase for PostgresDatabase {
+    fn sink(&self, table: &str) -> Value {
+        let columns: &[(&str, &str)] = match table {
+            "pushed" => &[("$id", "id"), ("key", "key"), ("n", "n")],
+            _ => &[("$id", "id"), ("index", "n")],
+        };
+        let columns: Vec<_> = columns
+            .iter()
+            .map(|(field, column)| json!({"source_field": field, "target_column": column}))
+            .collect();
+        json!({
+            "id": table,
+            "type": "postgres",
+            "config": {
+                "connection_string": self.url(),
+                "table": table,
+                "operation_mode": "insert",
+                "columns": columns,
+            },
+        })
+    }
+
+    fn install_offset_trigger(&self) -> anyhow::Result<bool> {
         if self.sql("SELECT to_regclass('hermod_tokens') IS NOT NULL")? != "t\n" {
             return Ok(false);
         }
@@ -121,17 +154,13 @@ impl ChaosDatabase {
         Ok(true)
     }
 
-    /// Dumps all tables to files in `dir` for debugging.
-    pub(super) fn dump(&self, dir: &Path) -> anyhow::Result<()> {
-        for table in ["pushed", "generated", "token_history", "hermod_tokens"] {
-            let rows = self.sql(&format!("SELECT * FROM {table} ORDER BY 1"))?;
-            fs::write(dir.join(format!("{table}.tsv")), rows)?;
-        }
-        Ok(())
+    fn block_writes(&self, duration: Duration) -> anyhow::Result<()> {
+        let seconds = duration.as_secs_f64();
+        let lock = format!("BEGIN; LOCK pushed IN SHARE MODE; SELECT pg_sleep({seconds}); COMMIT;");
+        self.sql(&lock).map(drop)
     }
 
-    /// Runs SQL statements and returns the rows with tab-separated columns.
-    pub(super) fn sql(&self, statements: &str) -> anyhow::Result<String> {
+    fn sql(&self, statements: &str) -> anyhow::Result<String> {
         let mut command = Command::new(self.bin_dir.join("psql"));
         command
             .args(["-X", "-A", "-t", "-q", "-F", "\t", "-v", "ON_ERROR_STOP=1"])

@@ -102,7 +102,7 @@ fn duplicates_are_attributed_to_sender_up_to_its_attempt_count() {
 }
 
 #[test]
-fn detects_reordering_within_a_stream_but_not_across_streams() {
+fn inversions_count_reordering_within_a_stream_only() {
     let rows = vec![row(1, 1, "k0", 2), row(2, 2, "k0", 1)];
     let pushes = [push(1, 1, true), push(2, 1, true)];
     let one_stream = SinkEffects {

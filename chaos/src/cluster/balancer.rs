@@ -1,0 +1,60 @@
+//! Spreads requests over the nodes that are ready.
+
+use std::{net::SocketAddr, path::Path, sync::Arc};
+
+use super::TestServers;
+
+mod haproxy;
+mod pool;
+
+use haproxy::Haproxy;
+use pool::NodePool;
+
+/// The load balancer of a run.
+pub(super) enum LoadBalancer {
+    Haproxy(Haproxy),
+    ClientSide(Arc<NodePool>),
+}
+
+/// Where a client sends its requests.
+#[derive(Clone)]
+pub(super) enum Route {
+    Address(SocketAddr),
+    Pool(Arc<NodePool>),
+}
+
+impl LoadBalancer {
+    pub(super) fn start(
+        servers: TestServers,
+        dir: &Path,
+        nodes: &[SocketAddr],
+    ) -> anyhow::Result<Self> {
+        Ok(match servers {
+            TestServers::External => Self::Haproxy(Haproxy::start(dir, nodes)?),
+            TestServers::Embedded => Self::ClientSide(NodePool::start(nodes)),
+        })
+    }
+
+    pub(super) fn route(&self) -> Route {
+        match self {
+            Self::Haproxy(haproxy) => Route::Address(haproxy.address()),
+            Self::ClientSide(pool) => Route::Pool(pool.clone()),
+        }
+    }
+}
+
+impl Route {
+    /// Returns the addresses for the next request. It goes to the first that accepts a connection.
+    pub(super) fn candidates(&self) -> Vec<SocketAddr> {
+        match self {
+            Self::Address(address) => vec![*address],
+            Self::Pool(pool) => pool.rotate(),
+        }
+    }
+}
+
+impl From<SocketAddr> for Route {
+    fn from(address: SocketAddr) -> Self {
+        Self::Address(address)
+    }
+}

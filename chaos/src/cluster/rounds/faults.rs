@@ -1,0 +1,154 @@
+//! Injects each kind of fault, and clears it again.
+
+use std::{
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use anyhow::Context as _;
+use rustix::process::Signal;
+
+use super::{RoundRunner, Victim};
+use crate::cluster::{FaultKind, nemesis::RoundPlan};
+
+/// How long a fault lasts beyond the lease TTL, so that takeover has happened before the node
+/// returns.
+const LEASE_MARGIN: Duration = Duration::from_secs(2);
+
+/// Minimum duration of a slow or full disk.
+const DISK_FAULT_DURATION: Duration = Duration::from_secs(6);
+
+/// Time between stalls of a slow disk, and between refills of a full one.
+const DISK_FAULT_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Padding of each message while a disk is full, which uses up space that the node has preallocated.
+const FULL_DISK_PADDING_BYTES: usize = 32 << 10;
+
+/// Returns whether a fault makes its victim unreachable without warning.
+pub(super) fn interrupts_victim(fault: FaultKind) -> bool {
+    matches!(
+        fault,
+        FaultKind::Kill | FaultKind::Pause | FaultKind::Partition | FaultKind::Wipe
+    )
+}
+
+impl RoundRunner<'_> {
+    /// Injects the round's fault, and returns once it is cleared.
+    pub(super) fn inject(&mut self, round: RoundPlan, victim: Victim) -> anyhow::Result<()> {
+        let node = victim.node;
+        self.expect_recovery();
+        match round.fault {
+            FaultKind::Kill => {
+                self.kill(round, node)?;
+                self.cluster.start_node(node)
+            }
+            FaultKind::Wipe => {
+                self.kill(round, node)?;
+                self.cluster.remove_member(node)?;
+                self.cluster.add_member(node)
+            }
+            FaultKind::Pause => {
+                self.cluster.nodes[node].signal(Signal::STOP)?;
+                self.outlast_lease(round);
+                self.cluster.nodes[node].signal(Signal::CONT)
+            }
+            FaultKind::Partition => {
+                self.cluster.network.partition(node, round.partition)?;
+                self.outlast_lease(round);
+                self.cluster.network.heal(node)
+            }
+            FaultKind::SlowDisk => self.slow_down_disk(round, node),
+            FaultKind::FullDisk => self.fill_disk(round, node),
+            FaultKind::PowerLoss => self.cut_power(),
+            FaultKind::Membership => self.replace_member(round, node),
+            FaultKind::RollingRestart => self.restart_each_node(node),
+        }
+    }
+
+    fn kill(&mut self, round: RoundPlan, node: usize) -> anyhow::Result<()> {
+        self.cluster.nodes[node].kill()?;
+        self.expect_recovery();
+        if !round.is_brief {
+            self.wait_for(self.pushes.recovery(), "the workflow was not taken over")?;
+        }
+        sleep(round.extra_duration);
+        self.pushes.retire_keys();
+        Ok(())
+    }
+
+    fn outlast_lease(&self, round: RoundPlan) {
+        self.expect_recovery();
+        if !round.is_brief {
+            sleep(self.cluster.settings.lease_ttl + LEASE_MARGIN);
+        }
+        sleep(round.extra_duration);
+        self.pushes.retire_keys();
+    }
+
+    fn slow_down_disk(&self, round: RoundPlan, node: usize) -> anyhow::Result<()> {
+        let disk = self.cluster.nodes[node].disk()?;
+        let started = Instant::now();
+        while started.elapsed() < DISK_FAULT_DURATION {
+            disk.stall(round.extra_duration)?;
+            sleep(DISK_FAULT_INTERVAL);
+        }
+        self.pushes.retire_keys();
+        Ok(())
+    }
+
+    fn fill_disk(&self, round: RoundPlan, node: usize) -> anyhow::Result<()> {
+        let disk = self.cluster.nodes[node].disk()?;
+        self.pushes.set_padding(FULL_DISK_PADDING_BYTES);
+        let started = Instant::now();
+        while started.elapsed() < DISK_FAULT_DURATION + round.extra_duration {
+            disk.fill()?;
+            sleep(DISK_FAULT_INTERVAL);
+        }
+        self.pushes.set_padding(0);
+        self.pushes.retire_keys();
+        disk.free()
+    }
+
+    /// The nodes are paused first, so that none outlives another or sees its disk fail.
+    fn cut_power(&mut self) -> anyhow::Result<()> {
+        let members = self.cluster.members.clone();
+        for node in &members {
+            self.cluster.nodes[*node].signal(Signal::STOP)?;
+        }
+        for node in &members {
+            self.cluster.nodes[*node].disk()?.cut_power()?;
+        }
+        for node in &members {
+            self.cluster.nodes[*node].kill()?;
+            self.cluster.nodes[*node].disk()?.restore_power()?;
+        }
+        self.expect_recovery();
+        self.pushes.retire_keys();
+        let mut members = members.into_iter();
+        members.try_for_each(|node| self.cluster.start_node(node))
+    }
+
+    fn replace_member(&mut self, round: RoundPlan, node: usize) -> anyhow::Result<()> {
+        let mut nodes = 0..self.cluster.nodes.len();
+        let spare = nodes.find(|node| !self.cluster.members.contains(node));
+        self.cluster
+            .add_member(spare.context("there is no spare node")?)?;
+        sleep(round.extra_duration);
+        self.cluster.nodes[node].terminate()?;
+        self.pushes.retire_keys();
+        self.cluster.remove_member(node)
+    }
+
+    /// Like an orchestrator, stops the next node as soon as the previous one is ready.
+    fn restart_each_node(&mut self, first: usize) -> anyhow::Result<()> {
+        let mut members = self.cluster.members.clone();
+        members.sort_by_key(|node| *node != first);
+        for node in members {
+            self.cluster.nodes[node].terminate()?;
+            self.pushes.retire_keys();
+            self.cluster.start_node(node)?;
+            self.cluster.nodes[node].wait_ready()?;
+        }
+        Ok(())
+    }
+}
