@@ -111,6 +111,11 @@ impl LoopDisk {
     /// Mounts the image again, which replays its journal. No process may be using it.
     pub(super) fn restore_power(&self) -> anyhow::Result<()> {
         run("umount", &[], &[&self.mount_point])?;
+        // A mount namespace that was created meanwhile keeps the dead file system alive, and
+        // mounting the same file would bring that back.
+        let copy = self.image.with_extension("copy");
+        run("cp", &["--sparse=always"], &[&self.image, &copy])?;
+        fs::rename(copy, &self.image)?;
         self.mount()
     }
 }

@@ -161,8 +161,8 @@ impl<'a> RoundRunner<'a> {
             let blocker = scope.spawn(|| database.block_writes(2 * BACKLOG_PERIOD));
             std::thread::sleep(BACKLOG_PERIOD);
             self.inject(round, victim)?;
-            let blocked = blocker.join();
-            blocked.map_err(|_| anyhow!("the thread that blocks the sink panicked"))?
+            let outcome = blocker.join();
+            outcome.map_err(|_| anyhow!("the thread that blocks the sink panicked"))?
         })
     }
 
