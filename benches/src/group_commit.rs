@@ -184,10 +184,10 @@ mod tests {
                 });
             }
         });
-        let mut committed = committer.finish().unwrap().0.concat();
-        committed.sort_unstable();
+        let mut written = committer.finish().unwrap().0.concat();
+        written.sort_unstable();
         let expected: Vec<u8> = (0..8).flat_map(|n| [n; 50]).collect();
-        assert_eq!(committed, expected);
+        assert_eq!(written, expected);
     }
 
     #[test]

@@ -42,14 +42,14 @@ async fn every_connector_connects_through_proxy() {
         let valid = json!({"url": url, "username": "u", "password": "p"});
         let invalid = json!({"url": url, "username": "u", "password": "swordfish"});
         let http_config = json!({"url": format!("http://127.0.0.1:{}/", server.port())});
-        let https_config = json!({"url": format!("https://{}/", tls_proxy.address), "tls": {"ca_file": tls_proxy.ca_file}});
-        let mut elasticsearch_config = https_config.clone();
+        let tls_config = json!({"url": format!("https://{}/", tls_proxy.address), "tls": {"ca_file": tls_proxy.ca_file}});
+        let mut elasticsearch_config = tls_config.clone();
         elasticsearch_config["index"] = "i".into();
         let postgres_config = json!({"connection_string": postgres.url(), "sslmode": "disable"});
         let mysql_config = json!({"connection_string": mariadb.url(), "sslmode": "disable"});
         for (kind, config) in [
             ("http", http_config),
-            ("http", https_config),
+            ("http", tls_config),
             ("elasticsearch", elasticsearch_config),
             ("postgres", postgres_config.clone()),
             ("mysql", mysql_config.clone()),

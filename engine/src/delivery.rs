@@ -240,6 +240,16 @@ impl SinkDelivery {
         }
     }
 
+    /// Merges the per-partition source positions that the sink has committed into those it tracks.
+    fn merge_committed_partitions(&self, sink: &dyn Sink) {
+        let offsets = sink.committed().iter();
+        for position in offsets.filter_map(|offset| offset.position.as_ref()) {
+            if !position.is_whole() {
+                source_position::merge(&mut self.partition_positions(), position);
+            }
+        }
+    }
+
     /// Writes until the feed ends. Returns false if the sink lost accepted messages and must be
     /// reopened.
     async fn write_all(
@@ -250,15 +260,7 @@ impl SinkDelivery {
     ) -> Result<bool, StopReason> {
         let mut committed =
             CommittedFilter::new(sink, &*self.factory, self.position_comparer.clone());
-        for position in sink
-            .committed()
-            .iter()
-            .filter_map(|offset| offset.position.as_ref())
-        {
-            if !position.is_whole() {
-                source_position::merge(&mut self.partition_positions(), position);
-            }
-        }
+        self.merge_committed_partitions(sink);
         let mut skipped = 0;
         loop {
             batcher.resize(self.flow.batch_messages());

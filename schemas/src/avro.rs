@@ -37,11 +37,11 @@ impl CompiledAvroSchema {
             .references
             .iter()
             .map(|reference| &*reference.text);
-        let (schema, referenced) = Schema::parse_str_with_list(&definition.text, references)
+        let (schema, dependencies) = Schema::parse_str_with_list(&definition.text, references)
             .map_err(|error| {
                 InvalidSchemaError::new(format!("is not a valid Avro schema: {error}"))
             })?;
-        let (types, root) = AvroTypeArena::build(&schema, &referenced)?;
+        let (types, root) = AvroTypeArena::build(&schema, &dependencies)?;
         let can_expand = types.can_expand();
         Ok(Self {
             types,

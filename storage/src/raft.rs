@@ -120,26 +120,19 @@ impl RaftStore {
         } = disk.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })??;
-        let identity_record = identity.record();
-        let (cluster, last_seen) = (
-            Arc::new(AtomicU64::new(identity_record.cluster)),
-            PeerLastSeen::default(),
-        );
+        let record = identity.record();
+        let id = record.node;
+        let cluster = Arc::new(AtomicU64::new(record.cluster));
+        let last_seen = PeerLastSeen::default();
         let network = RaftNetworkClientFactory {
             channel: Arc::clone(&options.channel),
             cluster: Arc::clone(&cluster),
-            from: identity_record.node,
+            from: id,
             last_seen: last_seen.clone(),
             ping_after: options.timings.election_min,
         };
-        let config = Arc::new(openraft_config(&options, identity_record.node)?);
-        let raft = openraft::Raft::new(
-            identity_record.node,
-            config,
-            network,
-            log.clone(),
-            machine.clone(),
-        );
+        let config = Arc::new(openraft_config(&options, id)?);
+        let raft = openraft::Raft::new(id, config, network, log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })?;
@@ -148,7 +141,7 @@ impl RaftStore {
         let node = Arc::new(RaftNode {
             wants_vote,
             options,
-            id: identity_record.node,
+            id,
             identity,
             cluster,
             raft,

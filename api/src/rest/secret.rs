@@ -66,6 +66,15 @@ impl From<PlatformError> for PrepareSecretsError {
     }
 }
 
+/// Removes the secrets that are set to `null`, at any depth.
+fn remove_null_secrets(config: &mut Value, secret_pointers: &[String]) {
+    for pointer in secret_pointers {
+        if config.pointer(pointer).is_some_and(Value::is_null) {
+            remove(config, pointer);
+        }
+    }
+}
+
 /// Prepares a document for storage: encrypts literal secrets, and fills in omitted or masked ones
 /// from the previous version.
 pub(crate) fn prepare(
@@ -97,24 +106,21 @@ pub(crate) fn prepare(
         return Err(PrepareSecretsError::Invalid(errors));
     }
     // Stored secrets are not carried over to a different connector type.
-    let previous_config = previous.filter(|previous| string_field(previous, "type") == kind);
-    let mut previous_config = previous_config
-        .and_then(|previous| previous.get("config"))
-        .cloned();
+    let previous = previous.filter(|previous| string_field(previous, "type") == kind);
+    let mut previous_config = previous.and_then(|stored| stored.get("config").cloned());
     if let Some(previous_config) = &mut previous_config {
         expand_pairs(&*platform.connectors, direction, &kind, previous_config);
     }
     let previous_config = previous_config.as_ref();
+    let secrets_of = |config: &Value| {
+        platform
+            .connectors
+            .secret_pointers(direction, &kind, config)
+    };
     if let Some(previous_config) = previous_config {
-        let secret_pointers =
-            platform
-                .connectors
-                .secret_pointers(direction, &kind, previous_config);
-        carry_over_all(&mut config, previous_config, &secret_pointers);
+        carry_over_all(&mut config, previous_config, &secrets_of(previous_config));
     }
-    let secret_pointers = platform
-        .connectors
-        .secret_pointers(direction, &kind, &config);
+    let secret_pointers = secrets_of(&config);
     let submitted = config.clone();
     for pointer in &secret_pointers {
         let Some(value) = config.pointer_mut(pointer) else {
@@ -136,12 +142,7 @@ pub(crate) fn prepare(
             *value = platform.secrets.encrypt(owner, value)?;
         }
     }
-    // `null` removes a secret at any depth.
-    for pointer in &secret_pointers {
-        if config.pointer(pointer).is_some_and(Value::is_null) {
-            remove(&mut config, pointer);
-        }
-    }
+    remove_null_secrets(&mut config, &secret_pointers);
     if errors.is_empty() && contains_placeholder(&config) {
         errors.push(DocumentDiagnostic {
             pointer: "/config".to_owned(),

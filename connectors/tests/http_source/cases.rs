@@ -61,11 +61,11 @@ async fn repeated_page_token_is_reported_instead_of_looping() {
 #[tokio::test]
 async fn offset_pagination_skips_no_row_when_one_is_deleted_between_pages() {
     let rows = MockRecords::new((1..=10).map(|id| json!({"id": id})));
-    let served = rows.clone();
+    let table = rows.clone();
     let server = MockHttpServer::start_with(move |request| {
         let skip = parameter(request, "offset").unwrap().parse().unwrap();
-        let page: Vec<_> = served.all().into_iter().skip(skip).take(5).collect();
-        served.0.lock().unwrap().retain(|row| row["id"] != 2);
+        let page: Vec<_> = table.all().into_iter().skip(skip).take(5).collect();
+        table.0.lock().unwrap().retain(|row| row["id"] != 2);
         reply(&json!(page))
     });
     let overrides = json!({"id": "id", "pages": {"type": "offset", "parameter": "offset"}});

@@ -18,7 +18,7 @@ const RECORDS: usize = 1000;
 async fn sweep(seed: u64) {
     let mut rng = SweepRng::of(seed);
     let records = MockRecords::default();
-    let served = records.clone();
+    let table = records.clone();
     let mut fault_rng = SweepRng::of(seed + 1000);
     let mut server = hermod_testkit::MockHttpServer::start_with(move |request| {
         match fault_rng.roll(20) {
@@ -29,7 +29,7 @@ async fn sweep(seed: u64) {
         }
         let since = parameter(request, "since").unwrap_or_default();
         let is_recent = |record: &serde_json::Value| record["at"].as_str() >= Some(&*since);
-        let matching: Vec<_> = served.all().into_iter().filter(is_recent).collect();
+        let matching: Vec<_> = table.all().into_iter().filter(is_recent).collect();
         let skip = parameter(request, "after").map_or(0, |text| text.parse().unwrap());
         let page: Vec<_> = matching.iter().skip(skip).take(100).collect();
         let next = (skip + 100 < matching.len()).then_some(skip + 100);

@@ -308,13 +308,13 @@ mod tests {
     }
 
     async fn batches(mut batcher: SinkBatcher) -> Vec<(usize, u64)> {
-        let mut batches = Vec::new();
+        let mut written = Vec::new();
         while let Some(DeliveryAction::Write(records, boundary, _)) =
             batcher.next(None).await.unwrap()
         {
-            batches.push((records.len(), boundary.next));
+            written.push((records.len(), boundary.next));
         }
-        batches
+        written
     }
 
     #[tokio::test]

@@ -74,7 +74,7 @@ pub(super) fn read(
     remarks: &mut ImportRemarks,
 ) -> (Vec<ConvertedStep>, Vec<LegacyWorkflowEdge>) {
     let (nodes, edges) = raw_graph(legacy, remarks);
-    let (notes, step_nodes): (Vec<_>, Vec<_>) = nodes
+    let (annotations, step_nodes): (Vec<_>, Vec<_>) = nodes
         .iter()
         .enumerate()
         .partition(|(_, node)| node["type"] == "note");
@@ -88,8 +88,11 @@ pub(super) fn read(
         value,
     });
     let originals: Vec<_> = originals.collect();
-    let notes: BTreeSet<&str> = notes.iter().map(|(_, note)| text(note, &["id"])).collect();
-    let legacy_edges = read_edges(edges, &originals, &notes, &legacy.pointer, remarks);
+    let annotations: BTreeSet<&str> = annotations
+        .iter()
+        .map(|(_, note)| text(note, &["id"]))
+        .collect();
+    let legacy_edges = read_edges(edges, &originals, &annotations, &legacy.pointer, remarks);
     let with_successors: BTreeSet<usize> = legacy_edges.iter().map(|edge| edge.from).collect();
     let workflow = metadata["id"].as_str().unwrap_or_default();
     let steps = originals.iter().enumerate();

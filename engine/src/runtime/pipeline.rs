@@ -32,6 +32,7 @@ use crate::{
     buffer::{
         WorkflowBuffer,
         checkpoint::{CheckpointSetup, Checkpointer},
+        ownership::PositionReplica,
         progress::DeliveryProgress,
     },
     dead_letter::{
@@ -140,6 +141,30 @@ struct PipelineComponents {
     end: watch::Sender<Option<u64>>,
 }
 
+/// Creates the checkpointer. With a ring buffer, it also stores the source reader's position.
+fn checkpointer(
+    shared: &PipelineShared,
+    log: Option<DataLog>,
+    replica: Option<Arc<dyn PositionReplica>>,
+    start_position: Option<hermod_sdk::Position>,
+    has_reader: bool,
+) -> Checkpointer {
+    let plan = &shared.plan;
+    let stores_position = matches!(shared.buffer, WorkflowBuffer::Ring(_)) && has_reader;
+    Checkpointer::new(CheckpointSetup {
+        log,
+        plan,
+        scope: shared.scope.clone(),
+        epoch: shared.epoch,
+        buffer: shared.buffer.clone(),
+        position_key: stores_position.then(|| keys::position(&plan.id, &plan.source.id)),
+        progress: &shared.progress,
+        replica,
+        supports_savepoints: savepoint::are_supported(plan),
+        start_position,
+    })
+}
+
 impl Pipeline {
     pub(crate) fn new(
         plan: WorkflowPlan,
@@ -169,19 +194,6 @@ impl Pipeline {
             )
         });
         let (source, ingresses) = inputs.transpose()?.unwrap_or_default();
-        let stores_ring_position = matches!(buffer, WorkflowBuffer::Ring(_)) && source.is_some();
-        let checkpoint = Checkpointer::new(CheckpointSetup {
-            log: log.clone(),
-            plan: &plan,
-            scope: takeover.scope.clone(),
-            epoch: takeover.epoch,
-            buffer: buffer.clone(),
-            position_key: stores_ring_position.then(|| keys::position(&plan.id, &plan.source.id)),
-            progress: &progress,
-            replica: takeover.replica,
-            supports_savepoints: savepoint::are_supported(&plan),
-            start_position: position.clone(),
-        });
         let metrics = &options.metrics;
         init_metrics(&takeover.versions, &plan, &progress, metrics);
         let shared = PipelineShared {
@@ -203,6 +215,8 @@ impl Pipeline {
             stopped,
             plan,
         };
+        let (replica, has_reader) = (takeover.replica, source.is_some());
+        let checkpoint = checkpointer(&shared, log.clone(), replica, position.clone(), has_reader);
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
         let (compute, registration) = (resources.compute, crash_registration.as_ref());
         let only_replays = takeover.only_replays;

@@ -277,7 +277,7 @@ impl OperatorRunnerInner {
         let is_quiet = !is_behind && status.source_error().is_none();
         OperatorTiming {
             now_ms,
-            opened_ms: state.opened_ms,
+            opened_at: state.opened_ms,
             idle_ms: is_quiet.then(|| now_ms - state.last_input_ms),
         }
     }

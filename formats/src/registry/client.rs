@@ -196,14 +196,14 @@ impl SchemaRegistryClient {
             }
             let version = reference.version.to_string();
             let path = ["subjects", &reference.subject, "versions", &version];
-            let Some(referenced) = self.get::<RegistrySchemaResponse>(&path).await? else {
+            let Some(dependency) = self.get::<RegistrySchemaResponse>(&path).await? else {
                 let (subject, version) = (reference.subject, reference.version);
                 return Ok(Err(format!(
                     "references version {version} of `{subject}`, which does not exist"
                 )));
             };
-            references.push(ReferencedSchema::new(reference.name, referenced.schema));
-            pending.extend(referenced.references);
+            references.push(ReferencedSchema::new(reference.name, dependency.schema));
+            pending.extend(dependency.references);
         }
         let definition = SchemaDefinition::new(kind, response.schema).with_references(references);
         Ok(Schema::compile(&definition).map_err(|error| error.message))

@@ -195,24 +195,11 @@ impl MetadataRegistry {
         let current_version = current.as_ref().map(|entity| entity.version);
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
-        let precondition = match (write.expect, current_version) {
-            (ObjectPrecondition::Version(version), Some(current_version))
-                if version == current_version =>
-            {
-                write.expect
-            }
-            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(current_version)) => {
-                ObjectPrecondition::Version(current_version)
-            }
-            (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
-                ObjectPrecondition::Absent
-            }
-            _ => {
-                return Err(RegistryError::Conflict {
-                    key,
-                    found: current_version,
-                });
-            }
+        let Some(precondition) = exact_precondition(write.expect, current_version) else {
+            return Err(RegistryError::Conflict {
+                key,
+                found: current_version,
+            });
         };
         let previous = current.map(|entity| entity.document).unwrap_or_default();
         let version = version_number(&previous) + 1;
@@ -454,6 +441,25 @@ fn version_number(document: &Map<String, Value>) -> u64 {
 
 fn version_key(id: &str, version: u64) -> ObjectKey {
     ObjectKey::new(ObjectKind::WorkflowVersion, format!("{id}/{version:010}"))
+}
+
+/// Narrows `expected` to exactly the current version. Returns `None` if it does not hold.
+fn exact_precondition(
+    expected: ObjectPrecondition,
+    current: Option<Revision>,
+) -> Option<ObjectPrecondition> {
+    match (expected, current) {
+        (ObjectPrecondition::Version(version), Some(current)) if version == current => {
+            Some(expected)
+        }
+        (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(current)) => {
+            Some(ObjectPrecondition::Version(current))
+        }
+        (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
+            Some(ObjectPrecondition::Absent)
+        }
+        _ => None,
+    }
 }
 
 fn with_connectors(

@@ -209,14 +209,14 @@ impl SqliteStoreWriter {
             }
             results.push(job_results);
         }
-        let changed = rows.finish(connection).await?;
+        let is_modified = rows.finish(connection).await?;
         // I1: with `synchronous = FULL`, the WAL is synced when this returns.
         let committed = sqlx::query("COMMIT").execute(&mut *connection).await;
         committed.map_err(SqliteBatchError::InDoubt)?;
         Ok(SqliteBatchOutcome {
             results,
             head: rows.head(),
-            changed,
+            changed: is_modified,
             changes,
         })
     }

@@ -58,77 +58,31 @@ pub(super) async fn queries_apply_filters(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let entries = record_six_entries(&*store).await;
     let last_ms = entries[0].at_ms;
-    let base = AuditQuery::default;
+    let query = |set: &dyn Fn(&mut AuditQuery)| {
+        let mut query = AuditQuery::default();
+        set(&mut query);
+        query
+    };
+    let combined = AuditQuery {
+        entity_kind: Some("workflow".into()),
+        user: Some("v".into()),
+        action: Some("made".into()),
+        before: 3,
+        limit: 1,
+        ..AuditQuery::default()
+    };
     for (query, expected) in [
-        (
-            AuditQuery {
-                before: 3,
-                ..base()
-            },
-            vec![2, 1, 0],
-        ),
-        (
-            AuditQuery {
-                before: 0,
-                ..base()
-            },
-            vec![],
-        ),
-        (AuditQuery { limit: 2, ..base() }, vec![5, 4]),
-        (AuditQuery { limit: 0, ..base() }, vec![]),
-        (
-            AuditQuery {
-                user: Some("v".into()),
-                ..base()
-            },
-            vec![5, 3, 1],
-        ),
-        (
-            AuditQuery {
-                action: Some("gone".into()),
-                ..base()
-            },
-            vec![5, 2],
-        ),
-        (
-            AuditQuery {
-                entity_id: Some("4".into()),
-                ..base()
-            },
-            vec![4],
-        ),
-        (
-            AuditQuery {
-                entity_kind: Some("sink".into()),
-                ..base()
-            },
-            vec![],
-        ),
-        (
-            AuditQuery {
-                entity_kind: Some("workflow".into()),
-                user: Some("v".into()),
-                action: Some("made".into()),
-                before: 3,
-                limit: 1,
-                ..base()
-            },
-            vec![1],
-        ),
-        (
-            AuditQuery {
-                from_ms: last_ms + 1,
-                ..base()
-            },
-            vec![],
-        ),
-        (
-            AuditQuery {
-                until_ms: 0,
-                ..base()
-            },
-            vec![],
-        ),
+        (query(&|q| q.before = 3), vec![2, 1, 0]),
+        (query(&|q| q.before = 0), vec![]),
+        (query(&|q| q.limit = 2), vec![5, 4]),
+        (query(&|q| q.limit = 0), vec![]),
+        (query(&|q| q.user = Some("v".into())), vec![5, 3, 1]),
+        (query(&|q| q.action = Some("gone".into())), vec![5, 2]),
+        (query(&|q| q.entity_id = Some("4".into())), vec![4]),
+        (query(&|q| q.entity_kind = Some("sink".into())), vec![]),
+        (combined, vec![1]),
+        (query(&|q| q.from_ms = last_ms + 1), vec![]),
+        (query(&|q| q.until_ms = 0), vec![]),
     ] {
         let actual = sequence_numbers(&*store, &query).await;
         assert_eq!(actual, expected, "{query:?}");

@@ -244,10 +244,10 @@ pub(super) async fn lease_rows_are_never_deleted(fixture: &mut dyn StoreFixture)
             rows.iter()
                 .all(|row| row.owner.is_none() && row.node == A.node)
         );
-        let named = ["ü/1", "none", "b"].map(Into::into);
-        let mut named = store.leases_named(&named, consistency).await.unwrap();
-        named.sort_by(|a, b| a.name.cmp(&b.name));
-        assert_eq!(named, [rows[1].clone(), rows[3].clone()]);
+        let wanted = ["ü/1", "none", "b"].map(Into::into);
+        let mut found = store.leases_named(&wanted, consistency).await.unwrap();
+        found.sort_by(|a, b| a.name.cmp(&b.name));
+        assert_eq!(found, [rows[1].clone(), rows[3].clone()]);
         assert_eq!(store.leases_named(&[], consistency).await.unwrap(), []);
     }
 }

@@ -255,14 +255,14 @@ mod tests {
             RespValue::Array(Vec::new()),
         ];
         for size in 1..input.len() {
-            let (mut decoder, mut decoded) = (RespDecoder::default(), Vec::new());
+            let (mut decoder, mut replies) = (RespDecoder::default(), Vec::new());
             for chunk in input.as_bytes().chunks(size) {
                 decoder.bytes_mut().extend_from_slice(chunk);
                 while let Some(value) = decoder.next_reply().unwrap() {
-                    decoded.push(value);
+                    replies.push(value);
                 }
             }
-            assert_eq!(decoded, expected, "{size} bytes at a time");
+            assert_eq!(replies, expected, "{size} bytes at a time");
         }
     }
 

@@ -96,8 +96,8 @@ impl ChunkedSnapshot {
         let scope = only.as_ref().unwrap_or(scope);
         let definitions = catalog::list_tables(&mut session, scope, charsets).await?;
         let mut readers = VecDeque::new();
-        let (mut planned_up_to, mut unchunkable, mut keyless) =
-            (Vec::new(), Vec::new(), Vec::new());
+        let mut planned_up_to = Vec::new();
+        let (mut unchunkable, mut keyless) = (Vec::new(), Vec::new());
         // The table preceding the one in progress.
         let mut previous_table = None;
         for table in definitions {
@@ -112,8 +112,8 @@ impl ChunkedSnapshot {
             };
             // Whether the table was read in a single pass at the start of the snapshot.
             let was_read_whole = match &progress.whole {
-                Some(keyless_fingerprint) => {
-                    Some(scope.fingerprint_contains(keyless_fingerprint, &name.0, &name.1))
+                Some(fingerprint) => {
+                    Some(scope.fingerprint_contains(fingerprint, &name.0, &name.1))
                 }
                 None => only.is_some().then_some(false),
             };
@@ -147,9 +147,7 @@ impl ChunkedSnapshot {
         if progress.whole.is_none() && only.is_none() {
             // Earlier versions did not record the keyless tables. Record them now to detect tables
             // that lose their key later.
-            let names = keyless
-                .iter()
-                .map(|(database, name)| (&**database, &**name));
+            let names = keyless.iter().map(|name| (&*name.0, &*name.1));
             progress.whole = scope.fingerprint_tables(names).map(Into::into);
         }
         Ok(Self {

@@ -193,6 +193,37 @@ pub trait HistorySqlDialect {
     }
 }
 
+/// Returns the conditions under which the row `alias` has the key of the row being written.
+fn key_conditions(
+    step: &SqlWriteStep<'_>,
+    dialect: &impl HistorySqlDialect,
+    alias: &str,
+) -> Vec<String> {
+    let table = step.table;
+    let equal = |index: &usize| {
+        let column = dialect.name(&table.columns[*index].spec.name);
+        format!("{alias}.{column} = {}", dialect.value(*index))
+    };
+    let key = step
+        .columns
+        .iter()
+        .filter(|index| table.key.contains(index));
+    key.map(equal).collect()
+}
+
+/// Returns the condition under which the row `alias` is the current version of the row being
+/// written.
+fn current_version_condition(
+    step: &SqlWriteStep<'_>,
+    dialect: &impl HistorySqlDialect,
+    alias: &str,
+    valid_to: &str,
+) -> String {
+    let mut terms = key_conditions(step, dialect, alias);
+    terms.push(format!("{alias}.{valid_to} IS NULL"));
+    terms.join(" AND ")
+}
+
 /// Returns the statements for a step that writes history, or `None` for any other step.
 pub fn statements(
     step: &SqlWriteStep<'_>,
@@ -203,20 +234,7 @@ pub fn statements(
     let column = |index: usize| dialect.name(&table.columns[index].spec.name);
     let (from, to) = (column(versions.from), column(versions.to));
     let valid_from = dialect.value(versions.from);
-    let key_matches = |alias: &str| {
-        let equal =
-            |index: &usize| format!("{alias}.{} = {}", column(*index), dialect.value(*index));
-        let key = step
-            .columns
-            .iter()
-            .filter(|index| table.key.contains(index));
-        key.map(equal).collect::<Vec<_>>()
-    };
-    let is_current = |alias: &str| {
-        let mut terms = key_matches(alias);
-        terms.push(format!("{alias}.{to} IS NULL"));
-        terms.join(" AND ")
-    };
+    let is_current = |alias: &str| current_version_condition(step, dialect, alias, &to);
     let close_version = |differs: &str| {
         let condition = format!("{} AND t.{from} < {valid_from}{differs}", is_current("t"));
         dialect.update(&table.sql, &[(to.clone(), valid_from.clone())], &condition)
@@ -231,9 +249,8 @@ pub fn statements(
     if step.action != SqlStatementKind::AddVersion {
         return None;
     }
-    let values = step.columns.iter().copied();
-    let values = values.filter(|index| !table.key.contains(index) && *index != versions.from);
-    let values: Vec<usize> = values.collect();
+    let is_value = |index: &usize| !table.key.contains(index) && *index != versions.from;
+    let values: Vec<usize> = step.columns.iter().copied().filter(is_value).collect();
     let differences = values
         .iter()
         .filter(|index| versions.tracked[**index])
@@ -244,10 +261,8 @@ pub fn statements(
     let differences: Vec<_> = differences.collect();
     let mut statements = Vec::new();
     if !differences.is_empty() {
-        statements.push(close_version(&format!(
-            " AND ({})",
-            differences.join(" OR ")
-        )));
+        let differs = format!(" AND ({})", differences.join(" OR "));
+        statements.push(close_version(&differs));
     }
     let assignments = values
         .iter()
@@ -264,7 +279,7 @@ pub fn statements(
     let selected = step.columns.iter().map(|index| dialect.value(*index));
     let selected = selected.chain(inherited.map(|index| format!("p.{}", column(*index))));
     let key = column(table.key[0]);
-    let mut previous = key_matches("p");
+    let mut previous = key_conditions(step, dialect, "p");
     previous.push(format!("p.{to} = {valid_from}"));
     statements.push(format!(
         "INSERT INTO {} ({}){} SELECT {} FROM {} LEFT JOIN {0} p ON {} LEFT JOIN {0} h ON {} WHERE h.{key} IS NULL",

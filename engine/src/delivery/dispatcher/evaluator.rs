@@ -5,9 +5,9 @@ mod deferred;
 mod guarded;
 mod lookups;
 
-use std::{sync::Arc, time::Instant};
+use std::{ops::Range, sync::Arc, time::Instant};
 
-use hermod_sdk::{Position, SinkRecord, Text};
+use hermod_sdk::{Message, Position, SinkRecord, Text};
 use prometheus::IntCounter;
 
 use super::{
@@ -105,6 +105,18 @@ struct ChunkOutput<'a> {
     /// Records by sink.
     records: &'a mut [Vec<SinkRecord>],
     failures: &'a mut Vec<FailedMessage>,
+}
+
+impl ChunkOutput<'_> {
+    /// Adds a message to the records of `sinks`, bypassing the graph.
+    fn push_to(&mut self, sinks: SinkSet, seq: u64, message: &Message) {
+        for (sink, records) in self.records.iter_mut().enumerate() {
+            if sinks.contains(sink) {
+                let message = message.clone();
+                records.push(SinkRecord { seq, message });
+            }
+        }
+    }
 }
 
 /// Adds up the size of records as they are appended.
@@ -244,8 +256,8 @@ impl GraphEvaluator {
             .iter()
             .filter_map(|buffered| buffered.message.position.as_ref());
         let mut position = source_position::after_all(positions.filter(|_| !has_steps));
-        let (mut boundaries, mut meter) =
-            (TransactionBoundaries::default(), OutputMeter::default());
+        let mut boundaries = TransactionBoundaries::default();
+        let mut meter = OutputMeter::default();
         let mut failures = Vec::new();
         let mut slice_start = Instant::now();
         // A chunk usually has a single graph version; its counts are accumulated and published
@@ -296,11 +308,7 @@ impl GraphEvaluator {
             }
             current = Some(version);
         }
-        if let Some(version) = current.as_deref().filter(|_| next < end) {
-            self.counters.release(&version.counters, next..end);
-        }
-        self.end_version(current.as_deref());
-        self.out.lookups.clear();
+        self.end_chunk(current.as_deref(), next..end);
         let chunk = EvaluatedChunk {
             records,
             next,
@@ -309,6 +317,16 @@ impl GraphEvaluator {
             rest: entries.collect(),
         };
         Ok((chunk, failures))
+    }
+
+    /// Ends a chunk whose last message used `version`. `skipped` holds the sequence numbers that
+    /// were left for the next chunk.
+    fn end_chunk(&mut self, version: Option<&GraphVersion>, skipped: Range<u64>) {
+        if let Some(version) = version.filter(|_| !skipped.is_empty()) {
+            self.counters.release(&version.counters, skipped);
+        }
+        self.end_version(version);
+        self.out.lookups.clear();
     }
 
     /// Returns an empty record list for each sink, with room for `count` records if it is enabled.
@@ -391,22 +409,13 @@ impl GraphEvaluator {
             message,
             replay,
         } = entry;
-        let (target, replay_of) = replay.map_or(
-            (None, None),
-            |ReplayInfo {
-                 target,
-                 origin: replay_of,
-             }| (Some(target), replay_of),
-        );
-        if let Some(ReplayTarget::Sinks(names)) = target {
-            for (sink, output) in output.records.iter_mut().enumerate() {
-                if enabled_sinks.contains(sink) && names.contains(&self.sinks[sink]) {
-                    output.push(SinkRecord {
-                        seq,
-                        message: message.clone(),
-                    });
-                }
-            }
+        let replay_of = replay.as_ref().and_then(|replay| replay.origin);
+        if let Some(ReplayInfo {
+            target: ReplayTarget::Sinks(names),
+            ..
+        }) = replay
+        {
+            output.push_to(self.select_sinks(&names, enabled_sinks), seq, &message);
         }
         let Some((is_raw, enabled_sinks)) = route else {
             return true;

@@ -9,8 +9,8 @@ use super::OperatorStateStore;
 pub(crate) struct OperatorTiming {
     /// Wall-clock time in milliseconds since the Unix epoch.
     pub(crate) now_ms: i64,
-    /// When the operator was opened.
-    pub(crate) opened_ms: i64,
+    /// When the operator was opened, in milliseconds since the Unix epoch.
+    pub(crate) opened_at: i64,
     /// Milliseconds without input, provided that there is no backlog and the source is healthy.
     pub(crate) idle_ms: Option<i64>,
 }
@@ -61,7 +61,7 @@ impl OperatorContext<'_> {
     }
 
     pub(crate) fn opened_ms(&self) -> i64 {
-        self.timing.opened_ms
+        self.timing.opened_at
     }
 
     pub(crate) fn idle_ms(&self) -> Option<i64> {

@@ -23,7 +23,7 @@ impl<'a> OperatorSimulator<'a> {
             out: Vec::new(),
             timing: OperatorTiming {
                 now_ms,
-                opened_ms: now_ms,
+                opened_at: now_ms,
                 idle_ms: None,
             },
         }

@@ -56,6 +56,9 @@ impl Pipeline {
             .as_ref()
             .map_or(self.generation, hermod_sdk::Position::generation);
         let transactions = factory.terms().transactions;
+        let mut guarantees = plan.sinks.iter().map(|sink| sink.factory.repeats());
+        let has_transactional_sink =
+            guarantees.any(|guarantee| guarantee == DeliveryGuarantee::Transactional);
         let (id, probe_target) = (plan.source.id.clone(), factory.clone());
         let reader = SourceReader {
             factory,
@@ -68,10 +71,7 @@ impl Pipeline {
             // Transactions are written whole, up to a position that the source marks.
             marks_each: plan.acknowledge == AcknowledgmentLevel::Delivered
                 && !transactions
-                && plan
-                    .sinks
-                    .iter()
-                    .any(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional),
+                && has_transactional_sink,
             buffer: buffer.clone(),
             log: self.log.clone(),
             position_key: keys::position(&plan.id, &plan.source.id),
@@ -93,16 +93,11 @@ impl Pipeline {
             is_in_transaction: transactions,
             report_timer: SourceReportTimer::new(),
             position_tracker: self.position_tracker.clone(),
-            sink_compares_positions: plan
-                .sinks
-                .iter()
-                .any(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional),
+            sink_compares_positions: has_transactional_sink,
         };
         let (outcome_tx, outcome_rx) = oneshot::channel();
-        let (replay_coordinator, stop) = (
-            self.shared.replay_coordinator.clone(),
-            self.stop_reading.clone(),
-        );
+        let replay_coordinator = self.shared.replay_coordinator.clone();
+        let stop = self.stop_reading.clone();
         self.spawn_component(tasks, "source reader", failure_tx, async move {
             let is_ready = tokio::select! {
                 () = replay_coordinator.wait_for_startup_replay() => true,

@@ -597,7 +597,7 @@ impl OpenSourceFile {
                 .and_then(|file| FileText::open(file, &format, config.sheet.as_deref()))
                 .map(|text| LineCounter { text, count: 0 }),
         };
-        let counted = counter.and_then(|mut counter| {
+        let advanced = counter.and_then(|mut counter| {
             let mut newlines = 0;
             counter.text.advance(offset, |text| {
                 newlines += memchr::memchr_iter(end_byte, text).count() as u64;
@@ -605,7 +605,7 @@ impl OpenSourceFile {
             counter.count += newlines;
             Ok(counter)
         });
-        let counter = counted.map_err(|error| read_error(&self.path, error))?;
+        let counter = advanced.map_err(|error| read_error(&self.path, error))?;
         let line = counter.count + buffered_lines + 1;
         self.line_counter = Some(counter);
         Ok(line)
