@@ -1,5 +1,6 @@
 //! Everything that exists only for programs written against released versions: former names of
-//! public items, hidden from the documentation. New code does not use this module.
+//! public items and superseded configuration types, hidden from the documentation. New code does
+//! not use this module.
 
 #[doc(hidden)]
 pub use crate::{
@@ -18,6 +19,9 @@ pub use crate::{
     SqlQuerySource as SqlQuery, SqliteSink as SqliteTables, SqliteSinkOptions as SqliteOptions,
     SseSink as SseStream,
 };
+
+#[doc(hidden)]
+pub use hermod_connectors_files::compat::*;
 
 #[cfg(feature = "kafka")]
 #[doc(hidden)]

@@ -80,8 +80,8 @@ pub use hermod_connectors_documents::mongodb::{
 };
 pub use hermod_connectors_files::file::{
     Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition, FileSink,
-    FileSinkConfig, FileSinkSettings, FileSource, FileSourceConfig, JsonLayout, LineEnd,
-    LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
+    FileSinkConfig, FileSinkSettings, JsonLayout, LineEnd, LocalFilesConfig, LocalFilesSource,
+    OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
 };
 #[cfg(feature = "objects")]
 pub use hermod_connectors_files::objects::{

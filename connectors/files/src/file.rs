@@ -10,6 +10,6 @@ pub use hermod_formats::records::{
 pub use sink::{FileAppender, FileFormat, FileSink, FileSinkConfig, FileSinkSettings};
 pub use source::files_to_vet;
 pub use source::{
-    FileCheckpoints, FilePosition, FileSource, FileSourceConfig, LocalFilesConfig,
-    LocalFilesSource, OversizedRecordPolicy, ReadMode,
+    FileCheckpoints, FilePosition, LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy,
+    ReadMode,
 };

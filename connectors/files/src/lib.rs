@@ -7,6 +7,7 @@
     reason = "the docs of this internal crate are read with its source"
 )]
 
+pub mod compat;
 pub mod file;
 #[cfg(feature = "objects")]
 pub mod objects;

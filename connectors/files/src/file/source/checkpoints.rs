@@ -296,6 +296,11 @@ impl FileCheckpoints {
     /// A [`FilePosition`] treats all files that sort before its own as read, so it points into the
     /// first file that may have unread data. Later files are reread. Returns `None` if the rest of
     /// an earlier file would be skipped.
+    pub(crate) fn file_position(&self) -> Option<FilePosition> {
+        self.single_file_position().map(|(_, position)| position)
+    }
+
+    /// Like [`Self::file_position`], and also returns the file's checkpoint.
     pub(super) fn single_file_position(&self) -> Option<(&FileCheckpoint, FilePosition)> {
         let mut files: Vec<_> = self.files.iter().collect();
         files.sort_by(|a, b| str::cmp(&a.position.file, &b.position.file));

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    FileCheckpoints, FileSourceConfig, OversizedRecordPolicy, ReadMode, detect,
+    FileCheckpoints, OversizedRecordPolicy, ReadMode, detect,
     discovery::SourceDirectory,
     lookup::FileLookup,
     reader::{BlockingFileReader, PollOutcome},
@@ -65,7 +65,7 @@ pub struct LocalFilesConfig {
     #[schemars(extend("x-group" = "CSV"))]
     pub quote: Option<Quote>,
     /// CSV: whether each file has a header row with column names.
-    #[serde(default = "super::default_has_header")]
+    #[serde(default = "default_has_header")]
     #[schemars(extend("x-group" = "CSV"))]
     pub has_header: bool,
     /// CSV: the 1-based line number of the header row. Lines above it are skipped. Detected if
@@ -120,7 +120,7 @@ pub struct LocalFilesConfig {
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,
     /// Maximum size of a record.
-    #[serde(default = "super::default_line_bytes_max")]
+    #[serde(default = "default_line_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub line_bytes_max: usize,
     /// How to handle a record that exceeds the maximum size.
@@ -129,26 +129,62 @@ pub struct LocalFilesConfig {
     pub oversized: OversizedRecordPolicy,
     /// Maximum interval between polls of an idle file. Polling is more frequent right after new
     /// records arrive.
-    #[serde(default = "super::default_poll_interval_ms")]
+    #[serde(default = "default_poll_interval_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub poll_interval_ms: u64,
     /// How long a rotated file must be idle before the source moves on to its replacement.
     /// Applications may keep writing to the old file briefly after a rotation.
-    #[serde(default = "super::default_rotate_wait_ms")]
+    #[serde(default = "default_rotate_wait_ms")]
     #[schemars(range(max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub rotate_wait_ms: u64,
     /// Disables format detection, so that files are read exactly as configured.
     #[serde(skip)]
-    pub(super) skips_detection: bool,
+    pub(crate) skips_detection: bool,
+}
+
+fn default_has_header() -> bool {
+    true
+}
+
+fn default_line_bytes_max() -> usize {
+    1 << 20
+}
+
+fn default_poll_interval_ms() -> u64 {
+    250
+}
+
+fn default_rotate_wait_ms() -> u64 {
+    2000
 }
 
 impl LocalFilesConfig {
     /// Creates a configuration for `local_path` with default values for all other options.
     pub fn new(local_path: impl Into<String>) -> Self {
         Self {
-            skips_detection: false,
+            local_path: local_path.into(),
+            pattern: None,
+            format: RecordFormat::default(),
+            mode: ReadMode::default(),
             delimiter: None,
-            ..FileSourceConfig::new(local_path).into()
+            quote: None,
+            has_header: default_has_header(),
+            header_line: None,
+            columns: Vec::new(),
+            null_if_empty: false,
+            guarded_formulas: false,
+            decimal_comma: None,
+            sheet: None,
+            json_layout: None,
+            compression: None,
+            encoding: None,
+            line_end: None,
+            key_field: None,
+            line_bytes_max: default_line_bytes_max(),
+            oversized: OversizedRecordPolicy::default(),
+            poll_interval_ms: default_poll_interval_ms(),
+            rotate_wait_ms: default_rotate_wait_ms(),
+            skips_detection: false,
         }
     }
 
@@ -189,37 +225,6 @@ impl LocalFilesConfig {
         told::check_columns(&self.columns, problems);
         if self.header_line.is_some() && !self.has_header {
             problems.add("/header_line", "has no effect with `has_header: false`");
-        }
-    }
-}
-
-impl From<FileSourceConfig> for LocalFilesConfig {
-    /// Disables format detection, so that files are read exactly as configured.
-    fn from(config: FileSourceConfig) -> Self {
-        Self {
-            local_path: config.local_path,
-            pattern: config.pattern,
-            format: config.format,
-            mode: config.mode,
-            delimiter: Some(config.delimiter),
-            quote: None,
-            has_header: config.has_header,
-            header_line: None,
-            columns: config.columns,
-            null_if_empty: config.null_if_empty,
-            guarded_formulas: false,
-            decimal_comma: None,
-            sheet: None,
-            json_layout: None,
-            compression: None,
-            encoding: None,
-            line_end: None,
-            key_field: config.key_field,
-            line_bytes_max: config.line_bytes_max,
-            oversized: config.oversized,
-            poll_interval_ms: config.poll_interval_ms,
-            rotate_wait_ms: config.rotate_wait_ms,
-            skips_detection: true,
         }
     }
 }

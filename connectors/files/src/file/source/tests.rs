@@ -5,13 +5,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_sdk::{ErrorKind, Message, SourceEntry, validate};
+use hermod_formats::records::RecordFormat;
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, Message, Position, ReadLimit,
+    SourceConnector, SourceContext, SourceEntry, validate,
+};
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::{
     reader::{BlockingFileReader, PollOutcome},
     *,
 };
+use crate::compat::{FileSource, FileSourceConfig};
 
 mod cases;
 mod findings;

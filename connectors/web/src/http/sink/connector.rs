@@ -12,14 +12,14 @@ use hermod_sdk::{
 use reqwest::{Method, header::HeaderValue};
 use url::Url;
 
-use crate::http::{HttpMethod, HttpOptions, HttpSink, HttpSinkConfig};
+use crate::http::{HttpMethod, HttpOptions, HttpSink};
 
 /// Sends messages to an HTTP service, with support for authentication, TLS and proxies.
 ///
 /// # Durability
 /// Confirms `accepted`: the service responded with 2xx. Durability beyond that is up to the
 /// service.
-pub struct HttpSinkConnector(HttpSink);
+pub struct HttpSinkConnector(pub(crate) HttpSink);
 
 fn parse_url(options: &HttpOptions) -> Result<Url, ConnectorError> {
     Url::parse(&options.requests.url).map_err(|error| {
@@ -102,24 +102,5 @@ impl SinkConnector for HttpSinkConnector {
 
     fn partial(options: &Self::Config) -> bool {
         options.requests.items.is_some()
-    }
-}
-
-#[async_trait]
-impl SinkConnector for HttpSink {
-    const SPEC: ConnectorSpec = HttpSinkConnector::SPEC;
-    type Config = HttpSinkConfig;
-
-    async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let connector = HttpSinkConnector::open(config.into(), cx).await?;
-        Ok(connector.0)
-    }
-
-    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        HttpSinkConnector::probe(&config.clone().into()).await
-    }
-
-    fn partial(config: &Self::Config) -> bool {
-        config.items.is_some()
     }
 }

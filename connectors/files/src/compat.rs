@@ -1,0 +1,5 @@
+//! Everything that exists only for programs written against released versions.
+
+mod file_source;
+
+pub use file_source::{FileSource, FileSourceConfig};
