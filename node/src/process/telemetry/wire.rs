@@ -1,5 +1,9 @@
 //! The subset of OTLP messages that Hermod sends.
 //!
+//! The `opentelemetry-proto` crate is not used. As of 0.33.1 it always depends on `opentelemetry`
+//! and `opentelemetry_sdk`, and its `trace` and `metrics` features enable the same parts of the
+//! SDK. The three crates have 50,000 lines of source, and would replace the 200 lines here.
+//!
 //! Source: <https://github.com/open-telemetry/opentelemetry-proto>, `trace.proto`, `metrics.proto`,
 //! `common.proto`, `resource.proto`
 
