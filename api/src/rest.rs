@@ -161,7 +161,7 @@ impl RestApi {
 
     /// Adds the security headers to a response that the API router did not produce.
     pub(crate) fn add_security_headers(&self, https: bool, response: &mut Response<Body>) {
-        cors::add_security_headers((&self.options, self.hsts), https, response);
+        cors::add_security_headers(&self.options, self.hsts, https, response);
     }
 
     /// Returns the web UI.

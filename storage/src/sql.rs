@@ -99,7 +99,8 @@ impl SqlStore {
             opened.options,
             opened.connection,
             jobs,
-            (shared.clone(), cache.clone()),
+            shared.clone(),
+            cache.clone(),
         );
         tasks.spawn(writer.run());
         let poller = SqlChangePoller {
@@ -206,8 +207,11 @@ impl SqlStore {
             .await
     }
 
-    fn read_pool(&self) -> (&AnyPool, SqlStoreDialect) {
-        (&self.readers, self.dialect)
+    fn read_pool(&self) -> read::SqlReadPool<'_> {
+        read::SqlReadPool {
+            pool: &self.readers,
+            dialect: self.dialect,
+        }
     }
 }
 

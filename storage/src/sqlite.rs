@@ -121,7 +121,8 @@ impl SqliteStore {
         let writer = SqliteStoreWriter::new(
             opened.connection,
             jobs,
-            (shared.clone(), opened.file.clone()),
+            shared.clone(),
+            opened.file.clone(),
             options.busy_timeout,
         );
         tasks.spawn(writer.run());

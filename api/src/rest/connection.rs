@@ -100,7 +100,8 @@ pub(crate) async fn prepare(
             platform,
             direction,
             &owner,
-            (&submitted_config, &document),
+            &submitted_config,
+            &document,
             previous,
         )?;
     }

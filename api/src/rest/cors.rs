@@ -111,7 +111,8 @@ impl AllowedOrigins {
 
 /// Adds the security headers.
 pub(crate) fn add_security_headers(
-    (options, hsts): (&ApiOptions, HstsOptions),
+    options: &ApiOptions,
+    hsts: HstsOptions,
     https: bool,
     response: &mut Response<Body>,
 ) {

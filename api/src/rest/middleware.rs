@@ -147,8 +147,7 @@ fn finalize_response(
     headers: &HeaderMap,
     mut response: Response<Body>,
 ) -> Response<Body> {
-    let policy = (&*context.options, context.hsts);
-    cors::add_security_headers(policy, peer.https, &mut response);
+    cors::add_security_headers(&context.options, context.hsts, peer.https, &mut response);
     context.origins.allow(headers, &mut response);
     // Without a quorum, responses contain this node's last known state, so report its age.
     let age = context.registry.store().health().age;

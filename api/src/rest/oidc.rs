@@ -35,7 +35,7 @@ use crate::{
     access::{constant_time_eq, generate_token},
     http::problem::HttpProblem,
 };
-use provider::OidcProviderMetadata;
+use provider::{AuthorizationGrant, AuthorizationRequest, OidcProviderMetadata};
 use settings::OidcSettings;
 
 pub(crate) use settings::check;
@@ -146,7 +146,14 @@ pub(crate) async fn begin(
     let provider = OidcProviderMetadata::discover(&http, &settings).await;
     let provider = provider.map_err(|error| unavailable(&error.message))?;
     let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(pending.verifier.as_bytes()));
-    let url = provider.authorization_url(&settings, (&pending.state, &pending.nonce, &challenge));
+    let url = provider.authorization_url(
+        &settings,
+        AuthorizationRequest {
+            state: &pending.state,
+            nonce: &pending.nonce,
+            challenge: &challenge,
+        },
+    );
     let encrypted = context.platform.secrets.encrypt(&key(), &json!(pending))?;
     let encrypted = encrypted
         .get("$sealed")
@@ -167,7 +174,8 @@ pub(crate) async fn finish(
                 let (cookie, _) = session::open(
                     &context,
                     &request,
-                    (&user, hermod_storage::ObjectPrecondition::Present),
+                    &user,
+                    hermod_storage::ObjectPrecondition::Present,
                 )
                 .await?;
                 // Sanitize again, because a member running an older release may have started the
@@ -233,7 +241,14 @@ async fn sign_in(
     let http = web_client().map_err(SignInError::internal)?;
     let provider = OidcProviderMetadata::discover(&http, settings).await?;
     let claims = provider
-        .exchange(&http, settings, (code, &pending.verifier))
+        .exchange(
+            &http,
+            settings,
+            AuthorizationGrant {
+                code,
+                verifier: &pending.verifier,
+            },
+        )
         .await?;
     let now_s = context.registry.store().now_ms() / 1_000;
     claims.check(&provider.issuer, &settings.client_id, &pending.nonce, now_s)?;

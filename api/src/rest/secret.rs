@@ -175,7 +175,8 @@ pub(crate) fn reject_redirected(
     platform: &PlatformServices,
     direction: ConnectorDirection,
     owner: &ObjectKey,
-    (submitted, prepared): (&Value, &Map<String, Value>),
+    submitted: &Value,
+    prepared: &Map<String, Value>,
     stored: &Map<String, Value>,
 ) -> Result<(), PrepareSecretsError> {
     let kind = string_field(prepared, "type");

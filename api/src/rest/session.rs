@@ -79,7 +79,8 @@ pub(crate) async fn setup(
     respond_with_session(
         &context,
         &call,
-        (&body.username, ObjectPrecondition::Present),
+        &body.username,
+        ObjectPrecondition::Present,
         StatusCode::CREATED,
     )
     .await
@@ -133,7 +134,7 @@ pub(crate) async fn login(
         return Err(problem);
     }
     context.login_limiter.succeeded(call.address, &name);
-    respond_with_session(&context, &call, (&name, account), StatusCode::OK).await
+    respond_with_session(&context, &call, &name, account, StatusCode::OK).await
 }
 
 /// Lifts a lockout that predates the account's current password, so that a reset takes effect
@@ -192,7 +193,8 @@ pub(super) fn count_attempt(
 pub(super) async fn open(
     context: &ApiContext,
     request: &ApiRequest,
-    (user, precondition): (&str, ObjectPrecondition),
+    user: &str,
+    precondition: ObjectPrecondition,
 ) -> Result<(String, String), HttpProblem> {
     let token = generate_token().map_err(|_| {
         let detail = "the system random number generator is unavailable";
@@ -232,10 +234,11 @@ pub(super) async fn open(
 async fn respond_with_session(
     context: &ApiContext,
     request: &ApiRequest,
-    (user, precondition): (&str, ObjectPrecondition),
+    user: &str,
+    precondition: ObjectPrecondition,
     status: StatusCode,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (cookie, token) = open(context, request, (user, precondition)).await?;
+    let (cookie, token) = open(context, request, user, precondition).await?;
     let Some((_, record)) = context.registry.user(user).await? else {
         return Err(unauthenticated());
     };

@@ -69,6 +69,14 @@ pub struct RpcListener {
     tasks: RpcTaskGroup,
 }
 
+/// An accepted connection's share of the listener's limits.
+struct ConnectionPermits {
+    /// Held until the connection closes.
+    connection: OwnedSemaphorePermit,
+    /// Held until the TLS handshake ends.
+    handshake: OwnedSemaphorePermit,
+}
+
 impl RpcListener {
     /// Binds an address (`host:port`; port 0 picks a free one). No calls are served until
     /// [`run`](Self::run) is called.
@@ -131,7 +139,15 @@ impl RpcListener {
                 record_rejection(&self.counters, peer, &"too many connections");
                 continue;
             };
-            self.serve(stream, peer, (connection, handshake), cancel.clone());
+            self.serve(
+                stream,
+                peer,
+                ConnectionPermits {
+                    connection,
+                    handshake,
+                },
+                cancel.clone(),
+            );
         }
         drop(self.socket);
         if timeout(DRAIN_TIMEOUT, self.tasks.join()).await.is_err() {
@@ -145,9 +161,13 @@ impl RpcListener {
         &self,
         stream: TcpStream,
         peer: SocketAddr,
-        (connection, handshake): (OwnedSemaphorePermit, OwnedSemaphorePermit),
+        permits: ConnectionPermits,
         cancel: CancellationToken,
     ) {
+        let ConnectionPermits {
+            connection,
+            handshake,
+        } = permits;
         let acceptor = self.acceptor.clone();
         let service = self.service.clone();
         let counters = Arc::clone(&self.counters);

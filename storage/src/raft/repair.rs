@@ -123,7 +123,7 @@ impl RaftStore {
         state: &MetadataState,
     ) -> Result<(), RaftRepairError> {
         create_atomically(to, async |partial| {
-            let mut repair = RaftRepairSession::from_state(partial, (name, node), state)?;
+            let mut repair = RaftRepairSession::from_state(partial, name, node, state)?;
             let initial_log_id = RaftLogId::new(CommittedLeaderId::new(0, repair.identity.node), 0);
             Ok(repair.finish(initial_log_id, 1).await?)
         })
@@ -234,7 +234,8 @@ impl RaftRepairSession {
     /// Starts a new store with another store's contents.
     fn from_state(
         partial: &Path,
-        (name, node): (&str, Option<u64>),
+        name: &str,
+        node: Option<u64>,
         state: &MetadataState,
     ) -> Result<Self, RaftError> {
         let snapshots = partial.join("snapshots");

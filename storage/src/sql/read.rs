@@ -17,6 +17,13 @@ use crate::{
     state::rows::{StoreCounters, StoreRows as _},
 };
 
+/// The connections that serve reads, and their SQL dialect.
+#[derive(Clone, Copy)]
+pub(super) struct SqlReadPool<'a> {
+    pub(super) pool: &'a AnyPool,
+    pub(super) dialect: SqlStoreDialect,
+}
+
 pub(super) fn get_u64(row: &AnyRow, column: &'static str) -> sqlx::Result<u64> {
     row.try_get::<i64, _>(column).map(i64::cast_unsigned)
 }
@@ -138,7 +145,7 @@ fn decode_entry(row: &AnyRow) -> sqlx::Result<AuditEntry> {
 }
 
 pub(super) async fn object(
-    (pool, dialect): (&AnyPool, SqlStoreDialect),
+    SqlReadPool { pool, dialect }: SqlReadPool<'_>,
     key: &ObjectKey,
 ) -> sqlx::Result<Option<StoreObject>> {
     const SQL: &str = "SELECT version, created_ms, changed_ms, document FROM hermod_objects \
@@ -153,7 +160,7 @@ pub(super) async fn object(
 }
 
 pub(super) async fn objects(
-    (pool, dialect): (&AnyPool, SqlStoreDialect),
+    SqlReadPool { pool, dialect }: SqlReadPool<'_>,
     range: &ObjectRange,
 ) -> sqlx::Result<Vec<StoreObject>> {
     const SQL: &str = "SELECT id, version, created_ms, changed_ms, document FROM hermod_objects \
@@ -183,7 +190,7 @@ pub(super) async fn objects(
 const SELECT_LEASES: &str = "SELECT name, node, start, epoch, until_ms, since FROM hermod_leases";
 
 pub(super) async fn lease(
-    (pool, dialect): (&AnyPool, SqlStoreDialect),
+    SqlReadPool { pool, dialect }: SqlReadPool<'_>,
     name: &str,
 ) -> sqlx::Result<Option<Lease>> {
     let mut select = SqlStatementBuilder::new(dialect, SELECT_LEASES);
@@ -204,7 +211,7 @@ pub(super) fn select_leases_by_name(
 }
 
 pub(super) async fn leases(
-    (pool, dialect): (&AnyPool, SqlStoreDialect),
+    SqlReadPool { pool, dialect }: SqlReadPool<'_>,
 ) -> sqlx::Result<Vec<Lease>> {
     let mut select = SqlStatementBuilder::new(dialect, SELECT_LEASES);
     select.push(" ORDER BY name");
@@ -213,7 +220,7 @@ pub(super) async fn leases(
 }
 
 pub(super) async fn leases_by_name(
-    (pool, dialect): (&AnyPool, SqlStoreDialect),
+    SqlReadPool { pool, dialect }: SqlReadPool<'_>,
     names: &[ByteString],
 ) -> sqlx::Result<Vec<Lease>> {
     let mut leases = Vec::new();
@@ -233,7 +240,7 @@ const SELECT_AUDIT_LOG: &str =
     "SELECT sequence, at_ms, actor, action, entity_kind, entity_id, document FROM hermod_journal";
 
 pub(super) async fn entries(
-    (pool, dialect): (&AnyPool, SqlStoreDialect),
+    SqlReadPool { pool, dialect }: SqlReadPool<'_>,
     query: &AuditQuery,
 ) -> sqlx::Result<Vec<AuditEntry>> {
     let mut select = SqlStatementBuilder::new(dialect, SELECT_AUDIT_LOG);
@@ -263,7 +270,7 @@ pub(super) async fn entries(
 
 /// Reads the whole store from one snapshot.
 pub(super) async fn full_state(
-    (pool, dialect): (&AnyPool, SqlStoreDialect),
+    SqlReadPool { pool, dialect }: SqlReadPool<'_>,
 ) -> sqlx::Result<MetadataState> {
     let mut connection = pool.acquire().await?;
     let mut transaction = begin_snapshot(&mut connection, dialect).await?;

@@ -84,7 +84,8 @@ impl SqlStoreWriter {
         options: SqlConnectOptions,
         connection: AnyConnection,
         jobs: DatabaseWriteReceiver,
-        (shared, cache): (Arc<SharedDatabaseState>, Arc<SqlObjectCache>),
+        shared: Arc<SharedDatabaseState>,
+        cache: Arc<SqlObjectCache>,
     ) -> Self {
         Self {
             options,
@@ -198,8 +199,11 @@ impl SqlStoreWriter {
             None => self.options.connect_writer().await?,
         };
         self.transaction_count += 1;
-        let (last_known, transaction_id) =
-            (self.shared.head(), (self.writer_id, self.transaction_count));
+        let last_known = self.shared.head();
+        let transaction_id = WriterTransactionId {
+            writer: self.writer_id,
+            number: self.transaction_count,
+        };
         let prepared = prepare(
             &mut connection,
             self.options.dialect,
@@ -260,13 +264,20 @@ impl SqlStoreWriter {
     }
 }
 
+/// Identifies a transaction, so that its writer can find out whether an unanswered commit succeeded.
+#[derive(Clone, Copy)]
+struct WriterTransactionId {
+    writer: u64,
+    number: u64,
+}
+
 /// Applies a batch of calls in a transaction, up to but not including the commit.
 async fn prepare<'c>(
     connection: &'c mut AnyConnection,
     dialect: SqlStoreDialect,
     last_known: DatabaseHead,
     batch: &[DatabaseWriteJob],
-    (writer_id, transaction_count): (u64, u64),
+    id: WriterTransactionId,
 ) -> Result<(Transaction<'c, Any>, SqlBatchOutcome), SqlBatchError> {
     let mut transaction = connection.begin().await?;
     let SqlTransactionStart {
@@ -302,11 +313,7 @@ async fn prepare<'c>(
     }
     if rows.finish(&mut transaction).await? {
         let mut record = SqlStatementBuilder::new(dialect, "INSERT INTO hermod_writers");
-        record.rows([vec![
-            writer_id.into(),
-            transaction_count.into(),
-            clock_ms.into(),
-        ]]);
+        record.rows([vec![id.writer.into(), id.number.into(), clock_ms.into()]]);
         record.on_conflict_update("writer", &["written", "at_ms"]);
         record.query().execute(&mut *transaction).await?;
     }

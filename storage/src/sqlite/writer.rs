@@ -64,7 +64,8 @@ impl SqliteStoreWriter {
     pub(super) fn new(
         connection: SqliteConnection,
         jobs: DatabaseWriteReceiver,
-        (shared, file): (Arc<SharedDatabaseState>, SqliteFileLocation),
+        shared: Arc<SharedDatabaseState>,
+        file: SqliteFileLocation,
         busy_timeout: Duration,
     ) -> Self {
         Self {

@@ -63,7 +63,7 @@ pub(super) async fn resolve(
                     role: AccessRole::Viewer,
                     ..user
                 };
-                change_role(context, demoted, (version, Some("")), audit).await?;
+                change_role(context, demoted, version, Some(""), audit).await?;
             }
             return Err(error);
         }
@@ -73,7 +73,7 @@ pub(super) async fn resolve(
         tracing::warn!(user = name, %role, "the identity provider did not send a complete list of groups; the user keeps their role");
     }
     if user.role != role {
-        change_role(context, User { role, ..user }, (version, None), audit).await?;
+        change_role(context, User { role, ..user }, version, None, audit).await?;
     }
     Ok(name)
 }
@@ -148,7 +148,8 @@ async fn create(
 async fn change_role(
     context: &ApiContext,
     user: User,
-    (version, kept_session): (Revision, Option<&str>),
+    version: Revision,
+    kept_session: Option<&str>,
     mut audit: AuditAction,
 ) -> Result<(), SignInError> {
     audit.user = user.username.as_str().into();

@@ -38,6 +38,22 @@ struct TokenResponse {
     access_token: Option<String>,
 }
 
+/// The values that tie an authorization request to one sign-in attempt.
+#[derive(Clone, Copy)]
+pub(super) struct AuthorizationRequest<'a> {
+    pub(super) state: &'a str,
+    pub(super) nonce: &'a str,
+    /// The PKCE code challenge.
+    pub(super) challenge: &'a str,
+}
+
+/// An authorization code, and the PKCE verifier that redeems it.
+#[derive(Clone, Copy)]
+pub(super) struct AuthorizationGrant<'a> {
+    pub(super) code: &'a str,
+    pub(super) verifier: &'a str,
+}
+
 impl OidcProviderMetadata {
     /// Fetches and validates the discovery document.
     pub(super) async fn discover(
@@ -80,7 +96,7 @@ impl OidcProviderMetadata {
     pub(super) fn authorization_url(
         &self,
         settings: &OidcSettings,
-        (state, nonce, challenge): (&str, &str, &str),
+        request: AuthorizationRequest<'_>,
     ) -> Url {
         let default_scopes = || ["openid", "profile", "email"].map(str::to_owned).to_vec();
         let scopes = settings
@@ -94,9 +110,9 @@ impl OidcProviderMetadata {
             .append_pair("client_id", &settings.client_id)
             .append_pair("redirect_uri", settings.redirect_url.as_str())
             .append_pair("scope", &scopes)
-            .append_pair("state", state)
-            .append_pair("nonce", nonce)
-            .append_pair("code_challenge", challenge)
+            .append_pair("state", request.state)
+            .append_pair("nonce", request.nonce)
+            .append_pair("code_challenge", request.challenge)
             .append_pair("code_challenge_method", "S256");
         url
     }
@@ -106,9 +122,9 @@ impl OidcProviderMetadata {
         &self,
         http: &Client,
         settings: &OidcSettings,
-        (code, verifier): (&str, &str),
+        grant: AuthorizationGrant<'_>,
     ) -> Result<OidcClaims, SignInError> {
-        let request = self.token_request(http, settings, (code, verifier));
+        let request = self.token_request(http, settings, grant);
         let tokens: TokenResponse = fetch_json(request, "token").await?;
         let claims = if let Some(url) = &self.jwks_uri {
             // Fetched on every sign-in, so that key rotation and revocation take effect
@@ -137,13 +153,13 @@ impl OidcProviderMetadata {
         &self,
         http: &Client,
         settings: &OidcSettings,
-        (code, verifier): (&str, &str),
+        grant: AuthorizationGrant<'_>,
     ) -> RequestBuilder {
         let mut form = Serializer::new(String::new());
         form.append_pair("grant_type", "authorization_code")
-            .append_pair("code", code)
+            .append_pair("code", grant.code)
             .append_pair("redirect_uri", settings.redirect_url.as_str())
-            .append_pair("code_verifier", verifier);
+            .append_pair("code_verifier", grant.verifier);
         let mut request = http.post(self.token_endpoint.clone());
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
         // Basic is the default. Source: OpenID Connect Discovery 1.0, section 3

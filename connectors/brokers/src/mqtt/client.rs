@@ -113,7 +113,7 @@ impl MqttConnection {
         };
         let attempt = async {
             let stream = connect(access, &endpoint).await?;
-            Self::handshake(access, options, stream, (&endpoint, hint)).await
+            Self::handshake(access, options, stream, &endpoint, hint).await
         };
         let result = timeout(access.timeout(), attempt).await;
         result.unwrap_or_else(|_| {
@@ -126,7 +126,8 @@ impl MqttConnection {
         access: &MqttAccess,
         options: MqttClientOptions<'_>,
         stream: Box<dyn MqttTransport>,
-        (endpoint, hint): (&str, &'static str),
+        endpoint: &str,
+        hint: &'static str,
     ) -> Result<Self, ConnectorError> {
         let password = access.password.as_ref().map(Secret::resolve).transpose()?;
         let connect_packet = ConnectPacket {

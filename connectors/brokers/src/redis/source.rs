@@ -248,9 +248,8 @@ impl Source for RedisStreamSource {
             }) = part.decode()?
                 && acked_session == *session_id
             {
-                let group_and_stream = (&*group.name, &**stream);
                 pending
-                    .acknowledge(ack_connection, group_and_stream, count)
+                    .acknowledge(ack_connection, &group.name, stream, count)
                     .await?;
             }
         }

@@ -223,7 +223,8 @@ async fn load_columns(
 /// specific type.
 pub(crate) async fn binary_backed_columns(
     session: &mut MysqlSession,
-    (database, table): (&str, &str),
+    database: &str,
+    table: &str,
 ) -> Result<HashMap<String, MysqlCdcType>, MysqlSessionError> {
     let sql = format!(
         "SELECT COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = {} \

@@ -211,7 +211,8 @@ impl SourceConnector for MysqlCdcSource {
         let snapshots_new_tables = config.snapshot == MysqlSnapshot::Initial;
         setup::queue_new_tables(
             &mut session,
-            (&scope, &charsets),
+            &scope,
+            &charsets,
             &mut start,
             snapshots_new_tables,
         )

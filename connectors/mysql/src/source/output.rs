@@ -78,7 +78,8 @@ impl BinlogOutput {
     pub(crate) fn push(
         &mut self,
         message: Message,
-        (events, rows): (u64, u64),
+        events: u64,
+        rows: u64,
         transaction_start: Option<MysqlCdcPosition>,
     ) {
         let transaction_start = transaction_start.map(Arc::new);

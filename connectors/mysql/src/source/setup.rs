@@ -9,7 +9,11 @@ use hermod_sdk::{
 
 use super::{
     catalog::{self, MysqlCatalogTable, quote_identifier, scope::MysqlTableFilter},
-    codec::{change::RowMessageBuilder, table::MysqlCapturedTable, value::charset::MysqlCharsets},
+    codec::{
+        change::{MessageIds, RowMessageBuilder},
+        table::MysqlCapturedTable,
+        value::charset::MysqlCharsets,
+    },
     config::{MysqlCdcConfig, MysqlSnapshot},
     snapshot::{chunk::TableChunkReader, keyless},
 };
@@ -288,7 +292,8 @@ pub(crate) async fn sample(
     let table = MysqlCapturedTable::new(&definition.database, &definition.name, definition.columns);
     let (mut builder, mut index) = (RowMessageBuilder::default(), 0);
     for row in session.rows(&sql).await? {
-        let result = builder.push_text_row(&table, row.fields(), (&id_prefix, &mut index));
+        let mut ids = MessageIds::new(&id_prefix, &mut index);
+        let result = builder.push_text_row(&table, row.fields(), &mut ids);
         result.map_err(|error| ConnectorError::new(ErrorKind::Invalid, error.to_string()))?;
     }
     Ok(builder.finish(&table, None).collect())

@@ -86,7 +86,8 @@ impl ChunkedSnapshot {
     /// Starts or resumes a snapshot from `progress`.
     pub(crate) async fn resume(
         config: &MysqlCdcConfig,
-        (scope, charsets): (&MysqlTableFilter, &MysqlCharsets),
+        scope: &MysqlTableFilter,
+        charsets: &MysqlCharsets,
         mut progress: MysqlSnapshotProgress,
         connections: usize,
     ) -> Result<Self, ConnectorError> {
@@ -265,7 +266,7 @@ impl ChunkedSnapshot {
                 };
                 prepared.wait_for(have_ended).await.ok();
                 let chunk = table
-                    .read_with_retry(&mut session, (&range, &id_prefix))
+                    .read_with_retry(&mut session, &range, &id_prefix)
                     .await;
                 (session, number, chunk)
             });

@@ -100,7 +100,8 @@ impl HttpSink {
             };
             let result = self
                 .send(
-                    (body, trace_headers(message)),
+                    body,
+                    trace_headers(message),
                     &key,
                     content_type,
                     RESPONSE_BYTES_MAX,
@@ -169,7 +170,8 @@ impl HttpSink {
         let bytes = std::mem::take(&mut body.bytes);
         let response = self
             .send(
-                (bytes, HeaderMap::new()),
+                bytes,
+                HeaderMap::new(),
                 &body.key,
                 content_type,
                 response_bytes_max,
@@ -207,13 +209,14 @@ impl HttpSink {
     /// Sends one request and reads the response up to a size limit.
     async fn send(
         &mut self,
-        body: (Bytes, HeaderMap),
+        body: Bytes,
+        headers: HeaderMap,
         key: &str,
         content_type: HeaderValue,
         response_bytes_max: usize,
     ) -> Result<HttpSinkResponse, ConnectorError> {
         let response = self
-            .exchange(body, key, content_type, response_bytes_max)
+            .exchange(body, headers, key, content_type, response_bytes_max)
             .await;
         if response.is_err() && !self.in_flight(key) {
             // The server abandons a request some time after the client does, if at all.
@@ -224,7 +227,8 @@ impl HttpSink {
 
     async fn exchange(
         &self,
-        (body, headers): (Bytes, HeaderMap),
+        body: Bytes,
+        headers: HeaderMap,
         key: &str,
         content_type: HeaderValue,
         response_bytes_max: usize,

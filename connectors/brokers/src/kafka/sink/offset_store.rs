@@ -86,9 +86,7 @@ impl KafkaOffsetEntries {
             let mut entries = Self::default();
             if end > 0 {
                 let consumer = consumer(kafka, topic, isolation).await?;
-                entries
-                    .fill(&consumer, topic, (&cx.workflow, &cx.sink), end)
-                    .await?;
+                entries.fill(&consumer, topic, cx, end).await?;
                 let result = consumer.close().await;
                 result.map_err(|error| connector_error(&error))?;
             }
@@ -108,7 +106,7 @@ impl KafkaOffsetEntries {
         &mut self,
         consumer: &Consumer,
         topic: &str,
-        owner: (&str, &str),
+        cx: &SinkContext,
         end: i64,
     ) -> Result<(), ConnectorError> {
         while consumer
@@ -118,7 +116,7 @@ impl KafkaOffsetEntries {
         {
             let records = consumer.poll(Duration::from_millis(100)).await;
             for record in records.map_err(|error| connector_error(&error))? {
-                self.apply_record(owner, record.key.as_deref(), record.value.as_deref())?;
+                self.apply_record(cx, record.key.as_deref(), record.value.as_deref())?;
             }
         }
         Ok(())
@@ -126,7 +124,7 @@ impl KafkaOffsetEntries {
 
     fn apply_record(
         &mut self,
-        owner: (&str, &str),
+        cx: &SinkContext,
         key: Option<&[u8]>,
         value: Option<&[u8]>,
     ) -> Result<(), ConnectorError> {
@@ -134,7 +132,7 @@ impl KafkaOffsetEntries {
         let Ok((workflow, sink, stream)) = key else {
             return Ok(());
         };
-        if (&*workflow, &*sink) != owner {
+        if *workflow != *cx.workflow || *sink != *cx.sink {
             return Ok(());
         }
         let Some(value) = value else {

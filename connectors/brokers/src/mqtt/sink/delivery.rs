@@ -115,7 +115,7 @@ impl<'a> MqttBatchDelivery<'a> {
             None if qos == 0 => 0,
             None => self.next_packet_id(),
         };
-        let packet = match self.encode(connection, record, (id, in_progress.is_some())) {
+        let packet = match self.encode(connection, record, id, in_progress.is_some()) {
             Ok(packet) => packet,
             Err(reason) => {
                 self.outcomes[index] = Some(RecordOutcome::Rejected { reason });
@@ -147,7 +147,8 @@ impl<'a> MqttBatchDelivery<'a> {
         &self,
         connection: &MqttConnection,
         record: &SinkRecord,
-        (id, is_duplicate): (u16, bool),
+        id: u16,
+        is_duplicate: bool,
     ) -> Result<bytes::Bytes, String> {
         let (config, message) = (&self.state.config, &record.message);
         let payload = config.format.body(message);

@@ -282,7 +282,8 @@ impl RedisPendingEntries {
     pub(crate) async fn acknowledge(
         &mut self,
         connection: &RedisConnection,
-        (group, stream): (&str, &str),
+        group: &str,
+        stream: &str,
         up_to: u64,
     ) -> Result<(), ConnectorError> {
         let first = self.count - self.ids.len() as u64;

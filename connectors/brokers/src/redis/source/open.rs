@@ -40,7 +40,8 @@ pub(crate) async fn source(
             ensure_group(
                 &connection,
                 &config,
-                (&name, stream),
+                &name,
+                stream,
                 stream_position.as_ref(),
             )
             .await?;
@@ -161,7 +162,8 @@ async fn initial_cursor(
 async fn ensure_group(
     connection: &RedisConnection,
     config: &RedisSourceConfig,
-    (group, stream): (&str, &str),
+    group: &str,
+    stream: &str,
     stream_position: Option<&RedisPositionKind>,
 ) -> Result<(), ConnectorError> {
     let start_id = match stream_position {

@@ -99,9 +99,8 @@ pub(crate) async fn sample(
         .fetch_all(collection, command, "reading a sample")
         .await?;
     let mut converter = MongodbMessageConverter::new(config.extended_json);
-    let origin = (&*connection.database, collection);
     Ok(documents
         .iter()
-        .map(|document| converter.convert_document(origin, document))
+        .map(|document| converter.convert_document(&connection.database, collection, document))
         .collect())
 }

@@ -60,16 +60,19 @@ impl MongodbMessageConverter {
     /// Converts a snapshot document to a message, or to a dead letter (I13).
     pub(crate) fn convert_document(
         &mut self,
-        origin: (&str, &str),
+        database: &str,
+        collection: &str,
         document: &RawDocument,
     ) -> Message {
-        self.try_convert_document(origin, document)
+        self.try_convert_document(database, collection, document)
             .unwrap_or_else(|error| {
                 let repaired = repair(document).and_then(|repaired| {
-                    let message = self.try_convert_document(origin, &repaired.document).ok()?;
+                    let message = self
+                        .try_convert_document(database, collection, &repaired.document)
+                        .ok()?;
                     Some(with_defect(message, &repaired.defect))
                 });
-                repaired.unwrap_or_else(|| malformed(origin.1, document, &error))
+                repaired.unwrap_or_else(|| malformed(collection, document, &error))
             })
     }
 
@@ -95,7 +98,8 @@ impl MongodbMessageConverter {
 
     fn try_convert_document(
         &mut self,
-        (database, collection): (&str, &str),
+        database: &str,
+        collection: &str,
         document: &RawDocument,
     ) -> Result<Message, ConnectorError> {
         let id = document.get("_id").map_err(invalid_bson_error)?;

@@ -231,7 +231,7 @@ impl MongodbCollectionReader {
         for document in &batch.documents {
             let message = self
                 .converter
-                .convert_document((&origin.0, &origin.1), document);
+                .convert_document(&origin.0, &origin.1, document);
             self.position.number += 1;
             // An unreadable `_id` cannot be stored, so a restart resumes after the previous
             // document.

@@ -62,7 +62,7 @@ pub(super) fn repair(
     let length = file.metadata().map_err(read_error)?.len();
     let last = match framing {
         RowFraming::Lines => last_line(file, length),
-        RowFraming::Csv { delimiter } => last_record(file, length, (*delimiter, header)),
+        RowFraming::Csv { delimiter } => last_record(file, length, *delimiter, header),
     };
     let Some((from, state)) = last.map_err(read_error)? else {
         return Ok(());
@@ -169,7 +169,8 @@ fn ends_with_zeros(file: &File, length: u64) -> io::Result<bool> {
 fn last_record(
     file: &File,
     length: u64,
-    (delimiter, header): (u8, &[u8]),
+    delimiter: u8,
+    header: &[u8],
 ) -> io::Result<Option<(u64, LastRowState)>> {
     let mut chunk = vec![0; CHUNK_BYTES];
     let mut scanner = CsvScanner::new(delimiter);

@@ -132,9 +132,11 @@ pub(super) fn spool(memory_limit: usize, directory: Option<&Path>) -> SpooledTem
 impl PendingObject {
     /// Starts an object whose layout is determined by its first message.
     pub(super) fn new(
-        (prefix, name): (Text, String),
+        prefix: Text,
+        name: String,
         first_seq: u64,
-        (entry, settings): (&ObjectEntry, &ObjectSinkSettings),
+        entry: &ObjectEntry,
+        settings: &ObjectSinkSettings,
         existing: Option<ObjectContentMarker>,
         memory_limit: usize,
     ) -> Self {

@@ -137,7 +137,7 @@ impl ObjectFlushWindow {
                         KeyLookupState::None => None,
                         KeyLookupState::Completed(marker) => marker,
                     };
-                    self.start_object((prefix, name), record.seq, &entry, existing);
+                    self.start_object(prefix, name, record.seq, &entry, existing);
                     // Retry the message now that its object exists.
                     continue;
                 }
@@ -193,12 +193,12 @@ impl ObjectFlushWindow {
 
     fn start_object(
         &mut self,
-        name: (Text, String),
+        prefix: Text,
+        name: String,
         first_seq: u64,
         entry: &ObjectEntry,
         existing: Option<ObjectContentMarker>,
     ) {
-        let prefix = name.0.clone();
         let memory_limit = if self.settings.max_bytes <= MEMORY_BYTES {
             // A flush comes at about `max_bytes`, so the objects together stay close to the memory
             // limit and never need to spill.
@@ -207,9 +207,11 @@ impl ObjectFlushWindow {
             MEMORY_BYTES / MAX_PENDING_OBJECTS
         };
         let object = PendingObject::new(
+            prefix.clone(),
             name,
             first_seq,
-            (entry, &self.settings),
+            entry,
+            &self.settings,
             existing,
             memory_limit,
         );

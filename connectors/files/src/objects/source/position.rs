@@ -42,6 +42,14 @@ pub struct ObjectSourceProgress {
     completed: Option<CompletedObjectShard>,
 }
 
+/// How much of an object has been read.
+#[derive(Clone, Copy)]
+pub(super) struct ObjectReadExtent {
+    pub(super) records: u64,
+    /// Whether the end of the object was reached.
+    pub(super) is_read: bool,
+}
+
 /// Progress through one object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -229,8 +237,9 @@ impl ObjectProgressTracker {
     pub(super) fn advance(
         &mut self,
         entry: &ListedObject,
-        (records, is_read): (u64, bool),
-        (generation, by_name): (u64, bool),
+        ObjectReadExtent { records, is_read }: ObjectReadExtent,
+        generation: u64,
+        by_name: bool,
     ) -> Result<Position, ConnectorError> {
         let encode_error = |error: serde_json::Error| {
             ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
@@ -296,6 +305,13 @@ mod tests {
         Position::from_bytes(&Bytes::from(position.to_bytes())).unwrap()
     }
 
+    fn whole(records: u64) -> ObjectReadExtent {
+        ObjectReadExtent {
+            records,
+            is_read: true,
+        }
+    }
+
     #[test]
     fn restores_completed_objects_after_restart() {
         // More objects than the parts can list individually.
@@ -307,7 +323,7 @@ mod tests {
             .collect();
         for entry in &entries {
             assert!(!progress.is_read(entry));
-            let after = progress.advance(entry, (3, true), (1, false)).unwrap();
+            let after = progress.advance(entry, whole(3), 1, false).unwrap();
             match &mut position {
                 Some(position) => position.merge(&after),
                 None => position = Some(after),
@@ -335,7 +351,7 @@ mod tests {
         let entries: Vec<ListedObject> =
             (0..15_000).map(|n| entry(&format!("{n}"), 5000)).collect();
         for entry in &entries {
-            progress.advance(entry, (1, true), (1, false)).unwrap();
+            progress.advance(entry, whole(1), 1, false).unwrap();
         }
         assert!(entries.iter().all(|entry| progress.is_read(entry)));
         assert!(!progress.is_read(&entry("new", 5999)));
@@ -347,7 +363,7 @@ mod tests {
         let (one, two) = (entry("1", 0), entry("2", 0));
         let mut advance = |entry, records, is_read| {
             progress
-                .advance(entry, (records, is_read), (1, false))
+                .advance(entry, ObjectReadExtent { records, is_read }, 1, false)
                 .unwrap()
         };
         let positions = [

@@ -15,7 +15,7 @@ use super::{
     current::{CurrentObject, ObjectReadStep},
     fetch::{FetchOutcome, FetchRequest},
     listing::{ListedObject, ObjectListing, list},
-    position::{ObjectProgressTracker, ObjectReadProgress},
+    position::{ObjectProgressTracker, ObjectReadExtent, ObjectReadProgress},
 };
 use crate::{file::ReadMode, objects::client::ObjectBucket};
 
@@ -229,8 +229,12 @@ impl ObjectSourceReader {
         let by_name = self.settings.order == ObjectOrder::Name;
         Arc::make_mut(&mut self.progress).advance(
             &current.entry,
-            (current.records_emitted, is_end),
-            (self.generation, by_name),
+            ObjectReadExtent {
+                records: current.records_emitted,
+                is_read: is_end,
+            },
+            self.generation,
+            by_name,
         )
     }
 

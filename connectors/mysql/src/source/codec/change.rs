@@ -29,6 +29,19 @@ pub(crate) struct RowMessageBuilder {
     last_length: usize,
 }
 
+/// Generates message IDs of the form `PREFIX:INDEX`.
+pub(crate) struct MessageIds<'a> {
+    prefix: &'a str,
+    next_index: &'a mut u64,
+}
+
+impl<'a> MessageIds<'a> {
+    /// Starts at `next_index`, and increments it for each ID.
+    pub(crate) fn new(prefix: &'a str, next_index: &'a mut u64) -> Self {
+        Self { prefix, next_index }
+    }
+}
+
 /// A message whose fields have been written to the buffer.
 struct SerializedRowParts {
     operation: Operation,
@@ -40,14 +53,13 @@ struct SerializedRowParts {
 }
 
 impl RowMessageBuilder {
-    /// Serializes the rows of an event. Each message ID is `id_prefix` followed by the message
-    /// index.
+    /// Serializes the rows of an event.
     pub(crate) fn push_event(
         &mut self,
         table: &MysqlCapturedTable,
         rows: &RowsEvent<'_>,
         images: &[u8],
-        (id_prefix, index): (&str, &mut u64),
+        ids: &mut MessageIds<'_>,
     ) -> Result<(), BinlogParseError> {
         self.out
             .reserve(self.last_length.min(MAX_PREALLOCATED_BYTES));
@@ -56,23 +68,22 @@ impl RowMessageBuilder {
             let (out, before, after) = (&mut self.out, &mut self.before, &mut self.after);
             match rows.change {
                 RowsEventKind::Write => {
-                    table.write(out, after, (&mut reader, rows.present), None)?;
-                    self.add_pending(table, Operation::Create, (id_prefix, index));
+                    table.write(out, after, &mut reader, rows.present, None)?;
+                    self.add_pending(table, Operation::Create, ids);
                 }
                 RowsEventKind::Delete => {
-                    table.write(out, before, (&mut reader, rows.present), None)?;
-                    self.add_pending(table, Operation::Delete, (id_prefix, index));
+                    table.write(out, before, &mut reader, rows.present, None)?;
+                    self.add_pending(table, Operation::Delete, ids);
                 }
                 RowsEventKind::Update => {
-                    table.write(out, before, (&mut reader, rows.present), None)?;
-                    let after_image = (&mut reader, rows.present_after);
-                    table.write(out, after, after_image, Some(before))?;
+                    table.write(out, before, &mut reader, rows.present, None)?;
+                    table.write(out, after, &mut reader, rows.present_after, Some(before))?;
                     if table.key_differs(out, before, after) {
                         // Consumers that store rows by key need a delete for the old key.
-                        self.add_pending(table, Operation::Delete, (id_prefix, index));
-                        self.add_pending(table, Operation::Create, (id_prefix, index));
+                        self.add_pending(table, Operation::Delete, ids);
+                        self.add_pending(table, Operation::Create, ids);
                     } else {
-                        self.add_pending(table, Operation::Update, (id_prefix, index));
+                        self.add_pending(table, Operation::Update, ids);
                     }
                 }
             }
@@ -85,10 +96,10 @@ impl RowMessageBuilder {
         &mut self,
         table: &MysqlCapturedTable,
         fields: impl Iterator<Item = Option<&'a [u8]>>,
-        (id_prefix, index): (&str, &mut u64),
+        ids: &mut MessageIds<'_>,
     ) -> Result<(), BinlogParseError> {
         table.write_text(&mut self.out, &mut self.after, fields)?;
-        self.add_pending(table, Operation::Snapshot, (id_prefix, index));
+        self.add_pending(table, Operation::Snapshot, ids);
         Ok(())
     }
 
@@ -96,7 +107,7 @@ impl RowMessageBuilder {
         &mut self,
         table: &MysqlCapturedTable,
         operation: Operation,
-        (id_prefix, index): (&str, &mut u64),
+        ids: &mut MessageIds<'_>,
     ) {
         let image = match operation {
             Operation::Delete => &self.before,
@@ -105,8 +116,8 @@ impl RowMessageBuilder {
         let key = table.write_key(&mut self.out, image);
         let start = self.out.len();
         // Writing to a `Vec` cannot fail.
-        write!(self.out, "{id_prefix}:{index}").ok();
-        *index += 1;
+        write!(self.out, "{}:{}", ids.prefix, ids.next_index).ok();
+        *ids.next_index += 1;
         self.pending.push(SerializedRowParts {
             operation,
             id: start..self.out.len(),

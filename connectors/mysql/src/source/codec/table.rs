@@ -88,7 +88,8 @@ impl MysqlCapturedTable {
         &self,
         out: &mut Vec<u8>,
         image: &mut JsonRowImage,
-        (reader, present): (&mut BinlogCursor<'_>, &[u8]),
+        reader: &mut BinlogCursor<'_>,
+        present: &[u8],
         before: Option<&JsonRowImage>,
     ) -> Result<(), BinlogParseError> {
         image.begin(out.len());

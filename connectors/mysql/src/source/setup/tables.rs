@@ -9,7 +9,8 @@ use crate::source::position::{MysqlCdcPosition, MysqlSnapshotRequest};
 /// current table set in the position.
 pub(crate) async fn queue_new_tables(
     session: &mut MysqlSession,
-    (scope, charsets): (&MysqlTableFilter, &MysqlCharsets),
+    scope: &MysqlTableFilter,
+    charsets: &MysqlCharsets,
     position: &mut MysqlCdcPosition,
     snapshots_new_tables: bool,
 ) -> Result<(), ConnectorError> {

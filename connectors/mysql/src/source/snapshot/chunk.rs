@@ -13,8 +13,11 @@ use crate::{
     source::{
         catalog::{MysqlCatalogTable, quote_identifier},
         codec::{
-            binlog::BinlogParseError, change::RowMessageBuilder, column_type::MysqlCdcType,
-            table::MysqlCapturedTable, value::hex,
+            binlog::BinlogParseError,
+            change::{MessageIds, RowMessageBuilder},
+            column_type::MysqlCdcType,
+            table::MysqlCapturedTable,
+            value::hex,
         },
         position::compare_files,
     },
@@ -224,11 +227,12 @@ impl TableChunkReader {
     pub(crate) async fn read_with_retry(
         &self,
         session: &mut MysqlSession,
-        (range, id_prefix): (&ChunkKeyRange, &str),
+        range: &ChunkKeyRange,
+        id_prefix: &str,
     ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
         self.wait_for_commits(session).await?;
         loop {
-            match self.read(session, (range, id_prefix)).await {
+            match self.read(session, range, id_prefix).await {
                 Err(ChunkReadError::Query(failure)) if is_lock_conflict(&failure) => {
                     let (table, failure) = (self.definition.quoted_name(), failure.to_string());
                     tracing::info!(table, failure, "table is locked; retrying");
@@ -270,7 +274,8 @@ impl TableChunkReader {
     async fn read(
         &self,
         session: &mut MysqlSession,
-        (range, id_prefix): (&ChunkKeyRange, &str),
+        range: &ChunkKeyRange,
+        id_prefix: &str,
     ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
         let sql = format!(
             "SELECT {columns} FROM {table}{condition} ORDER BY {key}",
@@ -283,7 +288,8 @@ impl TableChunkReader {
         let (mut index, mut keys) = (0, Vec::new());
         if session.query_with_timeout(&sql, READ_TIMEOUT).await? {
             while let Some(row) = session.next_row_with_timeout(READ_TIMEOUT).await? {
-                builder.push_text_row(&self.table, row.fields(), (id_prefix, &mut index))?;
+                let mut ids = MessageIds::new(id_prefix, &mut index);
+                builder.push_text_row(&self.table, row.fields(), &mut ids)?;
                 keys.push(self.key_literals(&row));
             }
         }

@@ -14,7 +14,10 @@ use crate::{
     client::MysqlSession,
     source::{
         catalog::MysqlCatalogTable,
-        codec::{change::RowMessageBuilder, table::MysqlCapturedTable},
+        codec::{
+            change::{MessageIds, RowMessageBuilder},
+            table::MysqlCapturedTable,
+        },
         config::MysqlCdcConfig,
         output::{BinlogOutput, BinlogOutputClosed},
         position::MysqlCdcPosition,
@@ -81,7 +84,7 @@ pub(crate) async fn try_consistent_view(
         let coordinates = if session.is_mariadb() {
             Some(begin_snapshot(&mut session).await?)
         } else {
-            visibility::try_exact_snapshot((&mut session, &mut monitor), tables, deadline).await?
+            visibility::try_exact_snapshot(&mut session, &mut monitor, tables, deadline).await?
         };
         if let Some(coordinates) = coordinates
             && xa::commit_count(&mut monitor).await? == commits_before
@@ -100,7 +103,8 @@ pub(crate) async fn try_consistent_view(
 /// every other statement on the table queues behind that DDL, and a slow sink could stall them
 /// indefinitely.
 pub(crate) async fn emit_tables(
-    (config, mut session): (&MysqlCdcConfig, MysqlSession),
+    config: &MysqlCdcConfig,
+    mut session: MysqlSession,
     tables: &[MysqlCatalogTable],
     output: &mut BinlogOutput,
     base: &mut MysqlCdcPosition,
@@ -124,8 +128,8 @@ pub(crate) async fn emit_tables(
         let mut ddl_blocked = pin!(until_ddl_waits(config, definition));
         let has_rows = session.query_with_timeout(&sql, READ_TIMEOUT).await?;
         while has_rows && let Some(row) = session.next_row_with_timeout(READ_TIMEOUT).await? {
-            let result =
-                builder.push_text_row(&table, row.fields(), (&table_id_prefix, &mut index));
+            let mut ids = MessageIds::new(&table_id_prefix, &mut index);
+            let result = builder.push_text_row(&table, row.fields(), &mut ids);
             result.map_err(|error| {
                 ConnectorError::new(ErrorKind::Corrupt, format!("`{table_id_prefix}`: {error}"))
             })?;

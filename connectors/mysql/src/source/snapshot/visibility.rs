@@ -256,7 +256,8 @@ fn any_may_affect(transactions: &[&[ListedEvent]], tables: &[MysqlCatalogTable])
 /// matches its view of `tables`. Returns `None` if a commit to one of them was in flight, so that
 /// it is unknown whether the snapshot includes it. The caller then rolls back and retries.
 pub(crate) async fn try_exact_snapshot(
-    (session, monitor): (&mut MysqlSession, &mut MysqlSession),
+    session: &mut MysqlSession,
+    monitor: &mut MysqlSession,
     tables: &[MysqlCatalogTable],
     deadline: Instant,
 ) -> Result<Option<BinlogCoordinates>, MysqlSessionError> {

@@ -88,7 +88,7 @@ pub(crate) fn hash_xid(id: &str) -> u32 {
 }
 
 /// Formats an XID as it appears in the binlog, in lowercase.
-pub(crate) fn format_xid(format: u32, (gtrid, bqual): (&[u8], &[u8])) -> String {
+pub(crate) fn format_xid(format: u32, gtrid: &[u8], bqual: &[u8]) -> String {
     format!("x'{}',x'{}',{format}", hex(gtrid), hex(bqual))
 }
 
@@ -125,5 +125,5 @@ fn recovered_xid_hash(row: &MysqlTextRow) -> Option<u32> {
     let data = row.fields().nth(3)??;
     let (gtrid, rest) = data.split_at_checked(row.number(1)? as usize)?;
     let bqual = rest.get(..row.number(2)? as usize)?;
-    Some(hash_xid(&format_xid(row.number(0)? as u32, (gtrid, bqual))))
+    Some(hash_xid(&format_xid(row.number(0)? as u32, gtrid, bqual)))
 }

@@ -19,7 +19,7 @@ use crate::source::{
             event::{self, BinlogEvent, RotateEvent, RowsEvent, kind},
             gtid::GtidSet,
         },
-        change::RowMessageBuilder,
+        change::{MessageIds, RowMessageBuilder},
         column_type::MysqlCdcType,
         table::MysqlCapturedTable,
         table_map::TableMap,
@@ -80,7 +80,8 @@ struct TableMapCacheEntry {
 impl BinlogDecoder {
     pub(crate) fn new(
         output: BinlogOutput,
-        (scope, charsets): (MysqlTableFilter, MysqlCharsets),
+        scope: MysqlTableFilter,
+        charsets: MysqlCharsets,
         position: MysqlCdcPosition,
         is_mariadb: bool,
     ) -> Self {
@@ -410,8 +411,8 @@ impl BinlogDecoder {
         } else {
             rows.images
         };
-        let id_state = (&*transaction.id_prefix, &mut transaction.index);
-        self.builder.push_event(table, &rows, images, id_state)?;
+        let mut ids = MessageIds::new(&transaction.id_prefix, &mut transaction.index);
+        self.builder.push_event(table, &rows, images, &mut ids)?;
         let time = transaction
             .time_ms
             .unwrap_or(i64::from(event.seconds) * 1000);
@@ -430,7 +431,7 @@ impl BinlogDecoder {
                 return Err(BinlogStreamError::PartialRow(name));
             }
             self.output
-                .push(message, (event_index, row_number), transaction_start.take());
+                .push(message, event_index, row_number, transaction_start.take());
             transaction.emitted += 1;
         }
         Ok(())

@@ -141,9 +141,14 @@ impl BinlogTask {
                 Ok(stream) => stream,
                 Err(error) => return output.fail(error).await,
             };
-        let tables = (self.scope.clone(), self.charsets.clone());
-        let mut decoder =
-            BinlogDecoder::new(output, tables, self.position.clone(), self.is_mariadb);
+        let (scope, charsets) = (self.scope.clone(), self.charsets.clone());
+        let mut decoder = BinlogDecoder::new(
+            output,
+            scope,
+            charsets,
+            self.position.clone(),
+            self.is_mariadb,
+        );
         decoder.snapshots_new_tables = self.snapshots_new_tables;
         decoder.warning = self.warning.take();
         if self.is_mariadb && !self.position.prepared.is_empty() {
@@ -252,10 +257,10 @@ impl BinlogTask {
             };
             // The server may have closed the idle connection.
             let mut columns =
-                catalog::binary_backed_columns(&mut session, (&table.0, &table.1)).await;
+                catalog::binary_backed_columns(&mut session, &table.0, &table.1).await;
             if columns.is_err() {
                 session = self.connect().await?;
-                columns = catalog::binary_backed_columns(&mut session, (&table.0, &table.1)).await;
+                columns = catalog::binary_backed_columns(&mut session, &table.0, &table.1).await;
             }
             state.catalog_session = Some(session);
             decoder.set_catalog_types(table, columns?);

@@ -50,7 +50,7 @@ impl FileScheduler {
             for (owner, (name, identity)) in owners.iter_mut().zip(&*scanned) {
                 if owner.is_none()
                     && let Some(follower) =
-                        self.track_new_file(context, (&names, &past), name, identity)?
+                        self.track_new_file(context, &names, &past, name, identity)?
                 {
                     *owner = Some(self.files.len() + discovered.len());
                     discovered.push(TrackedFile::new(follower));
@@ -137,7 +137,8 @@ impl FileScheduler {
     fn track_new_file(
         &mut self,
         context: &FileReadContext,
-        (names, past): (&HashMap<Text, usize>, &HashSet<u64>),
+        names: &HashMap<Text, usize>,
+        past: &HashSet<u64>,
         name: &Text,
         identity: &SourceFileIdentity,
     ) -> Result<Option<FileFollower>, ConnectorError> {

@@ -58,11 +58,11 @@ impl BinlogDecoder {
             }
             BinlogStatement::Truncate(table_ref) => {
                 let (database, table) = self.qualify(table_ref, database);
-                self.handle_truncate(event, start, (&database, &table));
+                self.handle_truncate(event, start, &database, &table);
             }
             BinlogStatement::Replace(table_ref) => {
                 let (database, table) = self.qualify(table_ref, database);
-                self.handle_truncate(event, start, (&database, &table));
+                self.handle_truncate(event, start, &database, &table);
                 self.windows.record_ddl(&String::from_utf8_lossy(text));
             }
             BinlogStatement::Dml => {
@@ -233,12 +233,7 @@ impl BinlogDecoder {
         }
     }
 
-    fn handle_truncate(
-        &mut self,
-        event: &BinlogEvent,
-        start: u64,
-        (database, table): (&str, &str),
-    ) {
+    fn handle_truncate(&mut self, event: &BinlogEvent, start: u64, database: &str, table: &str) {
         let should_emit = self.should_emit(database, table);
         let transaction = self.ensure_transaction(start);
         let event_index = transaction.events;
@@ -261,8 +256,7 @@ impl BinlogDecoder {
         message.table = Text::from(table);
         message.event_time_ms = Some(time);
         let transaction_start = self.unreported_position();
-        self.output
-            .push(message, (event_index, 1), transaction_start);
+        self.output.push(message, event_index, 1, transaction_start);
         self.ensure_transaction(start).emitted += 1;
     }
 

@@ -98,8 +98,14 @@ fn decoder() -> (BinlogDecoder, Receiver<BinlogOutputResult>) {
         at: 4,
         ..MysqlCdcPosition::default()
     };
-    let settings = (scope, MysqlCharsets::from_collations([(63, collation)]));
-    let decoder = BinlogDecoder::new(BinlogOutput::new(sender, 1), settings, position, false);
+    let charsets = MysqlCharsets::from_collations([(63, collation)]);
+    let decoder = BinlogDecoder::new(
+        BinlogOutput::new(sender, 1),
+        scope,
+        charsets,
+        position,
+        false,
+    );
     (decoder, outputs)
 }
 

@@ -104,6 +104,6 @@ pub(crate) fn parse_prepared_xid(body: &[u8]) -> Result<Option<String>, BinlogPa
     let format = body.u32()?;
     let (gtrid, bqual) = (body.u32()? as usize, body.u32()? as usize);
     let (gtrid, bqual) = (body.take(gtrid)?, body.take(bqual)?);
-    let id = format_xid(format, (gtrid, bqual));
+    let id = format_xid(format, gtrid, bqual);
     Ok((!is_committed).then_some(id))
 }

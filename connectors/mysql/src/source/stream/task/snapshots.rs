@@ -74,9 +74,9 @@ impl BinlogTask {
             let located = replica::position_at(&mut helper_session, coordinates).await?;
             drop(helper_session);
             self.truncate_interrupted_snapshot(&keyless, output);
-            let reader = (&self.config, session);
             let completed =
-                keyless::emit_tables(reader, &keyless, output, &mut self.position).await?;
+                keyless::emit_tables(&self.config, session, &keyless, output, &mut self.position)
+                    .await?;
             for table in &keyless[completed..] {
                 self.position.queue_snapshot(MysqlSnapshotRequest {
                     database: table.database.clone(),
@@ -183,9 +183,10 @@ impl BinlogTask {
         progress: MysqlSnapshotProgress,
         decoder: &mut BinlogDecoder,
     ) -> Result<ChunkedSnapshot, ConnectorError> {
-        let catalog_args = (&self.scope, &self.charsets);
+        let (scope, charsets) = (&self.scope, &self.charsets);
         let mut snapshot =
-            ChunkedSnapshot::resume(&self.config, catalog_args, progress, self.connections).await?;
+            ChunkedSnapshot::resume(&self.config, scope, charsets, progress, self.connections)
+                .await?;
         for (database, table) in snapshot.take_unchunkable() {
             tracing::info!(
                 database,
@@ -350,8 +351,14 @@ impl BinlogTask {
             let message = truncate_message(request, &progress);
             decoder.output.push_at(message, base.clone(), true);
         }
-        let reader = (&self.config, session);
-        if keyless::emit_tables(reader, tables, &mut decoder.output, &mut base).await?
+        if keyless::emit_tables(
+            &self.config,
+            session,
+            tables,
+            &mut decoder.output,
+            &mut base,
+        )
+        .await?
             < tables.len()
         {
             // Some of its rows were already emitted.
