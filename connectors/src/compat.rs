@@ -22,6 +22,8 @@ pub use crate::{
 
 #[doc(hidden)]
 pub use hermod_connectors_files::compat::*;
+#[doc(hidden)]
+pub use hermod_connectors_postgres::compat::*;
 
 #[cfg(feature = "kafka")]
 #[doc(hidden)]

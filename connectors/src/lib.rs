@@ -79,8 +79,8 @@ pub use hermod_connectors_documents::mongodb::{
     MongodbSourceConfig,
 };
 pub use hermod_connectors_files::file::{
-    Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition, FileSink,
-    FileSinkConfig, FileSinkSettings, JsonLayout, LineEnd, LocalFilesConfig, LocalFilesSource,
+    Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition,
+    FileSinkSettings, JsonLayout, LineEnd, LocalFilesConfig, LocalFilesSource,
     OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
 };
 #[cfg(feature = "objects")]
@@ -107,8 +107,7 @@ pub use hermod_connectors_postgres::source::{
 };
 pub use hermod_connectors_postgres::{
     PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
-    PostgresSink, PostgresSinkConfig, PostgresSslMode, PostgresTable, YugabyteOptions,
-    YugabyteTables,
+    PostgresTable, YugabyteOptions, YugabyteTables,
 };
 pub use hermod_connectors_sql::sink::{SqlDelete, SqlHistory, SqlMapping, SqlNewColumn};
 pub use hermod_connectors_sql::sqlite::{SqliteSink, SqliteSinkOptions};

@@ -7,7 +7,7 @@ pub use hermod_formats::records::{
     RecordFormat,
     manner::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
 };
-pub use sink::{FileAppender, FileFormat, FileSink, FileSinkConfig, FileSinkSettings};
+pub use sink::{FileAppender, FileFormat, FileSinkSettings};
 pub use source::files_to_vet;
 pub use source::{
     FileCheckpoints, FilePosition, LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy,

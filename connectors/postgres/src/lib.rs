@@ -14,7 +14,7 @@
 )]
 
 mod client;
-mod compat;
+pub mod compat;
 mod config;
 mod error;
 mod name;
@@ -26,6 +26,5 @@ pub mod source;
 pub use config::address::connection_targets;
 pub use sink::{
     PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
-    PostgresSink, PostgresSinkConfig, PostgresSslMode, PostgresTable, YugabyteOptions,
-    YugabyteTables,
+    PostgresTable, YugabyteOptions, YugabyteTables,
 };

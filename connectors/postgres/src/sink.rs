@@ -32,64 +32,7 @@ mod table;
 mod target;
 mod yugabyte;
 
-use async_trait::async_trait;
-use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ConnectorSpec, ReadBack, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkWriteResult,
-};
-
-pub use config::{
-    PostgresColumn, PostgresDataType, PostgresOperationMode, PostgresSinkConfig, PostgresSslMode,
-};
+pub use config::{PostgresColumn, PostgresDataType, PostgresOperationMode};
 pub use options::{PostgresMissing, PostgresOptions};
 pub use table::PostgresTable;
 pub use yugabyte::{YugabyteOptions, YugabyteTables};
-
-/// Writes messages to a PostgreSQL table. Equivalent to [`PostgresTable`], but configured with
-/// [`PostgresSinkConfig`].
-pub struct PostgresSink(PostgresTable);
-
-#[async_trait]
-impl Sink for PostgresSink {
-    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        self.0.write(batch).await
-    }
-
-    async fn flush(&mut self) -> Result<(), ConnectorError> {
-        self.0.flush().await
-    }
-
-    async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.0.close().await
-    }
-
-    fn committed(&self) -> &[CommittedOffset] {
-        self.0.committed()
-    }
-
-    async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
-        self.0.rewind(last).await
-    }
-}
-
-#[async_trait]
-impl SinkConnector for PostgresSink {
-    const SPEC: ConnectorSpec = PostgresTable::SPEC;
-    type Config = PostgresSinkConfig;
-
-    async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        PostgresTable::open(config.into(), cx).await.map(Self)
-    }
-
-    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        PostgresTable::probe(&config.clone().into()).await
-    }
-
-    fn terms(config: &Self::Config) -> SinkCapabilities {
-        PostgresTable::terms(&config.clone().into())
-    }
-
-    async fn read_back(config: &Self::Config) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
-        PostgresTable::read_back(&config.clone().into()).await
-    }
-}

@@ -21,7 +21,7 @@ mod last_row;
 mod output;
 mod scan;
 
-pub use config::{FileFormat, FileSinkConfig, FileSinkSettings};
+pub use config::{FileFormat, FileSinkSettings};
 
 /// Appends messages to an exclusively locked file.
 ///
@@ -132,38 +132,6 @@ impl SinkConnector for FileAppender {
         let path = PathBuf::from(&config.filename);
         let files = blocking(move || SinkFileScan::new(&path)).await??;
         Ok(Some(Box::new(BlockingFileScan(BlockingState::new(files)))))
-    }
-}
-
-/// A [`FileAppender`] for code that builds a [`FileSinkConfig`].
-pub struct FileSink(FileAppender);
-
-#[async_trait]
-impl Sink for FileSink {
-    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        self.0.write(batch).await
-    }
-
-    async fn flush(&mut self) -> Result<(), ConnectorError> {
-        self.0.flush().await
-    }
-
-    async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.0.close().await
-    }
-}
-
-#[async_trait]
-impl SinkConnector for FileSink {
-    const SPEC: ConnectorSpec = FileAppender::SPEC;
-    type Config = FileSinkConfig;
-
-    async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        FileAppender::open(config.into(), cx).await.map(Self)
-    }
-
-    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        FileAppender::probe(&config.clone().into()).await
     }
 }
 

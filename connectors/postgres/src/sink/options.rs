@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    PostgresColumn, PostgresDataType, PostgresOperationMode, PostgresSinkConfig, PostgresSslMode,
+    PostgresColumn, PostgresDataType, PostgresOperationMode,
     target::{IS_DELETE, NUMBER, PRESENT},
 };
 use crate::{
@@ -27,17 +27,6 @@ use crate::{
     },
     name::{self, PgTableName},
 };
-
-impl From<PostgresSslMode> for PostgresTlsMode {
-    fn from(mode: PostgresSslMode) -> Self {
-        match mode {
-            PostgresSslMode::Disable => Self::Disable,
-            PostgresSslMode::Prefer => Self::Prefer,
-            PostgresSslMode::Require => Self::Require,
-            PostgresSslMode::VerifyFull => Self::VerifyFull,
-        }
-    }
-}
 
 /// How to write a column whose field is missing from a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -336,38 +325,6 @@ impl ConnectorConfig for PostgresOptions {
             "sslmode": "verify-full",
             "table": "public.orders",
         })
-    }
-}
-
-impl From<PostgresSinkConfig> for PostgresOptions {
-    /// Preserves the behavior of this configuration type, in which a missing field writes NULL.
-    fn from(config: PostgresSinkConfig) -> Self {
-        Self {
-            connection_string: config.connection_string,
-            host: config.host,
-            port: config.port,
-            user: config.user,
-            password: config.password,
-            dbname: config.dbname,
-            sslmode: config.sslmode.map(PostgresTlsMode::from),
-            sslrootcert: config.sslrootcert,
-            tls: None,
-            proxy: None,
-            table: config.table,
-            mapping: None,
-            on_new_column: SqlNewColumn::default(),
-            on_delete: SqlDelete::default(),
-            history: None,
-            format: config.format,
-            data_type: config.data_type,
-            create_table: config.create_table,
-            columns: config.columns,
-            missing: PostgresMissing::Null,
-            operation_mode: config.operation_mode,
-            application_name: config.application_name,
-            timeout_ms: config.timeout_ms,
-            connect_timeout_ms: config.connect_timeout_ms,
-        }
     }
 }
 

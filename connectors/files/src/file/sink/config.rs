@@ -1,4 +1,4 @@
-//! The sink's settings, and the older configuration struct kept for API compatibility.
+//! The sink's settings.
 
 use hermod_connectors_kit::text::csv_records::CsvEncoderSettings;
 use hermod_formats::records::csv::check_delimiter;
@@ -48,36 +48,6 @@ pub struct FileSinkSettings {
     pub rotate_keep: usize,
 }
 
-/// Configuration for the `file` sink without the newer options of [`FileSinkSettings`], into which
-/// it converts.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct FileSinkConfig {
-    /// See [`FileSinkSettings::filename`].
-    #[schemars(length(min = 1))]
-    pub filename: String,
-    /// See [`FileSinkSettings::format`].
-    #[serde(default)]
-    pub format: FileFormat,
-    /// See [`FileSinkSettings::columns`].
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(inner(length(min = 1)))]
-    pub columns: Vec<String>,
-    /// See [`FileSinkSettings::header`].
-    #[serde(default = "default_header")]
-    pub header: bool,
-    /// See [`FileSinkSettings::delimiter`].
-    #[serde(default = "default_delimiter")]
-    #[schemars(length(min = 1, max = 1))]
-    pub delimiter: String,
-    /// See [`FileSinkSettings::rotate_bytes`].
-    #[serde(default)]
-    pub rotate_bytes: u64,
-    /// See [`FileSinkSettings::rotate_keep`].
-    #[serde(default)]
-    pub rotate_keep: usize,
-}
-
 /// Output format of the `file` sink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -104,8 +74,14 @@ impl FileSinkSettings {
     /// Creates settings for `filename` with the defaults for a new sink.
     pub fn new(filename: impl Into<String>) -> Self {
         Self {
+            filename: filename.into(),
+            format: FileFormat::default(),
+            columns: Vec::new(),
+            header: default_header(),
+            delimiter: default_delimiter(),
             guard_formulas: true,
-            ..FileSinkConfig::new(filename).into()
+            rotate_bytes: 0,
+            rotate_keep: 0,
         }
     }
 
@@ -122,45 +98,6 @@ impl FileSinkSettings {
     /// Returns the delimiter, which `check` has validated to be a single byte.
     pub(super) fn delimiter_byte(&self) -> u8 {
         self.delimiter.bytes().next().unwrap_or(b',')
-    }
-}
-
-impl FileSinkConfig {
-    /// Creates a configuration for `filename` with default settings.
-    pub fn new(filename: impl Into<String>) -> Self {
-        Self {
-            filename: filename.into(),
-            format: FileFormat::default(),
-            columns: Vec::new(),
-            header: default_header(),
-            delimiter: default_delimiter(),
-            rotate_bytes: 0,
-            rotate_keep: 0,
-        }
-    }
-}
-
-impl From<FileSinkConfig> for FileSinkSettings {
-    fn from(config: FileSinkConfig) -> Self {
-        let FileSinkConfig {
-            filename,
-            format,
-            columns,
-            header,
-            delimiter,
-            rotate_bytes,
-            rotate_keep,
-        } = config;
-        Self {
-            filename,
-            format,
-            columns,
-            header,
-            delimiter,
-            guard_formulas: false,
-            rotate_bytes,
-            rotate_keep,
-        }
     }
 }
 
@@ -200,15 +137,5 @@ impl ConnectorConfig for FileSinkSettings {
             "rotate_bytes": 104_857_600,
             "rotate_keep": 10,
         })
-    }
-}
-
-impl ConnectorConfig for FileSinkConfig {
-    fn check(&self, problems: &mut ConfigProblems) {
-        FileSinkSettings::from(self.clone()).check(problems);
-    }
-
-    fn example() -> Value {
-        FileSinkSettings::example()
     }
 }

@@ -11,6 +11,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::*;
+use crate::compat::{FileSink, FileSinkConfig};
 
 mod disk_full;
 mod formulas;
