@@ -4,4 +4,6 @@
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|data: &[u8]| drop(hermod_engine::buffered(&Bytes::copy_from_slice(data))));
+fuzz_target!(|data: &[u8]| drop(hermod_engine::decode_buffered_message(
+    &Bytes::copy_from_slice(data)
+)));

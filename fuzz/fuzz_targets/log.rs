@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use hermod_fuzz::{options, private_dir, read_everything};
-use hermod_wal::{Batch, Log, Record, Seq};
+use hermod_wal::{Batch, Log, LogStreamRecord, Seq};
 use libfuzzer_sys::fuzz_target;
 
 /// Maximum number of bytes to change. This is too few to also forge a matching checksum.
@@ -26,7 +26,11 @@ fuzz_target!(|data: &[u8]| {
         return;
     };
     let ours = mode % 4 != 0;
-    let bytes = if ours { edited(&template.bytes, rest) } else { rest.to_vec() };
+    let bytes = if ours {
+        edited(&template.bytes, rest)
+    } else {
+        rest.to_vec()
+    };
     let dir = private_dir();
     std::fs::write(dir.path().join(&template.name), bytes).unwrap();
     let seen = read_everything(dir.path(), |stream, record| {
@@ -34,8 +38,8 @@ fuzz_target!(|data: &[u8]| {
             assert_written(stream, record);
         }
     });
-    if let Some(inside) = seen.inside {
-        assert_eq!(seen.outside, inside, "from outside and inside");
+    if let Some(online) = seen.online {
+        assert_eq!(seen.offline, online, "offline and online reads differ");
     }
 });
 
@@ -54,11 +58,19 @@ fn edited(segment: &[u8], input: &[u8]) -> Vec<u8> {
 }
 
 /// A stream with a corrupt name appears under a different name, but must keep its own records.
-fn assert_written(stream: &str, record: &Record) {
+fn assert_written(stream: &str, record: &LogStreamRecord) {
     let known = STREAMS.contains(&stream);
     let of = |name: &&str| record.payload == payload(name, record.seq);
-    let written = if known { of(&stream) } else { STREAMS.iter().any(of) };
-    assert!(written, "`{stream}` {}: {:?} was not written", record.seq, record.payload);
+    let written = if known {
+        of(&stream)
+    } else {
+        STREAMS.iter().any(of)
+    };
+    assert!(
+        written,
+        "`{stream}` {}: {:?} was not written",
+        record.seq, record.payload
+    );
 }
 
 /// Builds a segment that contains records of two streams, a register and a trim.
@@ -82,11 +94,19 @@ fn template() -> Template {
     let newest = std::fs::read_dir(dir.path())
         .unwrap()
         .map(|entry| entry.unwrap().path())
-        .filter(|path| std::fs::read(path).unwrap().windows(6).any(|bytes| bytes == b"a-7 ab"))
+        .filter(|path| {
+            std::fs::read(path)
+                .unwrap()
+                .windows(6)
+                .any(|bytes| bytes == b"a-7 ab")
+        })
         .max()
         .expect("a segment holds the records");
     let bytes = std::fs::read(&newest).unwrap();
-    Template { name: newest.file_name().unwrap().into(), bytes }
+    Template {
+        name: newest.file_name().unwrap().into(),
+        bytes,
+    }
 }
 
 fn payload(stream: &str, seq: Seq) -> String {

@@ -8,8 +8,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use hermod_fuzz::{options, private_dir, read_everything};
-use hermod_wal::disk::Sim;
-use hermod_wal::{Batch, Compression, Log, Options, Record, Seq};
+use hermod_wal::disk::SimDisk;
+use hermod_wal::{Batch, BatchCompression, Log, LogOptions, LogStreamRecord, Seq};
 use libfuzzer_sys::fuzz_target;
 
 /// Maximum number of changes. This is too few to also forge a matching checksum.
@@ -33,13 +33,13 @@ fuzz_target!(|data: &[u8]| {
         std::fs::write(dir.path().join(name), bytes).unwrap();
     }
     let seen = read_everything(dir.path(), assert_written);
-    if let Some(inside) = seen.inside {
-        assert_eq!(seen.outside, inside, "from outside and inside");
+    if let Some(online) = seen.online {
+        assert_eq!(seen.offline, online, "offline and online reads differ");
     }
 });
 
 /// A stream with a corrupt name appears under its number, but must keep its own records.
-fn assert_written(stream: &str, record: &Record) {
+fn assert_written(stream: &str, record: &LogStreamRecord) {
     let of = |name: &str| record.payload == payload(name, record.seq.0);
     let written = if stream.starts_with("lost-") {
         ["a", "b", "lags"].into_iter().any(of)
@@ -59,7 +59,7 @@ fn payload(stream: &str, seq: u64) -> String {
 
 /// Returns the files of a log that has been through every kind of operation.
 fn template() -> Vec<(PathBuf, Vec<u8>)> {
-    let disk = Sim::new(1);
+    let disk = SimDisk::new(1);
     let log = disk.open_log(options("/log".as_ref())).unwrap();
     append(&log, "lags", 3);
     while log.stats().moved_bytes == 0 {
@@ -68,8 +68,8 @@ fn template() -> Vec<(PathBuf, Vec<u8>)> {
     }
     settle();
     drop(log);
-    let packing = Options {
-        compression: Compression::Lz4,
+    let packing = LogOptions {
+        compression: BatchCompression::Lz4,
         ..options("/log".as_ref())
     };
     let log = disk.open_log(packing).unwrap();

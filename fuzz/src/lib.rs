@@ -1,70 +1,70 @@
-//! What the targets that read logs share: everything that reads a log's directory, one after the other.
+//! Shared by the WAL fuzz targets: runs every reader of a log directory in turn.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
 use hermod_wal::{
-    Batch, Dumped, Log, Options, ReadError, ReadLimit, Record, Seq, Visibility, dump, inspect,
-    verify,
+    Batch, Log, LogOptions, LogReadError, LogReadLimit, LogStreamRecord, ReadVisibility, Seq,
+    StreamDumpItem, dump, inspect, verify,
 };
 
-/// Numbers of the records that were served, by stream.
+/// Sequence numbers of the records that were returned, by stream.
 pub type Served = BTreeMap<String, BTreeSet<u64>>;
 
-/// Records read of a stream at most: a number from anywhere may be far away.
+/// Maximum number of records to read per stream, because corrupt bounds can be arbitrarily large.
 const RECORDS_MAX: usize = 10_000;
 
-/// Settings of the logs that are written and read here.
-pub fn options(dir: &Path) -> Options {
-    Options {
+/// Returns the options for fuzzed logs.
+pub fn options(dir: &Path) -> LogOptions {
+    LogOptions {
         segment_bytes: 64 << 10,
         reserve_bytes: 0,
         spare_segments: 1,
         tail_bytes_max: 4 << 10,
-        ..Options::new(dir)
+        ..LogOptions::new(dir)
     }
 }
 
-/// Makes a directory in memory where there is such a thing: thousands of logs are opened a minute.
+/// Creates a temporary directory, in memory if possible: thousands of logs are opened per minute.
 pub fn private_dir() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
-    let place = if memory.is_dir() {
+    let parent = if memory.is_dir() {
         memory.to_path_buf()
     } else {
         std::env::temp_dir()
     };
-    tempfile::tempdir_in(place).unwrap()
+    tempfile::tempdir_in(parent).unwrap()
 }
 
-/// What was served of a log.
+/// The records that each kind of reader returned.
 pub struct Seen {
-    /// To those who read it from outside.
-    pub outside: Served,
-    /// By the opened log; `None` if it was not opened.
-    pub inside: Option<Served>,
+    /// Read without opening the log.
+    pub offline: Served,
+    /// Read from the open log; `None` if it could not be opened.
+    pub online: Option<Served>,
 }
 
-/// Reads a log in every way that there is, and hands each record to `check`, with the name of its stream.
+/// Reads a log with every reader, and passes each record and its stream name to `check`.
 ///
-/// Whether a directory is refused or reported is the log's to say; what counts is that it says something.
-pub fn read_everything(dir: &Path, check: impl Fn(&str, &Record)) -> Seen {
+/// The log may reject the directory or report corruption, but must not panic.
+pub fn read_everything(dir: &Path, check: impl Fn(&str, &LogStreamRecord)) -> Seen {
     drop(inspect(dir));
     let streams = verify(dir).map_or_else(|_| Vec::new(), |found| found.inspection.streams);
-    let outside = streams
+    let offline = streams
         .iter()
         .map(|stream| (stream.name.clone(), dumped(dir, &stream.name, &check)));
-    let outside = outside.collect();
-    let inside = Log::open(options(dir)).ok().map(|log| {
+    let offline = offline.collect();
+    let online = Log::open(options(dir)).ok().map(|log| {
         let served = read(&log, &check);
-        write_on(&log);
+        append_more(&log);
         served
     });
-    Seen { outside, inside }
+    Seen { offline, online }
 }
 
-/// Whatever a log holds, it takes more or says why not.
-fn write_on(log: &Log) {
+/// Appends to the log, which must succeed or return an error regardless of its contents.
+fn append_more(log: &Log) {
     let mut batch = Batch::new();
     for info in log.streams().iter().take(4) {
         batch.append(info.id, b"more");
@@ -75,11 +75,11 @@ fn write_on(log: &Log) {
     }
 }
 
-/// Reads a stream from outside.
-fn dumped(dir: &Path, stream: &str, check: impl Fn(&str, &Record)) -> BTreeSet<u64> {
+/// Reads a stream without opening the log.
+fn dumped(dir: &Path, stream: &str, check: impl Fn(&str, &LogStreamRecord)) -> BTreeSet<u64> {
     let mut served = BTreeSet::new();
     let visit = |dumped| {
-        if let Dumped::Record(record) = dumped {
+        if let StreamDumpItem::Record(record) = dumped {
             check(stream, &record);
             served.insert(record.seq.0);
         }
@@ -94,8 +94,8 @@ fn dumped(dir: &Path, stream: &str, check: impl Fn(&str, &Record)) -> BTreeSet<u
 }
 
 /// Reads all streams of an open log.
-fn read(log: &Log, check: impl Fn(&str, &Record)) -> Served {
-    let limit = ReadLimit {
+fn read(log: &Log, check: impl Fn(&str, &LogStreamRecord)) -> Served {
+    let limit = LogReadLimit {
         records: 16,
         bytes: 1 << 16,
     };
@@ -104,7 +104,7 @@ fn read(log: &Log, check: impl Fn(&str, &Record)) -> Served {
         let served = all.entry(info.name.clone()).or_default();
         let mut next = info.first;
         while next < info.next && served.len() < RECORDS_MAX {
-            match log.read(info.id, next, limit, Visibility::Durable) {
+            match log.read(info.id, next, limit, ReadVisibility::Durable) {
                 Ok(records) if records.is_empty() => break,
                 Ok(records) => {
                     for record in &records {
@@ -113,8 +113,8 @@ fn read(log: &Log, check: impl Fn(&str, &Record)) -> Served {
                         next = record.seq.next();
                     }
                 }
-                Err(ReadError::Trimmed { first }) if first > next => next = first,
-                Err(ReadError::Damaged { from, to, .. }) => {
+                Err(LogReadError::Trimmed { first }) if first > next => next = first,
+                Err(LogReadError::Damaged { from, to, .. }) => {
                     assert!(from == next && to > from, "{next}: {from} to {to}");
                     next = to;
                 }
