@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-ui chaos sweep-postgres sweep-mysql sweep-disks fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-ui chaos sweep-postgres sweep-mysql sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 # `cargo install` puts tools there; it is not on everyone's PATH.
@@ -72,7 +72,7 @@ RUNS ?= 100
 SWEEP = HERMOD_SWEEP_RUNS=$(RUNS) $(if $(FIRST),HERMOD_SWEEP_FIRST=$(FIRST)) $(if $(SEED),HERMOD_SWEEP_SEED=$(SEED)) $(CARGO) test
 SWEPT = kafka nats redis rabbitmq mqtt elasticsearch mongodb s3 http
 sweep-%: ## Fault-injection sweep for kafka, nats, redis, rabbitmq, mqtt, elasticsearch, mongodb, s3 or http: RUNS (100) rounds of kills, then compares source and target
-	@$(if $(filter $*,$(SWEPT)),,$(error there is no sweep of `$*`; there are $(SWEPT) mysql postgres disks))
+	@$(if $(filter $*,$(SWEPT)),,$(error there is no sweep of `$*`; there are $(SWEPT) mysql postgres disks replication))
 	@scripts/servers test
 	$(SWEEP) -p hermod-connectors --all-features --test main -- $(if $(filter http,$*),http_source,$*)::kills --nocapture
 
@@ -83,6 +83,9 @@ sweep-mysql: ## Fault-injection sweep for MySQL CDC
 sweep-disks: ## Kills a workflow's owner and wipes its disk RUNS (100) times, with a NATS and then a Kafka buffer
 	@scripts/servers test
 	$(SWEEP) -p hermod-node --all-features --test main -- lost_disks --nocapture
+
+sweep-replication: ## Simulates the cluster buffer's groups under RUNS (100) seeded fault schedules; FIRST=n starts at a seed, SEED=n repeats one
+	$(SWEEP) -p hermod-replication --test main -- sweep:: --nocapture
 
 lint: ## Checks formatting, lints, API docs, licenses, banned crates and advisories
 	$(CARGO) fmt --all --check

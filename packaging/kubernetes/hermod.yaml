@@ -29,31 +29,6 @@ spec:
   ports:
     - { name: cluster, port: 7400, targetPort: cluster }
 ---
-# Workflows that the nodes import at startup. The example accepts unauthenticated requests, so replace it before you
-# expose the service.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: hermod-workflows
-  labels: { app.kubernetes.io/name: hermod }
-data:
-  orders.yaml: |
-    # Responds to each request posted to /api/webhooks/orders once a majority of the nodes has synced it, then prints it.
-    workflow:
-      id: orders
-      name: Orders
-      acknowledge: durable
-      buffer: { type: cluster }
-      nodes:
-        - { id: in, type: source, ref_id: orders-webhook }
-        - { id: out, type: sink, ref_id: orders-stdout }
-      edges:
-        - { id: in-out, source_id: in, target_id: out }
-    sources:
-      - { id: orders-webhook, type: webhook, config: { path: orders } }
-    sinks:
-      - { id: orders-stdout, type: stdout, config: {} }
----
 # The metadata store and each buffer group need two of the three nodes.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -119,8 +94,6 @@ spec:
             # The volume's root directory is owned by root.
             - name: HERMOD_DATA_DIR
               value: /var/lib/hermod/data
-            - name: HERMOD_WORKFLOWS
-              value: /etc/hermod/workflows
           ports:
             - { name: http, containerPort: 8080 }
             - { name: grpc, containerPort: 50051 }
@@ -153,12 +126,9 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/hermod }
             - { name: cluster, mountPath: /run/secrets/hermod, readOnly: true }
-            - { name: workflows, mountPath: /etc/hermod/workflows, readOnly: true }
       volumes:
         - name: cluster
           secret: { secretName: hermod-cluster, defaultMode: 0440 }
-        - name: workflows
-          configMap: { name: hermod-workflows }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -124,25 +124,10 @@ impl BufferGroup {
         resigned.ok().and_then(Result::ok).ok_or_else(no_session)
     }
 
-    /// Returns whether this replica is the only voter left of a group that can never reach a quorum
-    /// again. `exists` tells whether a replica might still return.
-    pub fn is_last_survivor(&self, exists: impl Fn(GroupMember) -> bool) -> bool {
-        let Ok(replica) = self.replica() else {
-            return false;
-        };
-        let metrics = replica.metrics();
-        let membership = metrics.membership_config.membership();
-        let mut survivors = self.voters();
-        survivors.retain(|voter| exists(*voter));
-        survivors == [self.0.client.local]
-            && quorum_value(membership, |voter| voter == metrics.id) == Some(false)
-    }
-
     /// Returns whether the group can never reach a quorum again, and this replica has more of it
     /// than any other. `hosts` are the replicas of all nodes, each of which must respond.
     ///
-    /// Unlike [`is_last_survivor`](Self::is_last_survivor), this is safe on a replica that was
-    /// removed and does not know the current voters, and it also picks one of several survivors.
+    /// This is safe even on a replica that was removed and does not know the current voters.
     pub async fn is_best_survivor(
         &self,
         hosts: &[GroupMember],

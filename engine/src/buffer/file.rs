@@ -229,6 +229,8 @@ impl FileBufferReader {
         };
         match result {
             Ok(records) => Ok(Ok(records)),
+            // A replicated log fails all operations while another replica repairs the damage.
+            Err(error) if self.log.log().space().is_err() => Err(self.unreadable_error(error)),
             // I6: corruption is reported to the caller, which decides how to handle it. It is never
             // skipped silently.
             Err(hermod_wal::LogReadError::Damaged {

@@ -39,7 +39,9 @@ impl DeadLetterQueue {
         };
         let records = match log.read(stream, first, limit, ReadVisibility::Durable) {
             Ok(records) => records,
-            Err(hermod_wal::LogReadError::Damaged { to, .. }) => return Some((Vec::new(), to.0)),
+            Err(hermod_wal::LogReadError::Damaged { to, .. }) if log.space().is_ok() => {
+                return Some((Vec::new(), to.0));
+            }
             Err(_) => return None,
         };
         let next = records.last()?.seq.0 + 1;

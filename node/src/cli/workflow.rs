@@ -193,7 +193,7 @@ fn print_list(response: &Value) {
                 cell(&workflow["id"]),
                 cell(&workflow["name"]),
                 cell(&workflow["active"]),
-                cell(&workflow["status"]["state"]),
+                status::state_label(&workflow["status"]["state"]),
                 cell(&workflow["version"]),
                 cell(&workflow["owner"]),
                 cell(&workflow["changed_at"]),

@@ -2,10 +2,10 @@
 //! failed node is not lost.
 
 mod buffer;
-mod handover;
-mod held_requests;
 mod buffer_operations;
 mod dead_letters;
+mod handover;
+mod held_requests;
 mod key_rotation;
 mod lost_disks;
 mod operator_state;

@@ -45,7 +45,11 @@ struct LevelReport {
 /// Publishes this node's level and loads those of the others. If the store is unreachable, this is
 /// retried later.
 pub(crate) async fn init(core: &PlatformContext, will_provision: bool) {
-    let wait = if will_provision { PROVISIONING_WAIT } else { STARTUP_WAIT };
+    let wait = if will_provision {
+        PROVISIONING_WAIT
+    } else {
+        STARTUP_WAIT
+    };
     let deadline = Instant::now() + wait;
     // Publish on every start, to supersede whatever another version wrote on this node in between.
     let mut is_published = false;

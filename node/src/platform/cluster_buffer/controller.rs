@@ -112,16 +112,18 @@ impl ClusterBuffer {
         let store = self.registry.store();
         store.lease("", ReadConsistency::Latest).await?;
         let topology = Topology::read(self).await?;
-        if group.is_last_survivor(|member| topology.may_return(member)) {
+        let hosts = topology.all_hosts();
+        if group
+            .is_best_survivor(&hosts, |member| topology.may_return(member))
+            .await
+        {
             tracing::error!(
                 group = number,
                 "the other replicas of a buffer group no longer exist; continuing from this one, \
                  without any messages that had not reached it"
             );
             group.recover_as_sole_voter();
-        } else if is_beyond_quorum(&topology, group, record)
-            && group.is_unknown_to(&topology.all_hosts()).await
-        {
+        } else if is_beyond_quorum(&topology, group, record) && group.is_unknown_to(&hosts).await {
             let founders = topology.desired_replicas(number);
             records::found_group(&self.registry, number, founders, record.revision).await?;
             tracing::error!(

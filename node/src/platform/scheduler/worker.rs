@@ -510,7 +510,6 @@ impl WorkflowWorker {
             tracing::error!(
                 code,
                 workflow = id,
-                
                 again_in_s = restart_delay.as_secs(),
                 "workflow will be restarted"
             );
