@@ -1,5 +1,5 @@
 //! The data plane: [`push`] accepts messages over HTTP and gRPC, and [`sse`] serves the streams that
-//! sinks publish. Both share one [`state`], which includes the [`forward_budget`].
+//! sinks publish. Both share one [`state`], which includes the memory limit for forwarded requests ([`forward_budget`]).
 
 pub(crate) mod state;
 

@@ -299,7 +299,7 @@ async fn unsupported_per_message_content_type_rejects_only_that_message() {
     let written = sink.write(&form_batch).await.unwrap();
     assert!(matches!(written, SinkWriteResult::Each(outcomes) if is_rejected(&outcomes[0])));
     let error = sink.write(&texts(&["1"])).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(
         error.report().contains("`content_type`"),
         "{}",
@@ -314,10 +314,10 @@ async fn batch_level_failure_is_an_error() {
     for (status, kind) in [
         (400, ErrorKind::Rejected),
         (413, ErrorKind::Rejected),
-        (401, ErrorKind::Auth),
-        (404, ErrorKind::Auth),
+        (401, ErrorKind::ACTION_REQUIRED),
+        (404, ErrorKind::ACTION_REQUIRED),
         (500, ErrorKind::Unavailable),
-        (302, ErrorKind::Auth),
+        (302, ErrorKind::ACTION_REQUIRED),
     ] {
         server.script([MockHttpAction::status(status)]);
         let error = sink.write(&texts(&["1"])).await.unwrap_err();
@@ -370,7 +370,7 @@ async fn redirects_are_not_followed() {
     server.script([MockHttpAction::status(307)
         .with_header("Location", &redirect_target.url("/new?key=hunter2"))]);
     let error = sink.write(&texts(&["1"])).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(!error.report().contains("hunter2"), "{}", error.report());
     assert!(redirect_target.seen().is_empty());
 }

@@ -197,7 +197,12 @@ async fn reports_missing_table_or_column_and_recovers_once_fixed() {
         let lookup = lookup("sql_query", &config, &LookupQuery::by(["id"]));
         let keys = [vec![json!(1)]];
         let error = lookup.find(&keys).await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+        assert_eq!(
+            error.kind(),
+            ErrorKind::ACTION_REQUIRED,
+            "{}",
+            error.report()
+        );
         assert!(
             error.report().contains("correct `table`"),
             "{}",

@@ -68,7 +68,7 @@ async fn every_connector_connects_through_proxy() {
             );
             assert_eq!(
                 error.kind(),
-                hermod_sdk::ErrorKind::Auth,
+                hermod_sdk::ErrorKind::ACTION_REQUIRED,
                 "{scheme} {kind}: {text}"
             );
             assert!(!text.contains("swordfish"), "{text}");

@@ -36,7 +36,7 @@ async fn lookup_reloads_secret_file() {
     let keys = [vec![json!(1)]];
     assert_eq!(
         lookup.find(&keys).await.unwrap_err().kind(),
-        ErrorKind::Auth
+        ErrorKind::ACTION_REQUIRED
     );
     fs::write(file.path(), "new").unwrap();
     assert_eq!(
@@ -81,7 +81,7 @@ async fn reconnecting_sink_reloads_secret_file() {
     writer.write(&texts(&["1"])).await.unwrap_err();
     assert_eq!(
         writer.write(&texts(&["1"])).await.unwrap_err().kind(),
-        ErrorKind::Auth
+        ErrorKind::ACTION_REQUIRED
     );
     fs::write(file.path(), "new").unwrap();
     writer.write(&texts(&["1"])).await.unwrap();

@@ -435,7 +435,7 @@ async fn each_file_problem_has_its_own_error_message() {
     }
     let without_create = factory(&file.path(), json!({"create_table": false}));
     let error = without_create.probe().await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(
         error.report().contains("does not exist"),
         "{}",

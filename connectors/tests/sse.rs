@@ -171,7 +171,11 @@ async fn no_content_response_ends_source() {
 #[tokio::test]
 async fn http_errors_include_hints() {
     for (response, kind, expected) in [
-        (MockHttpAction::status(401), ErrorKind::Auth, "credentials"),
+        (
+            MockHttpAction::status(401),
+            ErrorKind::ACTION_REQUIRED,
+            "credentials",
+        ),
         (
             MockHttpAction::status(503).with_header("Retry-After", "7"),
             ErrorKind::Unavailable,
@@ -179,7 +183,7 @@ async fn http_errors_include_hints() {
         ),
         (
             MockHttpAction::status(200).with_header("Content-Type", "application/json"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "not an event stream",
         ),
         (

@@ -338,10 +338,22 @@ async fn heartbeat_detects_unresponsive_peer() {
 #[tokio::test]
 async fn handshake_and_size_errors_include_hints() {
     for (response, kind, expected) in [
-        (MockHttpAction::status(401), ErrorKind::Auth, "credentials"),
-        (MockHttpAction::status(404), ErrorKind::Auth, "check `url`"),
+        (
+            MockHttpAction::status(401),
+            ErrorKind::ACTION_REQUIRED,
+            "credentials",
+        ),
+        (
+            MockHttpAction::status(404),
+            ErrorKind::ACTION_REQUIRED,
+            "check `url`",
+        ),
         (MockHttpAction::status(503), ErrorKind::Unavailable, "503"),
-        (MockHttpAction::status(200), ErrorKind::Auth, "200"),
+        (
+            MockHttpAction::status(200),
+            ErrorKind::ACTION_REQUIRED,
+            "200",
+        ),
         (
             MockHttpAction::Close,
             ErrorKind::Unavailable,

@@ -24,7 +24,7 @@ async fn i4_per_key_order_survives_retries_and_failed_batches() {
     sink.state.failures.lock().unwrap().extend([
         ErrorKind::Unavailable,
         ErrorKind::Throttled,
-        ErrorKind::Auth,
+        ErrorKind::ACTION_REQUIRED,
     ]);
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
@@ -43,7 +43,7 @@ async fn status_names_a_misconfigured_sink_until_it_recovers() {
         .failures
         .lock()
         .unwrap()
-        .extend([ErrorKind::Auth; 1000]);
+        .extend([ErrorKind::ACTION_REQUIRED; 1000]);
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     wait_until("the sink is misconfigured", || {

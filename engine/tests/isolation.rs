@@ -164,7 +164,7 @@ struct RotatedSecretSink {
 }
 
 fn auth_error<T>() -> Result<T, ConnectorError> {
-    Err(ConnectorError::new(ErrorKind::Auth, "401"))
+    Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, "401"))
 }
 
 #[async_trait]

@@ -41,7 +41,7 @@ impl Lookup for DoublingLookup {
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
         if self.0.is_misconfigured.load(SeqCst) {
-            let error = ConnectorError::new(ErrorKind::Auth, "no such table: doubles");
+            let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, "no such table: doubles");
             return Err(error.with_remedy("correct `table`"));
         }
         let resolve = |key: &Vec<Value>| match key[0].as_i64() {

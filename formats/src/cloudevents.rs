@@ -15,7 +15,7 @@ use crate::{
     Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
     format::{CONTENT_TYPE_HEADER, set_content_type, with_plain_payload},
     json::normalize_text,
-    records::told,
+    records::options,
 };
 
 const MEDIA_TYPE: &str = "application/cloudevents+json";
@@ -66,7 +66,7 @@ pub struct CloudEventsEncoding {
 impl ConnectorConfig for CloudEventsDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
     }
 

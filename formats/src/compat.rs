@@ -44,7 +44,7 @@ pub(crate) mod records_json {
 
 pub(crate) mod records_manner {
     #[doc(hidden)]
-    pub use crate::records::manner::DetectedFormat as Manner;
+    pub use crate::records::detected::DetectedFormat as Manner;
 }
 
 pub(crate) mod records_pieces {
@@ -82,7 +82,7 @@ pub(crate) mod records_table {
 
 pub(crate) mod records_told {
     #[doc(hidden)]
-    pub use crate::records::told::{FormatNames as Names, RecordOptions as Told};
+    pub use crate::records::options::{FormatNames as Names, RecordOptions as Told};
 }
 
 pub(crate) mod records_unpack {

@@ -16,9 +16,9 @@ use crate::{
         RecordFormat,
         columns::FieldCountMismatch,
         csv::{cell, check_delimiter, push_row},
+        detected::{LineEnd, Quote},
         formula,
-        manner::{LineEnd, Quote},
-        told::{self, RecordOptions},
+        options::{self, RecordOptions},
         whole::BufferedRecordReader,
     },
 };
@@ -119,17 +119,17 @@ impl Default for CsvDecoding {
 impl ConnectorConfig for CsvDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
         if let Some(delimiter) = &self.delimiter {
-            told::check_separator(delimiter, problems);
+            options::check_separator(delimiter, problems);
         }
         if !self.columns.is_empty() && self.has_header {
             problems.add("/columns", "only applies with `has_header: false`");
         }
-        told::check_columns(&self.columns, problems);
+        options::check_columns(&self.columns, problems);
         if self.header_line.is_some() && !self.has_header {
             problems.add("/header_line", "has no effect with `has_header: false`");
         }
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
     }
 
@@ -147,7 +147,7 @@ impl DecoderConfig for CsvDecoding {
 impl CsvDecoding {
     fn reader_options(&self) -> RecordOptions {
         RecordOptions {
-            separator: self.delimiter.as_deref().and_then(told::separator),
+            separator: self.delimiter.as_deref().and_then(options::separator),
             quote: self.quote,
             has_header: self.has_header,
             header_line: self.header_line,
@@ -155,7 +155,7 @@ impl CsvDecoding {
             null_if_empty: self.null_if_empty,
             guarded_formulas: self.guarded_formulas,
             decimal_comma: self.decimal_comma,
-            encoding: self.encoding.as_deref().and_then(told::encoding),
+            encoding: self.encoding.as_deref().and_then(options::encoding),
             line_end: self.line_end,
             ..RecordOptions::unset(RecordFormat::Csv)
         }
@@ -267,7 +267,7 @@ fn default_true() -> bool {
 impl ConnectorConfig for CsvEncoding {
     fn check(&self, problems: &mut ConfigProblems) {
         check_delimiter(&self.delimiter, problems);
-        told::check_columns(&self.columns, problems);
+        options::check_columns(&self.columns, problems);
     }
 
     fn example() -> Value {

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
-    format::with_plain_payload, json::normalize_text, records::told,
+    format::with_plain_payload, json::normalize_text, records::options,
 };
 
 /// Debezium's placeholder for an unchanged value that is not available to it.
@@ -48,7 +48,7 @@ pub struct DebeziumEncoding {}
 impl ConnectorConfig for DebeziumDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
     }
 

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use crate::{
     FORMATS, compression,
     compression::PayloadCompression,
-    records::{manner::Compression, sample::compression},
+    records::{detected::Compression, sample::compression},
 };
 
 /// Decodes a message into zero or more messages.

@@ -12,7 +12,7 @@ use crate::{
     format::set_content_type,
     records::{
         RecordFormat,
-        told::{self, RecordOptions},
+        options::{self, RecordOptions},
         whole::text,
     },
 };
@@ -44,7 +44,7 @@ pub struct JsonDecoding {
 impl ConnectorConfig for JsonDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
     }
 
@@ -97,7 +97,7 @@ pub(crate) fn normalize_text(
 ) -> Result<Message, TransformError> {
     let bytes = message.payload.bytes();
     let options = RecordOptions {
-        encoding: encoding.and_then(told::encoding),
+        encoding: encoding.and_then(options::encoding),
         ..RecordOptions::unset(RecordFormat::Ndjson)
     };
     let text = text(&bytes, &options).map_err(|error| TransformError::new(error.brief()))?;

@@ -12,8 +12,8 @@ use crate::{
     format::set_content_type,
     records::{
         RecordFormat,
-        manner::JsonLayout,
-        told::{self, RecordOptions},
+        detected::JsonLayout,
+        options::{self, RecordOptions},
         whole::BufferedRecordReader,
     },
 };
@@ -43,7 +43,7 @@ pub struct JsonLinesDecoding {
 impl ConnectorConfig for JsonLinesDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
     }
 
@@ -62,7 +62,7 @@ impl Decoder for JsonLinesDecoding {
     fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let options = RecordOptions {
             json_layout: self.json_layout,
-            encoding: self.encoding.as_deref().and_then(told::encoding),
+            encoding: self.encoding.as_deref().and_then(options::encoding),
             ..RecordOptions::unset(RecordFormat::Ndjson)
         };
         let bytes = message.payload.bytes();

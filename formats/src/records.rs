@@ -1,7 +1,7 @@
 //! Splits text into records: lines, JSON values and CSV rows.
 //!
-//! - [`told`]: options set by the user. [`sample`] detects everything else from the start of the
-//!   input, using [`encoding`], [`table`] and [`json`]. [`manner`] holds the result.
+//! - [`options`]: options set by the user. [`sample`] detects everything else from the start of the
+//!   input, using [`encoding`], [`table`] and [`json`]. [`detected`] holds the result.
 //! - [`unpack`] and [`workbook`]: extract text from compressed data and spreadsheets.
 //! - [`record`]: finds record boundaries in [`csv`] and JSON. [`columns`] converts rows to
 //!   payloads. [`reading`] combines both for one input.
@@ -12,16 +12,16 @@
 pub mod columns;
 pub mod csv;
 mod cursor;
+pub mod detected;
 pub mod encoding;
 pub mod formula;
 pub mod json;
-pub mod manner;
+pub mod options;
 pub mod pieces;
 pub mod reading;
 pub mod record;
 pub mod sample;
 pub mod table;
-pub mod told;
 pub mod unpack;
 pub mod whole;
 pub mod workbook;
@@ -29,4 +29,6 @@ pub mod workbook;
 #[doc(hidden)]
 pub use crate::compat::records::*;
 pub use cursor::ParsedRecord;
-pub use told::RecordFormat;
+pub use options::RecordFormat;
+#[doc(hidden)]
+pub use {detected as manner, options as told};

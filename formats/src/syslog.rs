@@ -18,7 +18,7 @@ use crate::{
     records::{
         RecordFormat,
         encoding::detect_unambiguous,
-        told::{self, RecordOptions},
+        options::{self, RecordOptions},
         whole::text,
     },
     schema_codec::with_document,
@@ -64,7 +64,7 @@ pub struct SyslogEncoding {}
 impl ConnectorConfig for SyslogDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
         if let Some(name) = &self.time_zone
             && TimeZone::get(name).is_err()
@@ -113,7 +113,7 @@ impl Decoder for SyslogDecoder {
         let bytes = message.payload.bytes();
         let options = RecordOptions {
             encoding: match &self.encoding {
-                Some(name) => told::encoding(name),
+                Some(name) => options::encoding(name),
                 None => detect_unambiguous(&bytes),
             },
             ..RecordOptions::unset(RecordFormat::Raw)

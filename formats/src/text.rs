@@ -14,7 +14,7 @@ use crate::{
         RecordFormat,
         csv::cell,
         encoding::detect_unambiguous,
-        told::{self, RecordOptions},
+        options::{self, RecordOptions},
         whole::BufferedRecordReader,
     },
 };
@@ -44,7 +44,7 @@ pub struct TextDecoding {
 impl ConnectorConfig for TextDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
     }
 
@@ -63,7 +63,7 @@ impl Decoder for TextDecoding {
     fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let bytes = message.payload.bytes();
         let encoding = match &self.encoding {
-            Some(name) => told::encoding(name),
+            Some(name) => options::encoding(name),
             None => detect_unambiguous(&bytes),
         };
         let options = RecordOptions {

@@ -116,7 +116,7 @@ pub(crate) fn serve(
 
 /// The components of a running node.
 struct PlatformNode {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     backend: Arc<ServerBackend>,
     tasks: TaskGroup,
     worker_tasks: TaskGroup,
@@ -162,7 +162,7 @@ async fn run(
     let engine = node::engine(config, &log, metrics, &guid);
     let (has_worker, ttl) = (mode.has_worker(), config.lease_ttl);
     let buffer = ClusterBuffer::new(&metadata, engine.clone(), directory.path(), has_worker, ttl);
-    let core = Arc::new(PlatformContext {
+    let context = Arc::new(PlatformContext {
         cluster_buffer: Arc::new(buffer),
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
         engine,
@@ -184,9 +184,9 @@ async fn run(
         paths: Arc::default(),
     });
     let platform_node = PlatformNode {
-        backend: Arc::new(server_backend(&core, config)?),
+        backend: Arc::new(server_backend(&context, config)?),
         stop_server: tasks.cancelled().child_token(),
-        core,
+        context,
         tasks,
         worker_tasks: TaskGroup::new(),
         stop_worker: CancellationToken::new(),
@@ -210,26 +210,26 @@ fn startup_error(error: impl fmt::Display) -> CommandError {
 
 /// Creates the backend of the node's HTTP server.
 fn server_backend(
-    core: &Arc<PlatformContext>,
+    context: &Arc<PlatformContext>,
     config: &NodeConfig,
 ) -> Result<ServerBackend, CommandError> {
     // I13: held requests leave half of the connections to other workflows and to the probes.
     let hold_queue = HoldQueue::new(
         owner_outlook::hold_timeout(config.lease_ttl),
         config.connections_max.div_ceil(2),
-        core.engine.metrics().registry(),
+        context.engine.metrics().registry(),
     );
     let cluster = PlatformClusterContext {
         hold_queue: hold_queue.map_err(startup_error)?,
         outlook: OwnerOutlook::default(),
-        forwarder: PushForwarder::new(core.clone(), core.paths.clone()),
-        stream_proxy: StreamProxy::new(core.clone(), core.paths.clone()),
-        core: core.clone(),
+        forwarder: PushForwarder::new(context.clone(), context.paths.clone()),
+        stream_proxy: StreamProxy::new(context.clone(), context.paths.clone()),
+        context: context.clone(),
         remote_metrics: remote_metrics::RemoteMetrics::default(),
         leases_required: config.ready_leases_required,
         data_dir: config.data_dir.clone(),
     };
-    let (engine, log) = (core.engine.clone(), core.log.clone());
+    let (engine, log) = (context.engine.clone(), context.log.clone());
     Ok(ServerBackend::new(engine, log, Some(Box::new(cluster))))
 }
 
@@ -243,20 +243,20 @@ impl PlatformNode {
         frontend: FrontendResources,
         signals: &mut SignalListener,
     ) -> Result<(), CommandError> {
-        let core = &self.core;
-        telemetry::start(config, core.engine.metrics(), &self.tasks)?;
-        let worker = core.mode.has_worker().then(|| {
+        let context = &self.context;
+        telemetry::start(config, context.engine.metrics(), &self.tasks)?;
+        let worker = context.mode.has_worker().then(|| {
             WorkflowWorker::new(
-                core.clone(),
+                context.clone(),
                 self.backend.clone(),
-                core.paths.clone(),
+                context.paths.clone(),
                 worker_metrics,
             )
         });
         let handler = Arc::new(NodeRequestHandler {
-            core: core.clone(),
+            context: context.clone(),
             worker: worker.as_ref().map(WorkflowWorker::handle),
-            jobs: jobs::JobService::new(core.clone()),
+            jobs: jobs::JobService::new(context.clone()),
             taps: Arc::default(),
         });
         self.register_peer_handlers(&handler);
@@ -266,18 +266,21 @@ impl PlatformNode {
         let stop = self.tasks.cancelled().clone();
         self.tasks.spawn(
             "paths",
-            core.paths.clone().follow(core.registry().clone(), stop),
+            context
+                .paths
+                .clone()
+                .follow(context.registry().clone(), stop),
         );
         let startup = async {
             self.ready(config).await?;
             self.start_cluster_buffer().await;
-            level_reports::init(core, !declared.plans().is_empty()).await;
-            access_policy::enforce(core.registry(), &self.tasks).await;
+            level_reports::init(context, !declared.plans().is_empty()).await;
+            access_policy::enforce(context.registry(), &self.tasks).await;
             let claim = match &worker {
-                Some(_) => Some(WorkerIdClaim::acquire(core).await?),
+                Some(_) => Some(WorkerIdClaim::acquire(context).await?),
                 None => None,
             };
-            let provisioned = provision::provision(core, &declared).await?;
+            let provisioned = provision::provision(context, &declared).await?;
             Ok::<_, CommandError>((claim, provisioned))
         };
         let (claim, provisioned) = tokio::select! {
@@ -291,35 +294,35 @@ impl PlatformNode {
         self.spawn_housekeeping(&handler);
         self.start_sink_controls().await;
         singletons::spawn_all(
-            core,
+            context,
             singletons::VitalsReporter::new(config, &endpoints),
             &self.tasks,
         );
         self.spawn_history(worker.as_ref().map(WorkflowWorker::handle));
         self.start_worker(worker.zip(claim)).await;
         tokio::select! {
-            () = startup::wait_for_workflows(core, &provisioned, &handler) => {}
+            () = startup::wait_for_workflows(context, &provisioned, &handler) => {}
             signal = signals.next() => {
                 tracing::info!(signal = signal.name(), "stopping");
                 return Ok(());
             }
         }
         banner.print(&endpoints, self.directory.path());
-        startup::offer_setup(core, self.directory.path(), &endpoints, has_ui).await;
-        tracing::info!(address = %endpoints.address, node = core.name, mode = core.mode.as_str(), store = core.metadata.id(), "ready");
+        startup::offer_setup(context, self.directory.path(), &endpoints, has_ui).await;
+        tracing::info!(address = %endpoints.address, node = context.name, mode = context.mode.as_str(), store = context.metadata.id(), "ready");
         self.wait_for_shutdown(signals).await
     }
 
     /// Waits for a signal or a fatal error.
     async fn wait_for_shutdown(&self, signals: &mut SignalListener) -> Result<(), CommandError> {
-        let metadata = &self.core.metadata;
+        let metadata = &self.context.metadata;
         let task_exited = "a node task exited unexpectedly; see the log for details";
         tokio::select! {
             signal = signals.next() => {
                 tracing::info!(signal = signal.name(), "stopping");
                 Ok(())
             }
-            never = provision::reload::follow_reloads(&self.core, self.reloads.clone()) => match never {},
+            never = provision::reload::follow_reloads(&self.context, self.reloads.clone()) => match never {},
             reason = metadata.failed() => {
                 Err(CommandError::new(ErrorCode::Store, format!("the metadata store has stopped: {reason}")))
             }
@@ -331,15 +334,15 @@ impl PlatformNode {
     /// Starts this node's replicas of the cluster buffer. Its replica ID is published before its
     /// compatibility level, so a node that knows all levels also knows all replicas.
     async fn start_cluster_buffer(&self) {
-        let buffer = &self.core.cluster_buffer;
-        buffer.init(self.core.metadata.has_peers()).await;
+        let buffer = &self.context.cluster_buffer;
+        buffer.init(self.context.metadata.has_peers()).await;
         self.tasks
             .spawn("cluster buffer", buffer.clone().run(self.tasks.clone()));
     }
 
     /// Spawns the tasks that renew leases for as long as this node may hold any.
     fn spawn_lease_tasks(&self) {
-        let (leases, stop) = (&self.core.leases, self.tasks.cancelled());
+        let (leases, stop) = (&self.context.leases, self.tasks.cancelled());
         let renewal = leases.clone().renew(stop.clone());
         self.tasks.spawn("leases", renewal);
         let watch = leases.clone().watch(stop.clone());
@@ -352,17 +355,17 @@ impl PlatformNode {
         self.tasks.spawn("interrupted job cleanup", async move {
             jobs.mark_interrupted().await;
         });
-        let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
+        let (context, stop) = (self.context.clone(), self.tasks.cancelled().clone());
         self.tasks.spawn("member compatibility levels", async move {
-            level_reports::follow(&core, stop).await;
+            level_reports::follow(&context, stop).await;
         });
-        if self.core.mode.has_worker() {
-            let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
+        if self.context.mode.has_worker() {
+            let (context, stop) = (self.context.clone(), self.tasks.cancelled().clone());
             self.tasks.spawn("source resource cleanup", async move {
-                source_resources::run_cleanup(&core, stop).await;
+                source_resources::run_cleanup(&context, stop).await;
             });
         }
-        let registry = self.core.registry().clone();
+        let registry = self.context.registry().clone();
         let directory = self.directory.path().to_owned();
         let replenish = reserve::replenish(directory.clone(), self.tasks.cancelled().clone());
         self.tasks.spawn("disk reserve", replenish);
@@ -373,20 +376,20 @@ impl PlatformNode {
 
     /// Loads which sinks are paused and follows later changes, on a node with a worker.
     async fn start_sink_controls(&self) {
-        let core = &self.core;
-        if core.mode.has_worker() {
-            sink_controls::init(core).await;
+        let context = &self.context;
+        if context.mode.has_worker() {
+            sink_controls::init(context).await;
             let stop = self.tasks.cancelled().clone();
             self.tasks
-                .spawn("paused sinks", sink_controls::follow(core.clone(), stop));
+                .spawn("paused sinks", sink_controls::follow(context.clone(), stop));
         }
     }
 
     /// Spawns the task that records this node's metrics history and events.
     fn spawn_history(&self, worker: Option<worker::WorkerHandle>) {
-        let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
+        let (context, stop) = (self.context.clone(), self.tasks.cancelled().clone());
         self.tasks
-            .spawn("history", history::run(core, worker, stop));
+            .spawn("history", history::run(context, worker, stop));
     }
 
     /// Starts the worker. A node without one logs a warning if the cluster has no workers at all.
@@ -398,7 +401,7 @@ impl PlatformNode {
                 .spawn("worker", worker.run(claim, stop, tasks));
             return;
         }
-        let workers = self.core.registry().workers().await;
+        let workers = self.context.registry().workers().await;
         if workers.is_ok_and(|workers| workers.is_empty()) {
             tracing::warn!(
                 "no workers are registered, so workflows can be saved but will not run; start \
@@ -409,10 +412,10 @@ impl PlatformNode {
 
     /// Registers the handlers for requests and forwarded traffic from other nodes.
     fn register_peer_handlers(&self, handler: &Arc<NodeRequestHandler>) {
-        let router = &self.core.metadata.router;
+        let router = &self.context.metadata.router;
         router.route(&[RpcTopic::Question], handler.clone());
         let view = Arc::downgrade(&self.backend);
-        let leases = self.core.leases.clone();
+        let leases = self.context.leases.clone();
         router.route(
             &[RpcTopic::Push],
             Arc::new(push::ForwardedPushHandler {
@@ -420,27 +423,29 @@ impl PlatformNode {
                 leases,
             }),
         );
-        let streams = subscriptions::StreamPollHandler(self.core.engine.clone());
+        let streams = subscriptions::StreamPollHandler(self.context.engine.clone());
         router.route(&[RpcTopic::Listen], Arc::new(streams));
-        self.core.metadata.serve_platform(self.core.owner.node);
+        self.context
+            .metadata
+            .serve_platform(self.context.owner.node);
     }
 
     /// Waits until the node has joined its cluster and has the store encryption key.
     async fn ready(&self, config: &NodeConfig) -> Result<(), CommandError> {
-        let metadata = &self.core.metadata;
+        let metadata = &self.context.metadata;
         metadata.ready(config, self.directory.path()).await?;
         let stop = self.tasks.cancelled().clone();
         let key = metadata.key(config, &self.directory, &stop).await?;
-        let name = &self.core.name;
+        let name = &self.context.name;
         metadata.open_loopback(&key, name).await;
-        if self.core.mode.has_api()
+        if self.context.mode.has_api()
             && let Err(error) =
                 worker_gateway::write_token_file(config, self.directory.path(), &key)
         {
             tracing::warn!(%error, "cannot write the registration token for workers on this host");
         }
         // This is the only place that sets the key.
-        drop(self.core.key.set(key));
+        drop(self.context.key.set(key));
         Ok(())
     }
 
@@ -451,20 +456,23 @@ impl PlatformNode {
         handler: Arc<NodeRequestHandler>,
         frontend: FrontendResources,
     ) -> Result<NodeEndpoints, CommandError> {
-        let (core, stop) = (&self.core, self.tasks.cancelled());
+        let (context, stop) = (&self.context, self.tasks.cancelled());
         let api = http_server::api(
             config,
-            core,
+            context,
             handler,
             self.backend.clone(),
             frontend,
             self.stop_server.clone(),
         )?;
-        let gateway =
-            worker_gateway::RemoteWorkerGateway::new(core.clone(), config, self.directory.path());
-        let gateway = core.mode.has_api().then(|| Arc::new(gateway));
+        let gateway = worker_gateway::RemoteWorkerGateway::new(
+            context.clone(),
+            config,
+            self.directory.path(),
+        );
+        let gateway = context.mode.has_api().then(|| Arc::new(gateway));
         let (server, endpoints) =
-            http_server::server(config, core, self.backend.clone(), api, gateway).await?;
+            http_server::server(config, context, self.backend.clone(), api, gateway).await?;
         let control = ControlListener::bind(&self.directory)?;
         self.tasks
             .spawn("http server", server.run(self.stop_server.clone()));
@@ -473,7 +481,7 @@ impl PlatformNode {
             self.tasks.spawn("TLS reload", reload);
         }
         let control_handler = Arc::new(PlatformControlHandler::new(
-            core.clone(),
+            context.clone(),
             self.directory.path(),
         ));
         self.tasks
@@ -489,7 +497,7 @@ impl PlatformNode {
         signals: &mut SignalListener,
     ) -> ProcessExit {
         self.stop_worker.cancel();
-        let leave = rotation::leave(&self.core, &self.backend, &self.stop_server, deadline);
+        let leave = rotation::leave(&self.context, &self.backend, &self.stop_server, deadline);
         let forced = tokio::select! {
             _ = async { tokio::join!(leave, self.worker_tasks.ended()) } => None,
             // The worker reports each step to the store, which may be unreachable.
@@ -500,7 +508,7 @@ impl PlatformNode {
             }
             signal = signals.next() => {
                 tracing::error!(code = ErrorCode::Forced.text(), signal = signal.name(), "shutdown forced by a second signal");
-                for workflow in self.core.engine.workflows() {
+                for workflow in self.context.engine.workflows() {
                     workflow.abort();
                 }
                 self.worker_tasks.cancel();
@@ -508,7 +516,7 @@ impl PlatformNode {
             }
         };
         self.backend.stop();
-        let buffer = &self.core.cluster_buffer;
+        let buffer = &self.context.cluster_buffer;
         let handover =
             tokio::time::timeout(deadline.remaining(HANDOVER_TIMEOUT), buffer.hand_over_all());
         if forced.is_none() && handover.await.is_err() {
@@ -530,13 +538,13 @@ impl PlatformNode {
             tracing::warn!("timed out closing the cluster buffer");
         }
         let limit = deadline.remaining(STORE_TIMEOUT);
-        if tokio::time::timeout(limit, self.core.metadata.close())
+        if tokio::time::timeout(limit, self.context.metadata.close())
             .await
             .is_err()
         {
             tracing::warn!("timed out closing the metadata store");
         }
-        data_log::close(self.core.log.clone()).await;
+        data_log::close(self.context.log.clone()).await;
         drop(self.directory);
         forced.map_or(ProcessExit::Success, ProcessExit::Forced)
     }

@@ -23,7 +23,7 @@ pub trait ConnectorConfig:
     /// Checks cross-field rules. Must be pure: no I/O and no secret resolution.
     fn check(&self, _problems: &mut ConfigProblems) {}
 
-    /// Returns a valid example configuration for the reference and the form.
+    /// Returns a valid example configuration for the connector reference page and the web UI form.
     fn example() -> Value;
 }
 

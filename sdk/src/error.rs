@@ -37,6 +37,10 @@ pub enum ErrorPolicy {
 }
 
 impl ErrorKind {
+    /// A user must fix the credentials, the permissions or the configuration. This is
+    /// [`Auth`](Self::Auth), under a name that also fits the last case.
+    pub const ACTION_REQUIRED: Self = Self::Auth;
+
     /// All kinds.
     pub const ALL: [Self; 8] = [
         Self::Unavailable,

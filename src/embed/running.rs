@@ -104,8 +104,8 @@ impl RunningEngine {
     /// webhook. Returns the number of messages in it.
     ///
     /// # Durability
-    /// Once this returns, the messages are on disk at the level `durable`, and otherwise confirmed
-    /// by every sink.
+    /// Once this returns, the messages are on disk if the acknowledgment level is `durable`; otherwise
+    /// every sink has confirmed them.
     ///
     /// # Errors
     /// [`PushError`], in which case nothing from the request is stored, unless the error says that

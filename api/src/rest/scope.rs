@@ -15,7 +15,7 @@ use super::{
 };
 use crate::http::problem::HttpProblem;
 
-/// The area that every token may access, so that callers can look up their own identity.
+/// The API area (the path segment after `/api/`) that every token may access, so that callers can look up their own identity.
 const UNSCOPED_AREA: &str = "me";
 
 /// The scopes of a caller's token. An empty list allows everything.
@@ -113,7 +113,7 @@ pub(crate) async fn scoped_context(
     let Some(scopes) = scopes.filter(|scopes| !scopes.0.is_empty()).cloned() else {
         return Ok(context.clone());
     };
-    if let Some(key) = discovered_connection(route, request)
+    if let Some(key) = connection_used_for_discovery(route, request)
         && context.registry.object(&key).await?.is_some()
     {
         scopes.authorize_object("use", &key)?;
@@ -126,7 +126,7 @@ pub(crate) async fn scoped_context(
 }
 
 /// Returns the source or sink whose stored secrets a discovery request would connect with.
-fn discovered_connection(route: &ApiRoute, request: &ApiRequest) -> Option<ObjectKey> {
+fn connection_used_for_discovery(route: &ApiRoute, request: &ApiRequest) -> Option<ObjectKey> {
     let kind = match (route.area(), request.path_param("direction")) {
         ("connectors", "source") => ObjectKind::Source,
         ("connectors", "sink") => ObjectKind::Sink,

@@ -5,7 +5,7 @@ mod source;
 
 pub use hermod_formats::records::{
     RecordFormat,
-    manner::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
+    detected::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
 };
 pub use sink::{FileAppender, FileFormat, FileSinkSettings};
 pub use source::files_to_vet;

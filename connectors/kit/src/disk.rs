@@ -14,7 +14,9 @@ use hermod_sdk::{
 /// Wraps an I/O error with the action and the path.
 pub fn error(action: &str, path: &Path, source: io::Error) -> ConnectorError {
     let kind = match source.kind() {
-        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => ErrorKind::Auth,
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
+            ErrorKind::ACTION_REQUIRED
+        }
         _ => ErrorKind::Unavailable,
     };
     ConnectorError::new(kind, format!("cannot {action} `{}`", path.display())).with_source(source)

@@ -18,7 +18,7 @@ pub fn classify_status(status: StatusCode) -> Option<ErrorKind> {
         // The other statuses concern the endpoint, not the payload. Gateways and frameworks report
         // an expired token or session with 419, 440 and 498.
         300..=399 | 401..=405 | 407 | 410 | 414 | 419 | 421 | 426 | 440 | 498 => {
-            Some(ErrorKind::Auth)
+            Some(ErrorKind::ACTION_REQUIRED)
         }
         408 | 423 | 425 | 449 | 460 | 499 | 500..=599 => Some(ErrorKind::Unavailable),
         400..=499 => Some(ErrorKind::Rejected),

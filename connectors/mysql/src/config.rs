@@ -77,7 +77,7 @@ impl MysqlConnectOptions {
         params: MysqlConnectParams,
         timeout: Duration,
     ) -> Result<Self, ConnectorError> {
-        let invalid = |message: String| ConnectorError::new(ErrorKind::Auth, message);
+        let invalid = |message: String| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
         let url = params.url.as_deref().map(parse_url).transpose();
         let params = match url.map_err(invalid)? {
             Some(url) => params.with_url(&url),
@@ -198,7 +198,7 @@ fn tls_config(
         (MysqlTlsMode::VerifyCa, None) => {
             let message =
                 "`sslmode: verify-ca` requires `sslrootcert`; set it, or use `verify-full`";
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         (MysqlTlsMode::VerifyCa | MysqlTlsMode::Require, Some(file)) => {
             ServerTrust::CaFileAnyHostname(file.to_owned())

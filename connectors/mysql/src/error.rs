@@ -47,7 +47,7 @@ impl MysqlSessionError {
     fn kind(&self) -> ErrorKind {
         let code = match self {
             Self::Server { code, .. } => *code,
-            Self::Login(_) => return ErrorKind::Auth,
+            Self::Login(_) => return ErrorKind::ACTION_REQUIRED,
             Self::Io { source, .. } => {
                 return hermod_connectors_kit::connection::proxy::connect_error_kind(source);
             }
@@ -61,7 +61,7 @@ impl MysqlSessionError {
             // Invalid user, password, database or host, a missing privilege, or an expired
             // password.
             1044 | 1045 | 1049 | 1129 | 1130 | 1142 | 1143 | 1227 | 1698 | 1820 | 1862 | 3118
-            | 4151 => ErrorKind::Auth,
+            | 4151 => ErrorKind::ACTION_REQUIRED,
             // A syntax error in a statement that Hermod generated.
             1064 => ErrorKind::Internal,
             _ => ErrorKind::Unavailable,

@@ -100,7 +100,7 @@ fn with_hint(error: MysqlSessionError) -> ConnectorError {
         _ => return error.into(),
     };
     let is_denied = matches!(error.code(), Some(1044 | 1045 | 1142 | 1143 | 1698));
-    ConnectorError::new(ErrorKind::Auth, error.to_string())
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, error.to_string())
         .denied_if(is_denied)
         .with_remedy(hint)
 }
@@ -215,7 +215,7 @@ impl SqlQueryReader for MysqlReader {
         let (placeholders, metadata) = self.session.describe(&sql).await.map_err(with_hint)?;
         if placeholders > 0 {
             let message = "`query` contains parameter placeholders, which are not supported";
-            return Err(ConnectorError::new(ErrorKind::Auth, message)
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("remove the `?`: Hermod wraps the query in its own filter to skip rows it has already read"));
         }
         let mut description = SqlResultDescription::default();
@@ -268,9 +268,11 @@ impl SqlQueryReader for MysqlReader {
             });
             let Some((column, writer)) = described else {
                 let message = format!("column `{name}` has an unsupported type");
-                return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
-                    "use a `query` that omits the column or casts it to another type",
-                ));
+                return Err(
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
+                        "use a `query` that omits the column or casts it to another type",
+                    ),
+                );
             };
             self.columns.push((column.kind, writer));
             description.columns.push(column);

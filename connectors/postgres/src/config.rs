@@ -117,7 +117,8 @@ impl<'a> PgConnectionFields<'a> {
         let Some(secret) = self.connection_string else {
             return self.settings_from_fields();
         };
-        let config_error = |message: String| ConnectorError::new(ErrorKind::Auth, message);
+        let config_error =
+            |message: String| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
         let pairs = conninfo::parse(&secret.resolve()?);
         let pairs = pairs.map_err(|error| config_error(error.to_string()))?;
         ConninfoSettings::from_pairs(&pairs).map_err(config_error)

@@ -135,8 +135,8 @@ fn error_kind(state: &SqlState) -> ErrorKind {
         // Invalid authorization; unknown database or schema; syntax error, undefined object or
         // insufficient privilege; unsupported feature; object not in prerequisite state. All of
         // them require a user to fix the target or the configuration.
-        "28" | "3D" | "3F" | "42" | "0A" => ErrorKind::Auth,
-        "55" if !matches!(code, "55006" | "55P03") => ErrorKind::Auth,
+        "28" | "3D" | "3F" | "42" | "0A" => ErrorKind::ACTION_REQUIRED,
+        "55" if !matches!(code, "55006" | "55P03") => ErrorKind::ACTION_REQUIRED,
         // A statement in an aborted transaction indicates a bug in Hermod.
         "25" if code == "25P02" => ErrorKind::Internal,
         // Connection, resource, operator and system errors, deadlocks, serialization failures,

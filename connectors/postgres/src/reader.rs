@@ -204,7 +204,7 @@ impl SqlQueryReader for PostgresReader {
         let statement = self.client.prepare(&sql).await.map_err(query_error)?;
         if !statement.params().is_empty() {
             let message = "`query` contains parameter placeholders, but no values are bound";
-            return Err(ConnectorError::new(ErrorKind::Auth, message)
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("remove `$1`; Hermod wraps the query in its own filter for rows that were already read"));
         }
         let driver_column = statement.columns();

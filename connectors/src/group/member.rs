@@ -133,7 +133,9 @@ impl GroupMemberState {
                 self.sink = None;
             }
             // The next attempt reopens the sink, which also rereads its secrets.
-            Err(error) if error.kind() == hermod_sdk::ErrorKind::Auth => self.sink = None,
+            Err(error) if error.kind() == hermod_sdk::ErrorKind::ACTION_REQUIRED => {
+                self.sink = None
+            }
             Err(_) => {}
         }
         result

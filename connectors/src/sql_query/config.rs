@@ -190,7 +190,7 @@ impl SqlQueryConfig {
             Some(SqlDriver::Sqlite) => Box::new(SqliteReader::connect(&config).await?),
             None => {
                 let message = "cannot determine the type of database from the connection string";
-                return Err(ConnectorError::new(ErrorKind::Auth, message)
+                return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                     .with_remedy("set `driver` to `postgres`, `mysql` or `sqlite`"));
             }
         })
@@ -214,7 +214,7 @@ impl SqlQueryConfig {
         let name = TableNameTemplate::parse(&self.table).ok();
         name.and_then(|template| template.fixed()).ok_or_else(|| {
             let message = format!("`{}` is not a valid table name", self.table);
-            ConnectorError::new(ErrorKind::Auth, message)
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         })
     }
 

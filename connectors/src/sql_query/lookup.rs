@@ -250,7 +250,7 @@ fn find_column(description: &SqlResultDescription, name: &str) -> Result<Column,
             "column `{name}` does not exist; the available columns are `{}`",
             names.join("`, `")
         );
-        ConnectorError::new(ErrorKind::Auth, message)
+        ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("correct `by` in the `lookup` step")
     })
 }

@@ -30,7 +30,7 @@ impl SqlSortOrder {
                 "table `{}` has no key that uniquely identifies its rows",
                 description.table
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
                 "set `key` to columns that are unique together, or add a primary key to the table",
             ));
         }
@@ -50,7 +50,7 @@ impl SqlSortOrder {
                     "`{name}` cannot be an incremental column: its type, {}, does not increase with each row",
                     type_name(&description.columns[index])
                 );
-                return Err(ConnectorError::new(ErrorKind::Auth, message)
+                return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                     .with_remedy("use an incrementing number or a timestamp"));
             }
             columns.push(index);
@@ -97,7 +97,7 @@ fn sortable_column_index(
             .map(|column| &*column.name)
             .collect();
         let message = format!("column `{name}` does not exist");
-        return Err(ConnectorError::new(ErrorKind::Auth, message)
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy(format!("use one of `{}`", available.join("`, `"))));
     };
     let column = &description.columns[index];
@@ -113,7 +113,7 @@ fn sortable_column_index(
             "cannot order rows by `{name}`, which has type {}",
             type_name(column)
         );
-        return Err(ConnectorError::new(ErrorKind::Auth, message)
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("use a different column, or CAST it in a `query`"));
     }
     Ok(index)

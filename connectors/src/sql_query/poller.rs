@@ -246,7 +246,7 @@ impl SqlQueryPoller {
         }
         let names = self.order.names(&self.description).join("`, `");
         let message = format!("two rows have the same value of `{names}`");
-        Err(ConnectorError::new(ErrorKind::Auth, message)
+        Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("set `key` to columns that uniquely identify a row"))
     }
 
@@ -257,7 +257,7 @@ impl SqlQueryPoller {
 
 pub(super) fn null_sort_key(name: &str) -> ConnectorError {
     let message = format!("some rows have NULL in `{name}`, which is used to order them");
-    ConnectorError::new(ErrorKind::Auth, message).with_remedy(
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
         "fill in the values, or exclude those rows with `query: SELECT … WHERE … IS NOT NULL`",
     )
 }

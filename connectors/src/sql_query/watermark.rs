@@ -80,7 +80,7 @@ impl SqlQueryPoller {
         if open.is_none() && self.position.has_transaction_info && self.config.lag_ms.is_none() {
             let message = "the database no longer reports open transactions, so rows from one that commits \
              late would be missed";
-            return Err(ConnectorError::new(ErrorKind::Auth, message)
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy(self.reader.open_transactions_hint()));
         }
         self.position.has_transaction_info = open.is_some();
@@ -222,7 +222,7 @@ mod tests {
         ] {
             poller.reader = Box::new(ScriptedReader(responses.into()));
             let error = poller.wait_for_watermark().await.unwrap_err();
-            assert_eq!(error.kind(), ErrorKind::Auth);
+            assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
             assert!(
                 error.report().contains("GRANT PROCESS"),
                 "{}",

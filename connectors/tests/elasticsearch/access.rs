@@ -28,7 +28,7 @@ async fn wrong_password_is_reported_without_being_shown() {
         .unwrap();
     for credentials in [user("guessed"), json!({"api_key": "guessed"}), json!({})] {
         let (kind, report) = probe_error(&server.url(""), credentials).await;
-        assert_eq!(kind, ErrorKind::Auth);
+        assert_eq!(kind, ErrorKind::ACTION_REQUIRED);
         assert!(report.contains("authentication with"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
     }
@@ -39,7 +39,7 @@ async fn distinguishes_wrong_service_from_unreachable_server() {
     let web_server =
         MockHttpServer::start_with(|_| MockHttpAction::status(404).with_body("<html>"));
     let (kind, report) = probe_error(&web_server.url("/shop"), json!({})).await;
-    assert_eq!(kind, ErrorKind::Auth);
+    assert_eq!(kind, ErrorKind::ACTION_REQUIRED);
     assert!(
         report.contains("points to Elasticsearch or OpenSearch"),
         "{report}"
@@ -56,7 +56,12 @@ async fn distinguishes_wrong_service_from_unreachable_server() {
         .write(&batch([Message::new("a", "{}")]))
         .await
         .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+    assert_eq!(
+        error.kind(),
+        ErrorKind::ACTION_REQUIRED,
+        "{}",
+        error.report()
+    );
 }
 
 #[tokio::test]

@@ -177,7 +177,7 @@ async fn request_rejected_with_413_is_split() {
         }
     }
     let hermod_sdk::SinkWriteResult::Each(outcomes) = outcomes.unwrap() else {
-        panic!("expected one oversized");
+        panic!("expected one outcome per record");
     };
     assert_eq!(
         [&outcomes[0], &outcomes[1], &outcomes[3]],

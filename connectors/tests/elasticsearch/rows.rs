@@ -139,7 +139,7 @@ async fn unreadable_document_is_not_treated_as_missing() {
         .write(&numbered_batch(1, 2, [change]))
         .await
         .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(
         error.report().contains("cannot fetch document `1`"),
         "{}",

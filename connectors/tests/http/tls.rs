@@ -112,7 +112,7 @@ async fn invalid_ca_file_is_named_in_error() {
         fs::write(&path, content).unwrap();
         let config = json!({"url": "https://127.0.0.1:1/", "tls_ca_file": path});
         let error = factory(&config).probe().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Auth);
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
         assert!(error.report().contains("ca.pem"), "{}", error.report());
     }
 }

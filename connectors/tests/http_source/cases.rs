@@ -289,26 +289,34 @@ async fn schedule_survives_restart() {
 async fn errors_say_what_to_check() {
     let page = "<!doctype html><title>Log in</title>";
     for (response, kind, expected_text) in [
-        (MockHttpAction::status(401), ErrorKind::Auth, "credentials"),
+        (
+            MockHttpAction::status(401),
+            ErrorKind::ACTION_REQUIRED,
+            "credentials",
+        ),
         (
             MockHttpAction::status(403),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "lack the required permission",
         ),
-        (MockHttpAction::status(404), ErrorKind::Auth, "check `url`"),
+        (
+            MockHttpAction::status(404),
+            ErrorKind::ACTION_REQUIRED,
+            "check `url`",
+        ),
         (
             MockHttpAction::status(400).with_body("no such filter"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "no such filter",
         ),
         (
             MockHttpAction::status(302).with_header("Location", "/new"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "redirects are not followed",
         ),
         (
             MockHttpAction::status(200).with_body(page),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "HTML or XML",
         ),
         (MockHttpAction::status(500), ErrorKind::Unavailable, "500"),

@@ -138,7 +138,7 @@ async fn i9_poll_limits_page_count_and_body_size() {
         let overrides = json!({"body_bytes_max": 2048});
         let mut reader = open(&config(&oversized, &overrides), None).await;
         let error = reader.read_error().await;
-        assert_eq!(error.kind(), ErrorKind::Auth);
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
         assert!(
             error.report().contains("exceeds 2048 bytes"),
             "{}",

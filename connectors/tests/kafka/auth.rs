@@ -39,7 +39,11 @@ async fn each_sasl_mechanism_accepts_valid_password_and_reports_invalid_one() {
             .await
             .expect_err("wrong password");
         let report = error.report();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{mechanism}: {report}");
+        assert_eq!(
+            error.kind(),
+            ErrorKind::ACTION_REQUIRED,
+            "{mechanism}: {report}"
+        );
         assert!(
             report.contains("check `auth`") && !report.contains("wrong"),
             "{report}"

@@ -70,7 +70,7 @@ async fn distinguishes_zero_one_and_multiple_matches() {
     let odd = [vec![json!("odd")]];
     // Before the first success, a 400 may mean that the service rejects every request.
     let error = lookup.find(&odd).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(!error.report().contains("odd`"), "{}", error.report());
     let keys = ["gone", "silent", "none", "null", "one", "two"].map(Value::from);
     let results = find_rendered(&lookup, &keys).await;
@@ -81,7 +81,11 @@ async fn distinguishes_zero_one_and_multiple_matches() {
     );
     assert!(find_rendered(&lookup, &[json!("odd")]).await[0].starts_with('!'));
     let moved = lookup.find(&[vec![json!("moved")]]).await.unwrap_err();
-    assert_eq!(moved.kind(), ErrorKind::Auth, "a redirect is not followed");
+    assert_eq!(
+        moved.kind(),
+        ErrorKind::ACTION_REQUIRED,
+        "a redirect is not followed"
+    );
 }
 
 #[tokio::test]

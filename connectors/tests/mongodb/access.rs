@@ -30,7 +30,7 @@ async fn reports_wrong_password_without_leaking_it() {
         json!({"user": "ann", "password": "s3cret, =", "auth_source": "tests"}),
     ] {
         let (kind, report) = probe_error(&server.address(), invalid_credentials).await;
-        assert_eq!(kind, ErrorKind::Auth, "{report}");
+        assert_eq!(kind, ErrorKind::ACTION_REQUIRED, "{report}");
         assert!(report.contains("auth_source"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
     }
@@ -118,7 +118,7 @@ async fn discovers_primary_from_any_member() {
     assert!(report.contains("currently has no primary"), "{report}");
     let uri = format!("mongodb://{}/?replicaSet=rs1", without_primary.address());
     let (kind, report) = probe_error("", json!({"uri": uri, "host": null})).await;
-    assert_eq!(kind, ErrorKind::Auth);
+    assert_eq!(kind, ErrorKind::ACTION_REQUIRED);
     assert!(
         report.contains("belongs to the replica set `rs0`"),
         "{report}"

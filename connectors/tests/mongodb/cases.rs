@@ -254,7 +254,7 @@ async fn failover_errors_pause_and_permission_errors_name_role() {
     });
     for (collection, kind, part) in [
         ("stepdown", ErrorKind::Unavailable, "10107"),
-        ("rights", ErrorKind::Auth, "readWrite"),
+        ("rights", ErrorKind::ACTION_REQUIRED, "readWrite"),
     ] {
         let mut sink = open(&*factory(&server.address(), collection, &json!({}))).await;
         let error = sink

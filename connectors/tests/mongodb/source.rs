@@ -280,7 +280,7 @@ async fn standalone_server_has_no_change_streams() {
     );
     let factory = source_factory(&server, &json!({}));
     let error = factory.open(None, context()).await.err().unwrap();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(
         error.report().contains("rs.initiate()"),
         "{}",

@@ -35,7 +35,7 @@ async fn accepts_valid_user_and_reports_wrong_password() {
             json!({"version": version, "username": "ann", "password": "guessed"}),
         ] {
             let (kind, report) = probe(&server, &invalid_credentials).await.unwrap_err();
-            assert_eq!(kind, ErrorKind::Auth, "{report}");
+            assert_eq!(kind, ErrorKind::ACTION_REQUIRED, "{report}");
             assert!(report.contains("authentication with"), "{report}");
             assert!(!report.contains("guessed"), "{report}");
         }

@@ -205,7 +205,7 @@ async fn distinguishes_wrong_credentials_from_missing_database() {
         (server.url().replace("/test", "/"), "`dbname`"),
     ] {
         let error = factory(&config(&url, json!({}))).probe().await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Auth);
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
         assert!(error.report().contains(part), "{}", error.report());
         assert!(!error.report().contains("wrong"), "{}", error.report());
     }
@@ -272,7 +272,12 @@ async fn revoked_privilege_pauses_sink_with_grant_hint_and_rejects_no_rows() {
     database.sql(&format!("REVOKE INSERT ON {name}.t FROM 'sink'@'%'"));
     let second = batch(2, [2, 3].map(|id| note_change("t", CREATE, id, "b")));
     let error = sink.write(&second).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+    assert_eq!(
+        error.kind(),
+        ErrorKind::ACTION_REQUIRED,
+        "{}",
+        error.report()
+    );
     assert!(error.report().contains("INSERT command denied"));
     assert!(error.report().contains("GRANT "), "{}", error.report());
     database.sql(&format!("GRANT INSERT ON {name}.t TO 'sink'@'%'"));

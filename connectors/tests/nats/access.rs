@@ -43,7 +43,7 @@ async fn authenticates_with_password_token_or_nkey_and_reports_wrong_ones() {
         json!({"nkey": "guessed"}),
     ] {
         let (kind, report) = probe(&server, invalid_credentials).await.unwrap_err();
-        assert_eq!(kind, ErrorKind::Auth, "{report}");
+        assert_eq!(kind, ErrorKind::ACTION_REQUIRED, "{report}");
         assert!(report.contains("authentication with"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
     }
@@ -108,7 +108,7 @@ async fn authenticates_with_credentials_file() {
     let (kind, report) = probe(&server, json!({"credentials": "guessed"}))
         .await
         .unwrap_err();
-    assert_eq!(kind, ErrorKind::Auth);
+    assert_eq!(kind, ErrorKind::ACTION_REQUIRED);
     assert!(
         report.contains("`credentials` is not a valid NATS credentials file"),
         "{report}"
@@ -169,7 +169,7 @@ async fn publish_only_user_can_write_and_forbidden_subject_is_reported() {
     let mut writer = open_sink(&*sink("nats", &config("other.x"))).await;
     let error = writer.write(&single).await.unwrap_err();
     let report = error.report();
-    assert_eq!(error.kind(), ErrorKind::Auth, "{report}");
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED, "{report}");
     assert!(
         report.contains("Permissions Violation for Publish to \"other.x\""),
         "{report}"

@@ -88,7 +88,7 @@ async fn rejects_generated_column_by_name() {
         .await
         .err()
         .unwrap();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(error.report().contains("`twice`"), "{}", error.report());
     let mut sink = open(&config(
         shared(),

@@ -85,7 +85,7 @@ async fn distinguishes_wrong_password_from_missing_table() {
         let config = json!({"connection_string": url, "table": "t", "create_table": false});
         let error = factory(&config).probe().await.unwrap_err();
         let report = error.report();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{report}");
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED, "{report}");
         assert_eq!(error.kind_name(), name, "{report}");
         assert!(report.contains(expected), "{report}");
     }
@@ -108,22 +108,22 @@ async fn reports_wrong_address_or_password_with_hint() {
     for (connection, kind, expected) in [
         (
             format!("postgres://joe:hunter2@{address}/postgres"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "check `user` and `password`",
         ),
         (
             format!("postgres://joe@{address}/postgres"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "check `user` and `password`",
         ),
         (
             format!("postgres://ann@{address}/postgres"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "`pg_hba.conf`",
         ),
         (
             format!("postgres://postgres@{address}/shop"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "create the database",
         ),
         (

@@ -170,7 +170,7 @@ async fn unusable_target_pauses_with_reason() {
     ];
     for (table, overrides, expected) in cases {
         let error = open_error(&config(shared(), &format!("{schema}.{table}"), overrides)).await;
-        assert_eq!(error.kind(), ErrorKind::Auth, "{table}");
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED, "{table}");
         assert_eq!(error.kind_name(), "misconfigured", "{table}");
         assert!(
             error.report().contains(expected),
@@ -192,7 +192,7 @@ async fn unusable_target_pauses_with_reason() {
         let config =
             json!({"connection_string": connection, "table": format!("{schema}.keyless2")});
         let error = open_error(&config).await;
-        assert_eq!(error.kind(), ErrorKind::Auth);
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
         assert!(error.report().contains(expected), "{}", error.report());
         assert_eq!(error.is_denied(), expected == "42501");
     }
@@ -209,7 +209,12 @@ async fn missing_column_pauses_without_dead_letters() {
             .write(&batch(1, [message("a", "1")]))
             .await
             .unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+        assert_eq!(
+            error.kind(),
+            ErrorKind::ACTION_REQUIRED,
+            "{}",
+            error.report()
+        );
     }
     shared().psql(&format!("ALTER TABLE {table} RENAME COLUMN info TO data"));
     assert_eq!(

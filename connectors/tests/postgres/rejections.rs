@@ -96,7 +96,7 @@ async fn row_level_security_rejects_row_but_missing_privilege_pauses() {
         .write(&batch(7, [message("f", "1")]))
         .await
         .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(
         error.report().contains("grant the user SELECT, INSERT"),
         "{}",

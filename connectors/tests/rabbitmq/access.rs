@@ -27,7 +27,7 @@ async fn requires_valid_password_and_permissions() {
     let (kind, report) = probe(port, json!({"username": "joe", "password": "salmon"}))
         .await
         .unwrap_err();
-    assert_eq!(kind, ErrorKind::Auth, "{report}");
+    assert_eq!(kind, ErrorKind::ACTION_REQUIRED, "{report}");
     assert!(report.contains("`username` and `password`"), "{report}");
     assert!(!report.contains("salmon"), "{report}");
     let joe = json!({"username": "joe", "password": "swordfish"});
@@ -38,7 +38,7 @@ async fn requires_valid_password_and_permissions() {
     let factory = sink_factory("rabbitmq_queue", &create_config);
     let opened = factory.open(super::sink_context()).await;
     let error = opened.map(drop).unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     let report = error.report();
     assert!(report.contains("rabbitmqctl set_permissions"), "{report}");
 }
@@ -49,7 +49,7 @@ async fn reports_missing_virtual_host() {
     let (kind, report) = probe(server.port(), json!({"vhost": "shop"}))
         .await
         .unwrap_err();
-    assert_eq!(kind, ErrorKind::Auth, "{report}");
+    assert_eq!(kind, ErrorKind::ACTION_REQUIRED, "{report}");
     assert!(report.contains("vhost shop not found"), "{report}");
     let (_, report) = probe(free_port(), json!({})).await.unwrap_err();
     assert!(

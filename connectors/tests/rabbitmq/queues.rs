@@ -318,7 +318,7 @@ async fn reports_missing_queue_or_wrong_queue_type() {
         let opened = RabbitmqTestReader::try_open(kind, &config, None).await;
         let error = opened.map(drop).unwrap_err();
         let report = error.report();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{report}");
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED, "{report}");
         assert!(report.contains(expected), "{report}");
     }
     let missing = config(server.port(), &json!({"queue_name": "missing"}));

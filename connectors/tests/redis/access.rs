@@ -26,7 +26,7 @@ async fn requires_valid_password_and_permissions() {
             .await
             .unwrap_err();
         let report = error.report();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{report}");
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED, "{report}");
         assert!(report.contains("`username` and `password`"), "{report}");
         assert!(!report.contains("salmon"), "{report}");
     }
@@ -47,7 +47,12 @@ async fn requires_valid_password_and_permissions() {
         .write(&text_batch(&["1"]))
         .await
         .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+    assert_eq!(
+        error.kind(),
+        ErrorKind::ACTION_REQUIRED,
+        "{}",
+        error.report()
+    );
     assert!(error.report().contains("ACL SETUSER"), "{}", error.report());
 }
 

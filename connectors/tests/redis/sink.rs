@@ -256,7 +256,12 @@ async fn wrong_type_of_fixed_stream_key_needs_operator() {
         .write(&text_batch(&["1"]))
         .await
         .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+    assert_eq!(
+        error.kind(),
+        ErrorKind::ACTION_REQUIRED,
+        "{}",
+        error.report()
+    );
     assert!(
         error.report().contains("the key is not a stream"),
         "{}",

@@ -138,7 +138,12 @@ async fn wrong_key_type_needs_operator() {
     server.cli(&["LPUSH", &stream, "x"]);
     let mut reader = RedisTestReader::open(&config(server, &stream, &json!({})), None).await;
     let error = reader.read_batch().await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+    assert_eq!(
+        error.kind(),
+        ErrorKind::ACTION_REQUIRED,
+        "{}",
+        error.report()
+    );
 }
 
 #[test]

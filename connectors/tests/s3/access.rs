@@ -34,14 +34,14 @@ async fn service_errors_report_cause_and_fix() {
             403,
             "InvalidAccessKeyId",
             None,
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "check `access_key`",
         ),
         (
             403,
             "SignatureDoesNotMatch",
             None,
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "check the secret key",
         ),
         (
@@ -62,7 +62,7 @@ async fn service_errors_report_cause_and_fix() {
             301,
             "PermanentRedirect",
             Some("eu-west-1"),
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "`region: eu-west-1`",
         ),
     ] {

@@ -78,6 +78,6 @@ async fn a_missing_permission_on_all_objects_pauses_the_source() {
     let mut reader = S3TestReader::open(&config(&server.url(""), "b", &json!({})), None).await;
     assert_eq!(
         reader.read_batch(LIMIT).await.unwrap_err().kind(),
-        ErrorKind::Auth
+        ErrorKind::ACTION_REQUIRED
     );
 }

@@ -12,7 +12,7 @@ use hermod_sdk::{
 /// reopened.
 pub const OBJECT_SINK_KIND: &str = "embedded";
 
-/// A sink that is closed and opened again before the first call that follows an [`ErrorKind::Auth`] error. If opening fails, that
+/// A sink that is closed and opened again before the first call that follows an [`ErrorKind::ACTION_REQUIRED`] error. If opening fails, that
 /// call fails, so backoff, the circuit breaker and `on_outage` apply as for any write.
 pub(super) struct ReauthenticatingSink {
     sink: Option<Box<dyn Sink>>,
@@ -69,7 +69,8 @@ impl ReauthenticatingSink {
     }
 
     fn observe<T>(&mut self, result: Result<T, ConnectorError>) -> Result<T, ConnectorError> {
-        result.inspect_err(|error| self.has_auth_failed = error.kind() == ErrorKind::Auth)
+        result
+            .inspect_err(|error| self.has_auth_failed = error.kind() == ErrorKind::ACTION_REQUIRED)
     }
 }
 

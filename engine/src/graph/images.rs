@@ -5,7 +5,7 @@ use hermod_sdk::{Message, Operation, Payload, PayloadModifyError, TransformError
 use serde_json::Value;
 
 /// Applies a change to the payload and to the before image, separately. An absent image is skipped.
-pub(super) fn change(
+pub(super) fn for_each_mut(
     message: &mut Message,
     modify: impl Fn(&mut Value, &str) -> Result<(), TransformError>,
 ) -> Result<(), TransformError> {

@@ -5,10 +5,10 @@ use std::io;
 use crate::records::{
     RecordFormat,
     columns::CsvColumns,
-    manner::DetectedFormat,
+    detected::DetectedFormat,
+    options::RecordOptions,
     reading::{PrefixReader, RecordParser},
     sample::InputSample,
-    told::RecordOptions,
     unpack::StreamDecompressor,
 };
 

@@ -6,9 +6,9 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{
     csv::{self, CsvField},
+    detected::DetectedFormat,
     formula,
-    manner::DetectedFormat,
-    told::RecordOptions,
+    options::RecordOptions,
 };
 #[doc(hidden)]
 pub use crate::compat::records_columns::*;

@@ -5,7 +5,7 @@ use serde::de::IgnoredAny;
 use serde_json::{Deserializer, error::Category};
 
 use super::{
-    manner::JsonLayout,
+    detected::JsonLayout,
     record::{RecordSpan, UTF8_BOM, line_end},
     sample::RecordFormatError,
 };
@@ -181,10 +181,10 @@ struct PartialJsonValue {
 
 impl JsonScanner {
     /// Creates a scanner positioned at the start of a file or after one of its values.
-    pub fn new(layout: JsonLayout, is_behind_value: bool) -> Self {
+    pub fn new(layout: JsonLayout, is_after_value: bool) -> Self {
         Self {
             is_array: layout == JsonLayout::Array,
-            inside: is_behind_value,
+            inside: is_after_value,
             scanned: 0,
             value: None,
         }

@@ -6,11 +6,11 @@ use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE};
 
 use super::{
     cursor::{ParsedRecord, RecordCursor},
-    manner::Compression,
+    detected::Compression,
+    options::RecordOptions,
     reading::RecordParser,
     record::QuoteLookahead,
     sample::{InputSample, RecordFormatError, SAMPLE_BYTES, compression, detect_format},
-    told::RecordOptions,
     unpack::StreamDecompressor,
     workbook,
 };

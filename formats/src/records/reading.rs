@@ -6,9 +6,9 @@ use super::csv;
 use super::{
     RecordFormat,
     columns::{CsvColumns, FieldCountMismatch},
-    manner::DetectedFormat,
+    detected::DetectedFormat,
+    options::RecordOptions,
     record::{QuoteLookahead, RecordSplitter, TextRecordKind, UTF8_BOM, line_end},
-    told::RecordOptions,
 };
 #[doc(hidden)]
 pub use crate::compat::records_reading::*;

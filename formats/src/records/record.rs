@@ -7,8 +7,8 @@ use super::csv::{
 };
 use super::{
     RecordFormat,
+    detected::{Compression, DetectedFormat, JsonLayout},
     json::JsonScanner,
-    manner::{Compression, DetectedFormat, JsonLayout},
 };
 #[doc(hidden)]
 pub use crate::compat::records_record::*;

@@ -6,12 +6,12 @@ use serde_json::error::Category;
 
 use super::{
     RecordFormat,
+    detected::{Compression, DetectedFormat, JsonLayout, LineEnd},
     encoding::{self, EncodingVerdict},
     json,
-    manner::{Compression, DetectedFormat, JsonLayout, LineEnd},
+    options::RecordOptions,
     record::UTF8_BOM,
     table,
-    told::RecordOptions,
     workbook::WorkbookSheet,
 };
 #[doc(hidden)]

@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use super::csv::{self, CsvDialect, without_line_break};
 use super::{
-    manner::Quote,
+    detected::Quote,
+    options::RecordOptions,
     record::{QuoteLookahead, RecordSplitter, TextRecordKind, line_end},
     sample::RecordFormatError,
-    told::RecordOptions,
 };
 #[doc(hidden)]
 pub use crate::compat::records_table::*;

@@ -6,7 +6,7 @@ use flate2::write::GzDecoder;
 use liblzma::stream::{Action, Stream};
 use zstd::stream::raw::{Decoder, Operation};
 
-use super::manner::Compression;
+use super::detected::Compression;
 #[doc(hidden)]
 pub use crate::compat::records_unpack::*;
 

@@ -328,7 +328,7 @@ impl SchemaRegistryClient {
         }
         let text = String::from_utf8_lossy(&text).into_owned();
         let kind = match status.as_u16() {
-            401 | 403 => ErrorKind::Auth,
+            401 | 403 => ErrorKind::ACTION_REQUIRED,
             408 | 425 | 429 | 500.. => ErrorKind::Unavailable,
             _ => return Ok((status, text)),
         };

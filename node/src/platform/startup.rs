@@ -17,27 +17,27 @@ const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waits, up to a timeout, until the directory's workflows are running on this or another node.
 pub(super) async fn wait_for_workflows(
-    core: &PlatformContext,
+    context: &PlatformContext,
     ids: &[String],
     handler: &NodeRequestHandler,
 ) {
     let deadline = tokio::time::Instant::now() + START_TIMEOUT;
     for id in ids {
         while tokio::time::Instant::now() < deadline {
-            let workflow = core.registry().find(ObjectKind::Workflow, id).await;
+            let workflow = context.registry().find(ObjectKind::Workflow, id).await;
             let is_stopped =
                 workflow.is_ok_and(|entity| entity.is_none_or(|entity| !entity.is("active")));
             // Workflows that run or failed here have a local status; completed ones have one in the
             // store.
             let is_local = handler.status(id).is_some();
-            let status = core.registry().find(ObjectKind::Status, id).await;
+            let status = context.registry().find(ObjectKind::Status, id).await;
             let is_completed = status
                 .is_ok_and(|status| status.is_some_and(|s| s.text("state") == Some("completed")));
-            let lease = core.lease(id).await;
+            let lease = context.lease(id).await;
             let owner = lease
                 .as_ref()
-                .and_then(|lease| lease.live_owner(core.store().now_ms()));
-            let runs_elsewhere = owner.is_some_and(|owner| owner.node != core.owner.node);
+                .and_then(|lease| lease.live_owner(context.store().now_ms()));
+            let runs_elsewhere = owner.is_some_and(|owner| owner.node != context.owner.node);
             if is_stopped || is_local || is_completed || runs_elsewhere {
                 break;
             }
@@ -48,17 +48,17 @@ pub(super) async fn wait_for_workflows(
 
 /// Prints the link for creating the first administrator.
 pub(super) async fn offer_setup(
-    core: &PlatformContext,
+    context: &PlatformContext,
     directory: &Path,
     endpoints: &NodeEndpoints,
     has_ui: bool,
 ) {
-    if !core.mode.has_api() {
+    if !context.mode.has_api() {
         return;
     }
     let directory = shell::quote(directory);
     let command = format!("hermod setup --data-dir {directory}");
-    match hermod_api::offer_setup(core.registry(), false).await {
+    match hermod_api::offer_setup(context.registry(), false).await {
         Ok(SetupOffer::Made { token }) if has_ui => output::error_line(format!(
             "first start: create the administrator within an hour at {}/setup#{token}\n\
              or run `{command}` on this machine",

@@ -39,7 +39,7 @@ pub struct LogRepairReport {
 /// registers. The original is not modified and must not be open.
 ///
 /// # Durability
-/// On return, the copy is durable and verified. Until then it is named `TO.partial`.
+/// On return, the copy is durable and verified. Until then its path is `to` with `.partial` appended.
 pub fn repair(
     from: impl AsRef<Path>,
     to: impl AsRef<Path>,
@@ -52,8 +52,8 @@ pub fn repair(
             let dir = from.to_owned();
             return Err(LogOpenError::Locked { dir }.into());
         }
-        // A read-only directory has no writer, and the listing reports a missing one.
-        Err(error) if is_read_only(&error) => None,
+        // A read-only directory cannot have a writer. If the directory is missing, `list_log_files` reports that below.
+        Err(error) if is_read_only_or_missing(&error) => None,
         Err(error) => return Err(LogOpenError::io(&lock_path)(error).into()),
     };
     let partial = partial_path(to);
@@ -111,7 +111,7 @@ pub fn repair(
     })
 }
 
-fn is_read_only(error: &io::Error) -> bool {
+fn is_read_only_or_missing(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ReadOnlyFilesystem

@@ -102,7 +102,7 @@ impl KafkaConnectionConfig<'_> {
             let cause = cause.trim_start_matches("network error: ");
             let message = format!("cannot connect to Kafka at `{brokers}`: {cause}");
             let hint = match (self.tls, error.kind()) {
-                (_, ErrorKind::Auth) => {
+                (_, ErrorKind::ACTION_REQUIRED) => {
                     "check `auth` and `tls`: the username, the password, and the CA of the broker's certificate"
                 }
                 (None, _) => "check that a broker is listening at that address; if it uses TLS, set `tls: {}`",

@@ -44,7 +44,7 @@ fn is_denial(error: &KrafkaError) -> bool {
 
 fn kind(error: &KrafkaError) -> ErrorKind {
     match error {
-        KrafkaError::Auth { .. } => ErrorKind::Auth,
+        KrafkaError::Auth { .. } => ErrorKind::ACTION_REQUIRED,
         KrafkaError::Fenced { .. } => ErrorKind::Fenced,
         KrafkaError::Broker { code, .. } => kind_of_code(*code),
         KrafkaError::Compression { .. } | KrafkaError::Serialization { .. } => ErrorKind::Invalid,
@@ -63,7 +63,7 @@ fn kind_of_code(code: ErrorCode) -> ErrorKind {
         | E::ClusterAuthorizationFailed
         | E::TransactionalIdAuthorizationFailed
         | E::SaslAuthenticationFailed
-        | E::UnsupportedSaslMechanism => ErrorKind::Auth,
+        | E::UnsupportedSaslMechanism => ErrorKind::ACTION_REQUIRED,
         E::ProducerFenced | E::InvalidProducerEpoch => ErrorKind::Fenced,
         code if is_record_rejection(code) => ErrorKind::Rejected,
         _ => ErrorKind::Unavailable,

@@ -149,7 +149,7 @@ impl MqttConnection {
         };
         let connect_packet = access.version.connect(&connect_packet).map_err(|error| {
             let message = "cannot encode the client ID, username or password";
-            ConnectorError::new(ErrorKind::Auth, message).with_source(error)
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
         })?;
         let (reader, mut writer) = split(stream);
         let on_error = |error| connect_error(endpoint, hint, error);

@@ -81,19 +81,19 @@ pub(crate) fn connack_error(
                 MqttVersion::V5 => ("5", "v3.1.1"),
             };
             let message = format!("`{endpoint}` does not support MQTT version {requested}");
-            let error = ConnectorError::new(ErrorKind::Auth, message);
+            let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
             error.with_remedy(format!("set `version` to `{alternative}`"))
         }
         0x85 => {
             let message = format!("`{endpoint}` rejected the client ID `{client_id}`");
-            let error = ConnectorError::new(ErrorKind::Auth, message);
+            let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
             error.with_remedy("set `client_id` to an ID that the broker accepts")
         }
         0x86 | NOT_AUTHORIZED => {
             let message = format!(
                 "authentication with `{endpoint}` failed: the username or password is wrong or missing"
             );
-            ConnectorError::new(ErrorKind::Auth, message).denied()
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).denied()
         }
         _ => {
             let message = format!(
@@ -134,7 +134,7 @@ pub(super) fn is_denial(code: u8) -> bool {
 fn kind(code: u8) -> ErrorKind {
     match code {
         0x81 | 0x82 => ErrorKind::Internal,
-        0x83..=0x87 | 0x8a | 0x8c => ErrorKind::Auth,
+        0x83..=0x87 | 0x8a | 0x8c => ErrorKind::ACTION_REQUIRED,
         0x96 | 0x97 | 0x9f => ErrorKind::Throttled,
         _ => ErrorKind::Unavailable,
     }

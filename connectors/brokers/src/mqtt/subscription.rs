@@ -73,7 +73,8 @@ impl MqttConnection {
 }
 
 fn encode_error(error: Error) -> ConnectorError {
-    ConnectorError::new(ErrorKind::Auth, "cannot encode a topic filter").with_source(error)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, "cannot encode a topic filter")
+        .with_source(error)
 }
 
 /// Checks the SUBACK reason codes and returns a warning if the QoS was downgraded.
@@ -93,7 +94,7 @@ pub(crate) fn check_granted(
         let message = format!("the broker rejected the subscription to `{filter}`: {reason}");
         // MQTT 3.1.1 has a single failure code, which brokers use for access control.
         let is_denied = *code == 0x80 || error::is_denial(*code);
-        return Err(ConnectorError::new(ErrorKind::Auth, message).denied_if(is_denied));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).denied_if(is_denied));
     }
     let mut results = results;
     let downgraded = results.find(|(_, qos)| **qos < filters.qos);

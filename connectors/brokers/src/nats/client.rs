@@ -43,14 +43,14 @@ pub(crate) struct NatsConnection {
 
 impl NatsConnection {
     /// Connects.
-    pub(crate) async fn open(access: &NatsConnectionConfig) -> Result<Self, ConnectorError> {
+    pub(crate) async fn open(config: &NatsConnectionConfig) -> Result<Self, ConnectorError> {
         let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let servers = access.servers().map_err(internal_error)?;
+        let servers = config.servers().map_err(internal_error)?;
         let (fault_sender, fault) = watch::channel(None);
         let (fault_sender, dropped) = (Arc::new(fault_sender), Arc::new(AtomicU64::new(0)));
         let drop_counter = Arc::clone(&dropped);
         let (guard, released) = watch::channel(());
-        let options = access
+        let options = config
             .options()?
             .name("hermod")
             // Counted since the last successful connection. Once this connection is dropped, one
@@ -74,10 +74,10 @@ impl NatsConnection {
             std::future::ready(())
         });
         let result = options.connect(&servers[..]).await;
-        let client = result.map_err(|error| error::connect_error(&access.url, &error))?;
+        let client = result.map_err(|error| error::connect_error(&config.url, &error))?;
         Ok(Self {
             client,
-            servers: access.url.clone(),
+            servers: config.url.clone(),
             fault,
             dropped,
             _reconnect_guard: guard,
@@ -85,8 +85,8 @@ impl NatsConnection {
     }
 
     /// Returns a JetStream context, optionally for another domain.
-    pub(crate) fn jetstream(&self, access: &NatsConnectionConfig, domain: Option<&str>) -> Context {
-        let timeout = access.timeout();
+    pub(crate) fn jetstream(&self, config: &NatsConnectionConfig, domain: Option<&str>) -> Context {
+        let timeout = config.timeout();
         match domain {
             Some(domain) => ContextBuilder::new()
                 .domain(domain)

@@ -156,7 +156,7 @@ impl NatsConnectionConfig {
             options = options.credentials(&text).map_err(|_| {
                 // I10: the library's error message may contain part of the file.
                 let message = "`credentials` is not a valid NATS credentials file";
-                ConnectorError::new(ErrorKind::Auth, message)
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             })?;
         }
         self.configure_tls(options)

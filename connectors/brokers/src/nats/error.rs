@@ -19,7 +19,7 @@ pub(crate) fn connect_error(servers: &str, error: &ConnectError) -> ConnectorErr
     }
     let (kind, message) = match error.kind() {
         ConnectErrorKind::AuthorizationViolation | ConnectErrorKind::Authentication => (
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             format!(
                 "authentication with `{servers}` failed: the user, password, token or key is wrong or missing"
             ),
@@ -77,7 +77,7 @@ pub(crate) fn server_error(text: &str) -> ConnectorError {
     let lowercase = text.to_ascii_lowercase();
     let is_denied = lowercase.contains("permission") || lowercase.contains("auth");
     let error = ConnectorError::new(
-        ErrorKind::Auth,
+        ErrorKind::ACTION_REQUIRED,
         format!("the server rejected the operation: {text}"),
     )
     .denied_if(is_denied);
@@ -98,7 +98,7 @@ pub(crate) fn stream_error(name: &str, error: &GetStreamError) -> ConnectorError
         GetStreamErrorKind::Request => request_error(error),
         GetStreamErrorKind::EmptyName | GetStreamErrorKind::InvalidStreamName => {
             ConnectorError::new(
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 format!("`{name}` is not a valid stream name"),
             )
         }
@@ -114,7 +114,7 @@ pub(crate) fn consumer_error(name: &str, error: &ConsumerError) -> ConnectorErro
         }
         ConsumerErrorKind::InvalidName | ConsumerErrorKind::InvalidConsumerType => {
             let message = format!("`{name}` is not a valid name for a pull consumer");
-            ConnectorError::new(ErrorKind::Auth, message)
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         }
     }
 }

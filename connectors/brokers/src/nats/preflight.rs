@@ -10,11 +10,11 @@ use super::{client::NatsConnection, config::NatsConnectionConfig, error, positio
 const MAX_STREAMS: usize = 10_000;
 
 async fn list_streams(
-    access: &NatsConnectionConfig,
+    config: &NatsConnectionConfig,
     domain: Option<&str>,
 ) -> Result<Vec<Info>, ConnectorError> {
-    let connection = NatsConnection::open(access).await?;
-    let context = connection.jetstream(access, domain);
+    let connection = NatsConnection::open(config).await?;
+    let context = connection.jetstream(config, domain);
     let listing = async {
         let mut streams = context.streams();
         let mut infos = Vec::new();
@@ -32,7 +32,7 @@ async fn list_streams(
 
 /// Lists the streams on a server.
 pub(crate) async fn discover_streams(
-    access: &NatsConnectionConfig,
+    config: &NatsConnectionConfig,
     domain: Option<&str>,
 ) -> Result<Vec<Dataset>, ConnectorError> {
     let dataset = |info: Info| {
@@ -42,17 +42,17 @@ pub(crate) async fn discover_streams(
         dataset.findings = check_stream(&info);
         dataset
     };
-    let infos = list_streams(access, domain).await?;
+    let infos = list_streams(config, domain).await?;
     Ok(infos.into_iter().map(dataset).collect())
 }
 
 /// Lists the subjects that streams are bound to.
 pub(crate) async fn discover_subjects(
-    access: &NatsConnectionConfig,
+    config: &NatsConnectionConfig,
     domain: Option<&str>,
 ) -> Result<Vec<Dataset>, ConnectorError> {
     let mut subjects = Vec::new();
-    for info in list_streams(access, domain).await? {
+    for info in list_streams(config, domain).await? {
         let name = &info.config.name;
         let stream_subjects = info.config.subjects.iter();
         subjects.extend(

@@ -36,12 +36,12 @@ pub(crate) fn connector_error(error: &Error, operation: &str) -> ConnectorError 
                 "stop the other consumer, or set `shared`, which does not preserve order",
             )
         }
-        code::ACCESS_REFUSED => new_error(ErrorKind::Auth, message)
+        code::ACCESS_REFUSED => new_error(ErrorKind::ACTION_REQUIRED, message)
             .denied()
             .with_remedy("grant the user the permission with `rabbitmqctl set_permissions`"),
-        code::NOT_FOUND => new_error(ErrorKind::Auth, message)
+        code::NOT_FOUND => new_error(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("create the missing queue or exchange, or use a different name"),
-        code::RESOURCE_LOCKED => new_error(ErrorKind::Auth, message)
+        code::RESOURCE_LOCKED => new_error(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("the queue is exclusive to another connection; use a different queue"),
         // The server waits 30 minutes for an acknowledgment, then redelivers the messages.
         code::PRECONDITION_FAILED if text.contains("timed out") => {
@@ -52,18 +52,18 @@ pub(crate) fn connector_error(error: &Error, operation: &str) -> ConnectorError 
             new_error(ErrorKind::Rejected, message)
         }
         code::PRECONDITION_FAILED if text.contains("arg 'x-priority'") => {
-            new_error(ErrorKind::Auth, message)
+            new_error(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("this is a stream; use the connector type `rabbitmq`")
         }
         code::PRECONDITION_FAILED if text.contains("arg 'x-stream-offset'") => {
-            new_error(ErrorKind::Auth, message).with_remedy(
+            new_error(ErrorKind::ACTION_REQUIRED, message).with_remedy(
                 "this is a queue, not a stream; use the connector type `rabbitmq_queue`",
             )
         }
-        code::PRECONDITION_FAILED => new_error(ErrorKind::Auth, message).with_remedy(
+        code::PRECONDITION_FAILED => new_error(ErrorKind::ACTION_REQUIRED, message).with_remedy(
             "it already exists with different arguments; match them, or use a different name",
         ),
-        code::NOT_ALLOWED => new_error(ErrorKind::Auth, message)
+        code::NOT_ALLOWED => new_error(ErrorKind::ACTION_REQUIRED, message)
             .denied_if(text.contains("refused"))
             .with_remedy("use a virtual host that exists and that the user may access"),
         _ => new_error(ErrorKind::Unavailable, message),
@@ -77,7 +77,7 @@ pub(crate) fn login_error(error: &Error, server: &str, hint: &str) -> ConnectorE
             // I10: the server's message names the authentication mechanism, but not the password.
             code::ACCESS_REFUSED => {
                 let message = format!("`{server}` rejected the user name or password");
-                ConnectorError::new(ErrorKind::Auth, message)
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                     .denied()
                     .with_source(error.clone())
                     .with_remedy(

@@ -257,7 +257,7 @@ fn login_error(error_reply: &RedisErrorReply, endpoint: &str) -> ConnectorError 
         return error_reply.to_error(&format!("authenticating with `{endpoint}`"));
     }
     let message = format!("`{endpoint}` rejected the username or password");
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         .denied()
         .with_remedy("set `username` and `password` to the credentials of a Redis user")
 }

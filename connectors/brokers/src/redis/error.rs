@@ -32,29 +32,29 @@ impl RedisErrorReply {
     pub(crate) fn to_error(&self, operation: &str) -> ConnectorError {
         let (kind, hint) = match &*self.code {
             "NOAUTH" | "WRONGPASS" => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "set `username` and `password` to the credentials of a Redis user",
             ),
             "NOPERM" => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "grant the permission with `ACL SETUSER`; the connector's documentation lists \
                  the required permissions",
             ),
             "DENIED" => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "the server is in protected mode; configure a password on it and set `password`",
             ),
             "WRONGTYPE" => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "the key is not a stream; use a different key or delete this one",
             ),
             "CROSSSLOT" => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "these streams are in different cluster slots; use a single stream, or put the \
                  same `{tag}` in every name",
             ),
             "MOVED" | "ASK" => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "the stream is on another cluster node; set `addr` to the node named in the error",
             ),
             "READONLY" => (
@@ -79,7 +79,7 @@ impl RedisErrorReply {
                 "a message exceeds the server's `proto-max-bulk-len` setting",
             ),
             "ERR" if self.detail.contains("unknown command") => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "the server is too old, or the command is disabled",
             ),
             _ => {

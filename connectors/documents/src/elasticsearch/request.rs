@@ -146,7 +146,7 @@ impl BulkSender {
         bulk_response.ok_or_else(|| {
             let message =
                 format!("the response is not a valid bulk response for {count} documents");
-            let error = ConnectorError::new(ErrorKind::Auth, message);
+            let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
             error.with_remedy("check that `url` points to Elasticsearch or OpenSearch")
         })
     }

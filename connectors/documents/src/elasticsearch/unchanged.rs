@@ -77,7 +77,9 @@ pub(super) async fn fetch_and_merge(
                     "cannot fetch document `{id}` from `{index}` to fill in its unchanged fields: {description}"
                 );
                 let is_denied = error.has_type("security_exception");
-                return Err(ConnectorError::new(ErrorKind::Auth, message).denied_if(is_denied));
+                return Err(
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).denied_if(is_denied)
+                );
             }
             // If the document does not exist, write it with the fields that are available.
             if let Some(source) = document.source {

@@ -172,7 +172,7 @@ impl MongodbConnection {
         {
             let message =
                 format!("`{host}` belongs to the replica set `{actual}`, not to `{expected}`");
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         Ok(response)
     }
@@ -189,7 +189,7 @@ impl MongodbConnection {
         let auth_error = |detail: &str| {
             let message =
                 format!("authentication failed for user `{user}` in database `{source}`{detail}");
-            ConnectorError::new(ErrorKind::Auth, message)
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .denied()
                 .with_remedy(
                     "check `user` and `password`, and that `auth_source` is the database in which \

@@ -148,7 +148,7 @@ impl MongodbServer {
 
     /// Resolves secrets and loads the configured certificates.
     pub(crate) fn connect_options(&self) -> Result<MongodbConnectOptions, ConnectorError> {
-        let invalid = |message: String| ConnectorError::new(ErrorKind::Auth, message);
+        let invalid = |message: String| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
         let resolve = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
         let uri = resolve(&self.uri)?;
         let parsed = uri

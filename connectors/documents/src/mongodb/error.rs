@@ -105,20 +105,23 @@ impl MongodbServerError {
         let (kind, hint) = match self.code {
             _ if self.is_transient() => (ErrorKind::Unavailable, ""),
             18 | 391 => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "check `user` and `password`, and that `auth_source` is the database in which \
                  the user is defined",
             ),
             13 | 8000 => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "grant the user the required role: db.grantRolesToUser(\"USER\", [{role: \
                  \"readWrite\", db: \"DATABASE\"}])",
             ),
             59 | 115 | 238 => (
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "the server does not support this command; use MongoDB 4.4 or newer",
             ),
-            73 => (ErrorKind::Auth, "check `database` and `collection`"),
+            73 => (
+                ErrorKind::ACTION_REQUIRED,
+                "check `database` and `collection`",
+            ),
             _ => (ErrorKind::Rejected, ""),
         };
         let error = ConnectorError::new(kind, format!("{action} failed: {self}"))
@@ -179,7 +182,7 @@ mod tests {
             assert_eq!(kind(code), ErrorKind::Unavailable, "{code}");
         }
         for code in [13, 18, 391] {
-            assert_eq!(kind(code), ErrorKind::Auth, "{code}");
+            assert_eq!(kind(code), ErrorKind::ACTION_REQUIRED, "{code}");
         }
         for code in [2, 121, 11000] {
             assert_eq!(kind(code), ErrorKind::Rejected, "{code}");

@@ -101,7 +101,8 @@ fn classify_response(
     {
         let message =
             format!("{bucket} is in region `{region}`, but a different region is configured");
-        return new_error(ErrorKind::Auth, message).with_remedy(format!("set `region: {region}`"));
+        return new_error(ErrorKind::ACTION_REQUIRED, message)
+            .with_remedy(format!("set `region: {region}`"));
     }
     if response.is_missing_bucket() {
         let message = format!("{bucket} does not exist");
@@ -122,9 +123,9 @@ fn classify_response(
             return new_error(ErrorKind::Unavailable, message)
                 .with_remedy("synchronize this host's clock");
         }
-        ("InvalidAccessKeyId", _) => (ErrorKind::Auth, "check `access_key`"),
+        ("InvalidAccessKeyId", _) => (ErrorKind::ACTION_REQUIRED, "check `access_key`"),
         ("SignatureDoesNotMatch" | "AuthenticationFailed", _) => {
-            (ErrorKind::Auth, "check the secret key")
+            (ErrorKind::ACTION_REQUIRED, "check the secret key")
         }
         ("InvalidObjectState", _) => (
             ErrorKind::Unavailable,
@@ -137,16 +138,17 @@ fn classify_response(
             | "InvalidAuthenticationInfo"
             | "AuthorizationHeaderMalformed",
             _,
-        ) => (ErrorKind::Auth, "renew the credentials"),
+        ) => (ErrorKind::ACTION_REQUIRED, "renew the credentials"),
         (_, StatusCode::NOT_IMPLEMENTED) => (
             ErrorKind::Unavailable,
             "if the service does not support conditional writes, set `conditional_writes: false`",
         ),
-        (_, StatusCode::PROXY_AUTHENTICATION_REQUIRED) => {
-            (ErrorKind::Auth, "check the credentials in `proxy`")
-        }
+        (_, StatusCode::PROXY_AUTHENTICATION_REQUIRED) => (
+            ErrorKind::ACTION_REQUIRED,
+            "check the credentials in `proxy`",
+        ),
         (_, StatusCode::FORBIDDEN | StatusCode::UNAUTHORIZED) => (
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "grant the account permission for this operation",
         ),
         ("SlowDown", _) | (_, StatusCode::TOO_MANY_REQUESTS) => {

@@ -198,7 +198,7 @@ pub fn connect_error_kind(error: &dyn std::error::Error) -> ErrorKind {
     let auth_failures = ["proxy authorization required", "credentials not accepted"];
     let text = format_error_chain(error);
     if auth_failures.iter().any(|pattern| text.contains(pattern)) {
-        ErrorKind::Auth
+        ErrorKind::ACTION_REQUIRED
     } else {
         ErrorKind::Unavailable
     }

@@ -33,7 +33,7 @@ impl<T> RotatingSecret<T> {
         // An empty secret would let anyone authenticate.
         if text.is_empty() {
             return Err(ConnectorError::new(
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 format!("{name} is empty"),
             ));
         }

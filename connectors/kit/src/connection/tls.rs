@@ -137,7 +137,7 @@ fn read_certificates(
             "the {description} `{}` contains no certificate",
             path.display()
         );
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
     Ok(certificates)
 }
@@ -165,7 +165,7 @@ fn tls_error(
     message: impl Into<String>,
     error: impl std::error::Error + Send + Sync + 'static,
 ) -> ConnectorError {
-    ConnectorError::new(ErrorKind::Auth, message).with_source(error)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
 }
 
 /// Verifies the certificate chain but accepts any hostname.

@@ -72,7 +72,7 @@ impl SensitiveHeaders {
 
 pub(crate) fn invalid_header_error(name: &str) -> ConnectorError {
     let message = format!("header `{name}` has a value that is not valid in HTTP");
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
 }
 
 /// Transport settings for an HTTP client.

@@ -19,7 +19,7 @@ pub(crate) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> 
     let table = describe::describe(&mut session, &name).await?;
     if table.is_none() && !options.create_table {
         let message = format!("table `{name}` does not exist");
-        return Err(ConnectorError::new(ErrorKind::Auth, message)
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("create it, or set `create_table`"));
     }
     Ok(())
@@ -180,7 +180,7 @@ pub(crate) async fn discover(options: &MysqlOptions) -> Result<Vec<Dataset>, Con
             // The table was just dropped.
             Ok(None) => continue,
             // The table is not writable.
-            Err(error) if error.kind() == ErrorKind::Auth => continue,
+            Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED => continue,
             Err(error) => return Err(error),
         };
         let mut dataset = table.dataset();

@@ -47,14 +47,14 @@ pub(crate) async fn describe(
     let engine = entry.text(3);
     if entry.text(2) != "BASE TABLE" {
         let message = format!("`{name}` is not a table");
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
     // I3: without transactions, the rows and the committed offset could diverge.
     if matches!(&*engine, "MyISAM" | "MEMORY" | "Aria" | "CSV" | "ARCHIVE") {
         let message =
             format!("table `{name}` uses the {engine} engine, which does not support transactions");
         let hint = format!("ALTER TABLE {sql} ENGINE = InnoDB");
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint));
     }
     let condition = format!(
         "TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {}",

@@ -56,7 +56,7 @@ pub(crate) fn classify_error(
             (1364, Some(table), Some(column)) => Some((table.sql.clone(), column.to_owned())),
             _ => None,
         },
-        kind: ErrorKind::Auth,
+        kind: ErrorKind::ACTION_REQUIRED,
         is_denied: matches!(code, 1142 | 1143 | 1370),
         message: with_hint(server_error(*code, *state, text)).report(),
     });

@@ -85,7 +85,7 @@ pub(crate) async fn connect(
     let database = row.as_ref().map(|row| row.text(0)).unwrap_or_default();
     if database.is_empty() {
         let message = "no database is configured, so the sink cannot store its committed offsets";
-        return Err(ConnectorError::new(ErrorKind::Auth, message)
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("specify a database in `dbname` or in the connection string"));
     }
     Ok((session, database))
@@ -150,7 +150,7 @@ impl MysqlSinkConnection {
         if !may_create {
             let message = format!("table {} does not exist", self.offset_table);
             let hint = format!("set `create_table`, or run: {sql}");
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint));
         }
         self.run_ddl(&[sql]).await
     }
@@ -290,7 +290,7 @@ impl SqlSinkConnection for MysqlSinkConnection {
             .iter()
             .map(|column| mysql_type(column, self.binary_collation));
         let types: Result<_, _> = types.collect();
-        types.map_err(|message| ConnectorError::new(ErrorKind::Auth, message))
+        types.map_err(|message| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message))
     }
 
     fn create_table_suffix(&self) -> &'static str {

@@ -142,7 +142,9 @@ async fn incorrect_settings(
 /// changes.
 pub(crate) async fn require_settings(session: &mut MysqlSession) -> Result<(), ConnectorError> {
     match incorrect_settings(session).await?.into_iter().next() {
-        Some((text, hint)) => Err(ConnectorError::new(ErrorKind::Auth, text).with_remedy(hint)),
+        Some((text, hint)) => {
+            Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, text).with_remedy(hint))
+        }
         None => Ok(()),
     }
 }

@@ -71,7 +71,8 @@ impl PgHost {
 impl PgConnectSettings {
     /// Resolves secrets and loads the configured certificates.
     pub(crate) fn resolve(fields: &PgConnectionFields<'_>) -> Result<Self, ConnectorError> {
-        let config_error = |message: String| ConnectorError::new(ErrorKind::Auth, message);
+        let config_error =
+            |message: String| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
         let mut settings = fields.settings()?;
         // Separate fields take precedence over the connection string.
         settings.tls.mode = fields.sslmode.or(settings.tls.mode);
@@ -215,7 +216,7 @@ fn tls_config(
     settings: &ConninfoTls,
 ) -> Result<(&'static [SslMode], ClientConfig), ConnectorError> {
     use PostgresTlsMode::{Allow, Disable, Prefer, Require, VerifyCa, VerifyFull};
-    let config_error = |message: &str| ConnectorError::new(ErrorKind::Auth, message);
+    let config_error = |message: &str| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
     let ca_file = settings.ca_file.as_deref();
     let uses_system_roots = ca_file == Some(Path::new("system"));
     let mode = settings.mode.unwrap_or(if uses_system_roots {

@@ -32,7 +32,7 @@ pub(crate) fn tls_unsupported(server: &str) -> ConnectorError {
         "`{server}` does not support TLS, which `sslmode` requires; set `ssl = on` on the server, \
          or `sslmode: disable` to connect without encryption"
     );
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
 }
 
 /// Returns the hint for a SQLSTATE.

@@ -38,7 +38,7 @@ pub(crate) async fn probe(
     let table = table.map_err(|_| timed_out("inspecting the target table", time_limit))??;
     if table.is_none() && !options.create_table {
         let message = format!("the table `{name}` does not exist");
-        return Err(ConnectorError::new(ErrorKind::Auth, message)
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("create it, or set `create_table`"));
     }
     Ok(())

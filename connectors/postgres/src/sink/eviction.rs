@@ -69,9 +69,8 @@ pub(crate) async fn evict(
                 "a former owner's session has locked the sink's offset rows, and this user is \
                  not allowed to terminate it; run: SELECT pg_terminate_backend({process})"
             );
-            return Err(
-                ConnectorError::new(ErrorKind::Auth, message).with_source(connector_error(error))
-            );
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+                .with_source(connector_error(error)));
         }
         tracing::warn!(
             workflow = %cx.workflow, sink = %cx.sink, process,

@@ -148,7 +148,7 @@ async fn ensure_offset_table(
     if !backend.creates_tables {
         let message = format!("the table {offset_table} does not exist");
         let hint = format!("set `create_table`, or run: {}", statements.join("; "));
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint));
     }
     let name = SqlTableName {
         schema: Some(schema.to_owned()),
@@ -248,7 +248,7 @@ impl SqlSinkConnection for PgStoreConnection {
     ) -> Result<Option<SqlTargetTable>, ConnectorError> {
         for part in name.schema.iter().chain([&name.table]) {
             let checked = check_length(part).map_err(|error| error.to_string());
-            checked.map_err(|error| ConnectorError::new(ErrorKind::Auth, error))?;
+            checked.map_err(|error| ConnectorError::new(ErrorKind::ACTION_REQUIRED, error))?;
         }
         let mut table = describe::describe(&self.client, name).await?;
         if let Some(table) = table.as_mut().filter(|_| self.is_yugabyte) {

@@ -117,12 +117,12 @@ impl PgTargetTable {
         let has_row_security: bool = row.try_get(3).map_err(connector_error)?;
         if !matches!(relation, "r" | "p") {
             let message = format!("{name} is not a table");
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         // I3: a confirmed row must survive a crash of the server.
         if persistence == "u" {
             let message = format!("the table {name} is UNLOGGED, so a server crash would empty it");
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         let mut target = Self {
             table: format!("{}.{}", quoted(&schema), quoted(&name.table)),
@@ -221,7 +221,7 @@ impl PgTargetTable {
 
     /// Loads the column definitions, and rejects mappings to columns that cannot be written.
     async fn describe(&mut self, client: &Client) -> Result<(), ConnectorError> {
-        let config_error = |message| Err(ConnectorError::new(ErrorKind::Auth, message));
+        let config_error = |message| Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         let rows = client
             .query(COLUMNS_QUERY, &[&self.table])
             .await
@@ -294,7 +294,7 @@ pub(crate) fn missing_table_error(
         None => "create it, or set `create_table`".to_owned(),
     };
     let message = format!("the table `{}` does not exist; {hint}", config.table);
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
 }
 
 fn parse_table_name(config: &PostgresOptions) -> Result<PgTableName, ConnectorError> {
@@ -373,7 +373,7 @@ async fn create(
 ) -> Result<(), ConnectorError> {
     if !config.create_table {
         let message = format!("the table {name} does not exist; set `create_table`, or run: {sql}");
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
     let transaction = client.transaction().await.map_err(connector_error)?;
     transaction

@@ -74,7 +74,7 @@ pub(crate) async fn resolve_tables(
     let (mut resolved, mut missing) = (Vec::new(), Vec::new());
     for text in tables {
         let config_error =
-            |error: PgNameError| ConnectorError::new(ErrorKind::Auth, error.to_string());
+            |error: PgNameError| ConnectorError::new(ErrorKind::ACTION_REQUIRED, error.to_string());
         let parsed: PgTableName = text.parse().map_err(config_error)?;
         let schema = literal(parsed.schema.as_deref().unwrap_or(DEFAULT_SCHEMA));
         let condition = match &*parsed.table {
@@ -95,7 +95,10 @@ pub(crate) async fn resolve_tables(
         resolved.extend(rows.into_iter().filter_map(parse_table));
     }
     if !missing.is_empty() {
-        return Err(ConnectorError::new(ErrorKind::Auth, missing.join("; ")));
+        return Err(ConnectorError::new(
+            ErrorKind::ACTION_REQUIRED,
+            missing.join("; "),
+        ));
     }
     resolved.sort();
     resolved.dedup();
@@ -391,7 +394,7 @@ async fn create(
             "the publication `{publication}` does not exist; list the tables in `tables` to \
              have Hermod create it"
         );
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
     let named = resolve_tables(catalog, spec.tables).await?;
     let desired = with_children(catalog, &named).await?;
@@ -473,7 +476,7 @@ fn mismatch_error(
         "the publication `{publication}`, which {reason}, does not match `tables`; leave \
          `tables` empty to capture the publication as it is"
     );
-    ConnectorError::new(ErrorKind::Auth, message).with_remedy(statements.join("; "))
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(statements.join("; "))
 }
 
 /// Records that a slot's stored position includes all tables that were added later.

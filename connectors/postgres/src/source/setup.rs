@@ -65,7 +65,7 @@ pub(crate) async fn inspect(
             match publication::resolve_tables(&mut catalog, table_name).await {
                 Ok(resolved) => tables.extend(resolved),
                 // Report each missing table along with the other findings.
-                Err(error) if error.kind() == ErrorKind::Auth => {
+                Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED => {
                     findings.push(PreflightFinding::new(
                         FindingSeverity::Fault,
                         error.to_string(),
@@ -126,7 +126,7 @@ pub(crate) async fn with_remedies(
     config: &PostgresCdcConfig,
     error: ConnectorError,
 ) -> ConnectorError {
-    if error.kind() != ErrorKind::Auth || error.remedy().is_some() {
+    if error.kind() != ErrorKind::ACTION_REQUIRED || error.remedy().is_some() {
         return error;
     }
     // If connecting fails, the original error is all there is to report.

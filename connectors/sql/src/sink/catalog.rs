@@ -137,7 +137,7 @@ impl SqlTableCatalog {
                     "table `{name}` does not exist, and the messages have no row schema to create it from"
                 );
                 return Err(
-                    ConnectorError::new(ErrorKind::Auth, message).with_remedy(format!(
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(format!(
                         "create the table first, with a column for each field: CREATE TABLE {} (...)",
                         name.quoted(|name| store.quoted(name))
                     )),
@@ -148,7 +148,9 @@ impl SqlTableCatalog {
             if !settings.create_table {
                 let message = format!("table `{name}` does not exist");
                 let hint = format!("set `create_table`, or run: {}", statements.join("; "));
-                return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
+                return Err(
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint)
+                );
             }
             store.execute_ddl(name, &statements).await?;
             tracing::info!(table = %name, "created table");
@@ -202,7 +204,7 @@ impl SqlTableCatalog {
             } else {
                 statements.join("; ")
             };
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint));
         }
         store.execute_ddl(name, &statements).await?;
         tracing::info!(table = %name, columns = columns.len(), "added columns to table");
@@ -220,7 +222,7 @@ impl SqlTableCatalog {
                 "table `{name}` has a column whose name the database considers equal to `{}`",
                 column.name
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message)
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("rename one of the two columns, or set `on_new_column: ignore`"));
         }
         Ok(table)

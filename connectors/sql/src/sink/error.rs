@@ -47,7 +47,7 @@ impl AmbiguousSqlError {
         Self {
             is_row_level: false,
             null_column: None,
-            kind: ErrorKind::Auth,
+            kind: ErrorKind::ACTION_REQUIRED,
             is_denied: false,
             message: format!(
                 "column `{column}` is NOT NULL, has no default and is not listed in `columns`; \

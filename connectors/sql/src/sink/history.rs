@@ -69,7 +69,7 @@ impl SqlHistory {
         mut table: SqlTargetTable,
     ) -> Result<SqlTargetTable, ConnectorError> {
         let config_error = |message: String, hint: String| {
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
+            Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint))
         };
         // Missing validity columns are added before the first write, provided that the table can
         // hold multiple versions at all.

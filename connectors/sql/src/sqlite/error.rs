@@ -48,7 +48,7 @@ fn ambiguous_error(is_row_level: bool, message: String) -> AmbiguousSqlError {
     AmbiguousSqlError {
         is_row_level,
         null_column: None,
-        kind: ErrorKind::Auth,
+        kind: ErrorKind::ACTION_REQUIRED,
         is_denied: false,
         message,
     }
@@ -72,7 +72,7 @@ pub(crate) fn connector_error(error: sqlx::Error) -> ConnectorError {
             "another process is writing to the file; the operation is retried automatically",
         ),
         8 => (
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "give the user write permission on the file and its directory",
         ),
         11 | 26 => (
@@ -84,11 +84,11 @@ pub(crate) fn connector_error(error: sqlx::Error) -> ConnectorError {
             "free up disk space; the operation is retried automatically",
         ),
         14 => (
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "check that the file and its directory exist and are accessible",
         ),
         1 => (
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
             "correct the table definition or the configuration",
         ),
         _ => (

@@ -35,7 +35,8 @@ const NETWORK_FILE_SYSTEMS: &[(u64, &str)] = &[
 pub(crate) fn check_access(path: &Path, access: FileAccess) -> Result<(), ConnectorError> {
     if path.as_os_str().as_encoded_bytes().starts_with(b"file:") {
         let message = "SQLite URIs (`file:…`) are not supported";
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy("use a plain path"));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+            .with_remedy("use a plain path"));
     }
     hermod_connectors_kit::disk::check_access(path, access)
 }
@@ -44,7 +45,7 @@ pub(crate) fn check_access(path: &Path, access: FileAccess) -> Result<(), Connec
 pub(crate) fn check_writable(path: &Path, may_create: bool) -> Result<(), ConnectorError> {
     check_access(path, FileAccess::Write)?;
     let config_error = |message: String, hint: &str| {
-        Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
+        Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint))
     };
     let display_path = path.display();
     let directory = hermod_connectors_kit::disk::parent(path);

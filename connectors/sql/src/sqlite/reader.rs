@@ -77,9 +77,8 @@ fn check_no_file_access(sql: String) -> Result<AssertSqlSafe<String>, ConnectorE
     };
     if words.any(opens_files) {
         let message = "the query must not contain an ATTACH, VACUUM or PRAGMA statement";
-        return Err(
-            ConnectorError::new(ErrorKind::Auth, message).with_remedy("use a single SELECT")
-        );
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+            .with_remedy("use a single SELECT"));
     }
     Ok(AssertSqlSafe(sql))
 }
@@ -110,7 +109,7 @@ fn check_readable(path: &Path) -> Result<(), ConnectorError> {
         ),
         Err(error) => return Err(hermod_connectors_kit::disk::error("open", path, error)),
     };
-    Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
+    Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint))
 }
 
 /// Converts a SQLite error into a connector error.
@@ -121,10 +120,11 @@ fn query_error(error: sqlx::Error) -> ConnectorError {
     let error = connector_error(error);
     match sqlite_message {
         // `no such table: t`, `no such column: c`, `near "FORM": syntax error`.
-        Some(sqlite_message) if error.kind() == ErrorKind::Auth => {
-            ConnectorError::new(ErrorKind::Auth, format!("SQLite error: {sqlite_message}"))
-                .with_remedy("correct `table`, `query`, `key` or `incremental_column`")
-        }
+        Some(sqlite_message) if error.kind() == ErrorKind::ACTION_REQUIRED => ConnectorError::new(
+            ErrorKind::ACTION_REQUIRED,
+            format!("SQLite error: {sqlite_message}"),
+        )
+        .with_remedy("correct `table`, `query`, `key` or `incremental_column`"),
         _ => error,
     }
 }
@@ -392,7 +392,7 @@ impl SqlQueryReader for SqliteReader {
                 });
                 let value = value.map_err(|error| {
                     let message = format!("a value in column `{}` is not valid text", column.name);
-                    ConnectorError::new(ErrorKind::Auth, message)
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                         .with_source(error)
                         .with_remedy("use a `query` that omits the column or CASTs it to BLOB")
                 })?;

@@ -89,7 +89,7 @@ async fn missing_privilege_pauses_sink_with_grant_statement() {
     let mut config = minimal_config(&schema, json!({}));
     config["connection_string"] = url.into();
     let apply_fix = |error: ConnectorError, expected: &str| {
-        assert_eq!(error.kind(), ErrorKind::Auth);
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
         assert_eq!(error.remedy(), Some(expected), "{error}");
         shared().psql(expected);
     };

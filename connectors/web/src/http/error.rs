@@ -12,7 +12,7 @@ use reqwest::{
     header::{HeaderMap, LOCATION},
 };
 
-use super::response::{HttpSinkResponse, RequestTraits};
+use super::response::{HttpResponseSummary, RequestProperties};
 
 /// Upper bound for a rate limit reset announced by the service; the request is retried after this
 /// time.
@@ -20,7 +20,7 @@ const RATE_LIMIT_WAIT_MAX: Duration = Duration::from_hours(1);
 /// Values above this are Unix timestamps, not delays.
 const EPOCH_MIN: u64 = 1_000_000_000;
 
-/// Returns the error for an unsuccessful response. A read is never the fault of one message, so the
+/// Returns the error for an unsuccessful response. A failed read is never caused by one message, so the
 /// kind is never `Rejected`.
 pub(crate) fn response_error(
     request: &str,
@@ -31,23 +31,25 @@ pub(crate) fn response_error(
 ) -> ConnectorError {
     let rate_limit_reset = rate_limit_wait(headers, SystemTime::now());
     let location = headers.get(LOCATION).and_then(|value| value.to_str().ok());
-    let response = HttpSinkResponse {
+    let response = HttpResponseSummary {
         status,
         retry_after: retry_after(headers, SystemTime::now()).or(rate_limit_reset),
         location: location.map(str::to_owned),
         body: body.bytes,
         truncated: body.truncated,
     };
-    let Some(error) = response.error(request, RequestTraits::default()) else {
+    let Some(error) = response.error(request, RequestProperties::default()) else {
         let message = format!("{request} returned unexpected status {status}");
-        return ConnectorError::new(ErrorKind::Auth, message);
+        return ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
     };
     let kind = match error.kind() {
         // Some services respond with 403 when a rate limit is reached.
-        ErrorKind::Auth if status == StatusCode::FORBIDDEN && rate_limit_reset.is_some() => {
+        ErrorKind::ACTION_REQUIRED
+            if status == StatusCode::FORBIDDEN && rate_limit_reset.is_some() =>
+        {
             ErrorKind::Throttled
         }
-        ErrorKind::Rejected => ErrorKind::Auth,
+        ErrorKind::Rejected => ErrorKind::ACTION_REQUIRED,
         kind => kind,
     };
     let redacted = ConnectorError::new(kind, credentials.redact(error.to_string()))

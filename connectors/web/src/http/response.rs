@@ -21,7 +21,7 @@ const REASON_CHARS_MAX: usize = 200;
 
 /// A response, read up to a size limit.
 #[derive(Debug)]
-pub(crate) struct HttpSinkResponse {
+pub(crate) struct HttpResponseSummary {
     pub(crate) status: StatusCode,
     pub(crate) retry_after: Option<Duration>,
     pub(crate) location: Option<String>,
@@ -33,7 +33,7 @@ pub(crate) struct HttpSinkResponse {
 /// Properties of a request that are specific to its message, so that a rejection says nothing about
 /// other messages.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RequestTraits {
+pub(crate) struct RequestProperties {
     /// The content type came from the message.
     pub(crate) content_type: bool,
     /// The message made a header unusually long.
@@ -42,9 +42,9 @@ pub(crate) struct RequestTraits {
     pub(crate) in_flight: bool,
 }
 
-impl HttpSinkResponse {
+impl HttpResponseSummary {
     /// Returns the error for the response's status, or `None` for success.
-    pub(crate) fn error(&self, request: &str, traits: RequestTraits) -> Option<ConnectorError> {
+    pub(crate) fn error(&self, request: &str, traits: RequestProperties) -> Option<ConnectorError> {
         let kind = self.kind(traits)?;
         let mut message = format!("{request} returned {}", self.status);
         if let Some(location) = &self.location {
@@ -58,14 +58,14 @@ impl HttpSinkResponse {
             message.push_str(": ");
             message.push_str(&detail);
         }
-        if kind == ErrorKind::Auth
+        if kind == ErrorKind::ACTION_REQUIRED
             && let Some(hint) = hint_for(self.status)
         {
             message.push_str("; ");
             message.push_str(hint);
         }
         let kind_in_body = self.json().and_then(|body| kind_by_error_code(&body));
-        let is_denied = is_denial(self.status) || kind_in_body == Some(ErrorKind::Auth);
+        let is_denied = is_denial(self.status) || kind_in_body == Some(ErrorKind::ACTION_REQUIRED);
         let error = ConnectorError::new(kind, message).denied_if(is_denied);
         Some(
             match self.retry_after.or_else(|| self.retry_after_in_body()) {
@@ -86,12 +86,16 @@ impl HttpSinkResponse {
         Some(wait.min(RETRY_AFTER_MAX))
     }
 
-    fn kind(&self, traits: RequestTraits) -> Option<ErrorKind> {
+    fn kind(&self, traits: RequestProperties) -> Option<ErrorKind> {
         let kind = classify_status(self.status)?;
         Some(match self.status {
             // A cause shared by all requests would otherwise turn every message into a dead letter.
-            StatusCode::UNSUPPORTED_MEDIA_TYPE if !traits.content_type => ErrorKind::Auth,
-            StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE if !traits.long_header => ErrorKind::Auth,
+            StatusCode::UNSUPPORTED_MEDIA_TYPE if !traits.content_type => {
+                ErrorKind::ACTION_REQUIRED
+            }
+            StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE if !traits.long_header => {
+                ErrorKind::ACTION_REQUIRED
+            }
             StatusCode::CONFLICT if traits.in_flight || self.is_in_flight_conflict() => {
                 ErrorKind::Unavailable
             }
@@ -151,7 +155,7 @@ impl HttpSinkResponse {
                 "the response has no array of {count} results at `{items}`, so the outcome of \
                  the messages is unknown"
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         };
         // Some services describe only the failures.
         let has_status = list.iter().any(|item| item_status(item).is_some());

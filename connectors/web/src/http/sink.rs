@@ -34,7 +34,7 @@ use reqwest::{
 };
 use url::Url;
 
-use super::response::{HttpSinkResponse, RequestTraits};
+use super::response::{HttpResponseSummary, RequestProperties};
 use body::{BatchBody, content_type, idempotency_key};
 use config::HttpMode;
 
@@ -93,7 +93,7 @@ impl HttpSink {
             let body = self.format.body(message);
             let key = idempotency_key(&message.id);
             let (content_type, is_message_specific) = self.content_type_for(message);
-            let traits = RequestTraits {
+            let traits = RequestProperties {
                 content_type: is_message_specific && self.rejections.1 < CONSECUTIVE_REJECTIONS_MAX,
                 long_header: content_type.len() + key.len() > MESSAGE_HEADER_BYTES_TYPICAL,
                 in_flight: self.in_flight(&key),
@@ -163,9 +163,9 @@ impl HttpSink {
             })
         });
         let response_bytes_max = RESPONSE_BYTES_MAX + body.count * ITEM_BYTES_MAX;
-        let traits = RequestTraits {
+        let traits = RequestProperties {
             in_flight: self.in_flight(&body.key),
-            ..RequestTraits::default()
+            ..RequestProperties::default()
         };
         let bytes = std::mem::take(&mut body.bytes);
         let response = self
@@ -184,8 +184,8 @@ impl HttpSink {
     /// Determines the outcome of each message from the response (I3).
     fn parse_outcomes(
         &self,
-        response: &HttpSinkResponse,
-        traits: RequestTraits,
+        response: &HttpResponseSummary,
+        traits: RequestProperties,
         sent: &[&Message],
     ) -> Result<SinkWriteResult, ConnectorError> {
         if let Some(error) = response.error(&self.describe_request(), traits) {
@@ -214,7 +214,7 @@ impl HttpSink {
         key: &str,
         content_type: HeaderValue,
         response_bytes_max: usize,
-    ) -> Result<HttpSinkResponse, ConnectorError> {
+    ) -> Result<HttpResponseSummary, ConnectorError> {
         let response = self
             .exchange(body, headers, key, content_type, response_bytes_max)
             .await;
@@ -232,7 +232,7 @@ impl HttpSink {
         key: &str,
         content_type: HeaderValue,
         response_bytes_max: usize,
-    ) -> Result<HttpSinkResponse, ConnectorError> {
+    ) -> Result<HttpResponseSummary, ConnectorError> {
         let to_error = |error: reqwest::Error| {
             let verb = if error.is_timeout() {
                 "timed out"
@@ -261,7 +261,7 @@ impl HttpSink {
         let body = LimitedBody::read(&mut response, response_bytes_max).await;
         let LimitedBody { bytes, truncated } = body.map_err(to_error)?;
         let header = |name| response.headers().get(name)?.to_str().ok();
-        Ok(HttpSinkResponse {
+        Ok(HttpResponseSummary {
             status,
             retry_after: retry_after(response.headers(), SystemTime::now()),
             location: header("location")

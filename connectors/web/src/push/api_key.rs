@@ -159,6 +159,6 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let reference = Secret::new(format!("${{file:{}}}", file.path().display()));
         let error = ApiKey::open(&reference, "orders").err().unwrap();
-        assert_eq!(error.kind(), ErrorKind::Auth);
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     }
 }

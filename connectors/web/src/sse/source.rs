@@ -161,9 +161,11 @@ impl SseListener {
                 "`{}` responded with `{media_type}`, which is not an event stream",
                 display_url(&self.url)
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
-                "set `url` to an event stream, or use the `http` source for other responses",
-            ));
+            return Err(
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
+                    "set `url` to an event stream, or use the `http` source for other responses",
+                ),
+            );
         }
         Ok(Some(response))
     }

@@ -182,7 +182,7 @@ impl WebSocketClientConnection {
                 "`{}` sent a message of {size} bytes, which exceeds the limit of {max_size}",
                 self.endpoint
             );
-            return ConnectorError::new(ErrorKind::Auth, message)
+            return ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("raise `max_message_bytes`");
         }
         let message = format!("the connection to `{}` was lost", self.endpoint);
@@ -218,7 +218,10 @@ fn handshake_error(endpoint: &str, error: Error, credentials: &SecretRedactor) -
                     "requires a subprotocol; add it to `subprotocols`"
                 }
             };
-            ConnectorError::new(ErrorKind::Auth, format!("`{endpoint}` {problem}"))
+            ConnectorError::new(
+                ErrorKind::ACTION_REQUIRED,
+                format!("`{endpoint}` {problem}"),
+            )
         }
         Error::Protocol(error) => {
             let message = format!("`{endpoint}` did not complete the WebSocket handshake");

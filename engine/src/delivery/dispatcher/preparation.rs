@@ -148,7 +148,11 @@ mod tests {
     async fn retries_outages_and_stops_on_fatal_errors() {
         for (errors, attempts, succeeds) in [
             (vec![], 1, true),
-            (vec![ErrorKind::Unavailable, ErrorKind::Auth], 3, true),
+            (
+                vec![ErrorKind::Unavailable, ErrorKind::ACTION_REQUIRED],
+                3,
+                true,
+            ),
             (vec![ErrorKind::Rejected], 1, true),
             (vec![ErrorKind::Corrupt], 1, false),
         ] {

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 type LookupOpenFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// A factory whose lookups are recreated after an [`ErrorKind::Auth`] error.
+/// A factory whose lookups are recreated after an [`ErrorKind::ACTION_REQUIRED`] error.
 pub(super) struct ReauthenticatingLookups(pub(super) Arc<dyn SinkFactory>);
 
 impl SinkFactory for ReauthenticatingLookups {
@@ -61,7 +61,7 @@ impl Lookup for ReauthenticatingLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
         let lookup = self.current().clone();
         lookup.find(keys).await.inspect_err(|error| {
-            if error.kind() == ErrorKind::Auth
+            if error.kind() == ErrorKind::ACTION_REQUIRED
                 && let Ok(fresh) = self.factory.lookup(&self.query)
             {
                 *self.current() = fresh;

@@ -135,7 +135,7 @@ impl Transform for ConvertStep {
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
         let decimal_mark = DecimalMark::from_message(&message);
-        images::change(&mut message, |image, _| {
+        images::for_each_mut(&mut message, |image, _| {
             for (path, field) in &self.fields {
                 let mut failed_type = None;
                 field.change(image, &mut |value| {

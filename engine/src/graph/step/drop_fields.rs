@@ -69,7 +69,7 @@ impl Transform for DropFieldsStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::change(&mut message, |image, image_name| {
+        images::for_each_mut(&mut message, |image, image_name| {
             match self {
                 Self::Remove(paths) => paths.iter().for_each(|path| {
                     path.remove(image);

@@ -256,7 +256,7 @@ impl Transform for MappingStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::change(&mut message, |image, image_name| {
+        images::for_each_mut(&mut message, |image, image_name| {
             self.map(image, image_name)
         })?;
         outputs.push(message);

@@ -137,7 +137,7 @@ impl Transform for MaskStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::change(&mut message, |image, _| {
+        images::for_each_mut(&mut message, |image, _| {
             for field in &self.fields {
                 field.change(image, &mut |value| self.mask_value(value));
             }

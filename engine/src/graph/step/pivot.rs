@@ -124,7 +124,7 @@ fn replace(
     outputs: &mut TransformOutputs,
     convert: impl Fn(Value) -> Result<Value, String>,
 ) -> Result<(), TransformError> {
-    images::change(&mut message, |image, _| {
+    images::for_each_mut(&mut message, |image, _| {
         let Some(value) = get_path(image, &config.field) else {
             return Ok(());
         };

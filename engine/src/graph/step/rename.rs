@@ -49,7 +49,7 @@ impl Transform for RenameStep {
         mut message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        images::change(&mut message, |image, image_name| {
+        images::for_each_mut(&mut message, |image, image_name| {
             images::ensure_object(image, image_name)?;
             // Remove all fields before inserting any, so that names can be swapped.
             let values: Vec<_> = self

@@ -22,31 +22,35 @@ struct NodeView {
 }
 
 /// Returns this node's view of the groups.
-pub(crate) async fn local(core: &PlatformContext) -> Result<Vec<BufferGroupStatus>, PlatformError> {
-    let statuses = core.cluster_buffer.local_statuses().await;
+pub(crate) async fn local(
+    context: &PlatformContext,
+) -> Result<Vec<BufferGroupStatus>, PlatformError> {
+    let statuses = context.cluster_buffer.local_statuses().await;
     statuses.map_err(|error| from_registry_error(&error))
 }
 
 /// Returns the status of every group. Other nodes are asked only if this one sees a problem or
 /// lacks a replica.
-pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<BufferGroupStatus>, PlatformError> {
-    let mut groups = local(core).await?;
+pub(crate) async fn all(
+    context: &PlatformContext,
+) -> Result<Vec<BufferGroupStatus>, PlatformError> {
+    let mut groups = local(context).await?;
     if groups.is_empty() {
         return Ok(groups);
     }
     if (groups.iter()).any(|group| group.state != BufferGroupState::Healthy) {
-        let peers = peers::all(core).await;
-        let fetches: Vec<_> = peers.iter().map(|peer| fetch(core, peer)).collect();
+        let peers = peers::all(context).await;
+        let fetches: Vec<_> = peers.iter().map(|peer| fetch(context, peer)).collect();
         let mut views: Vec<_> = join_all(fetches).await.into_iter().flatten().collect();
         views.push(NodeView {
-            node: core.name.clone(),
+            node: context.name.clone(),
             groups: groups.clone(),
         });
         for group in &mut groups {
             *group = merge(group, &views);
         }
     }
-    let workflows = core.cluster_buffer.workflows_by_group().await;
+    let workflows = context.cluster_buffer.workflows_by_group().await;
     let mut workflows = workflows.map_err(|error| from_registry_error(&error))?;
     for group in &mut groups {
         let number = group.group as usize;
@@ -55,8 +59,8 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<BufferGroupStatus>
     Ok(groups)
 }
 
-async fn fetch(core: &PlatformContext, peer: &PeerNode) -> Option<NodeView> {
-    let call = call_peer(core, peer, NodeRuntimeRequest::BufferGroups);
+async fn fetch(context: &PlatformContext, peer: &PeerNode) -> Option<NodeView> {
+    let call = call_peer(context, peer, NodeRuntimeRequest::BufferGroups);
     Some(NodeView {
         groups: timeout(RESPONSE_TIMEOUT, call).await.ok()?.ok()?,
         node: peer.name.clone(),

@@ -36,29 +36,29 @@ fn failed(reason: impl std::fmt::Display) -> BufferMoveError {
 /// Moves a workflow's data from its previous owner's log into its buffer group. No lease is
 /// acquired until that is done, so the previous owner never considers its data orphaned.
 pub(crate) async fn move_in(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     log: &ClusterLog,
 ) -> Result<(), BufferMoveError> {
     let lease_name = workflow_lease_name(workflow);
-    let placed = placement::place(core.registry(), workflow).await;
+    let placed = placement::place(context.registry(), workflow).await;
     placed.map_err(|_| BufferMoveError::Pending)?;
-    let lease = core
+    let lease = context
         .store()
         .lease(&lease_name, ReadConsistency::Latest)
         .await;
     let Some(lease) = lease.map_err(|_| BufferMoveError::Pending)? else {
         return log.import(workflow, None).await.map_err(failed);
     };
-    let is_local = lease.node == core.owner.node;
-    let owner = lease.live_owner(core.store().now_ms());
+    let is_local = lease.node == context.owner.node;
+    let owner = lease.live_owner(context.store().now_ms());
     // A lease of this node's previous process says nothing about whether the workflow runs.
-    if owner.is_some_and(|owner| !is_local || *owner == core.owner) {
+    if owner.is_some_and(|owner| !is_local || *owner == context.owner) {
         return Err(BufferMoveError::Pending);
     }
     let source = PreviousOwner {
-        core,
-        peer: peers::find(core, lease.node).await,
+        context,
+        peer: peers::find(context, lease.node).await,
         workflow,
         since: lease.since,
     };
@@ -66,7 +66,7 @@ pub(crate) async fn move_in(
     let exists = is_local || source.peer.is_some();
     let imported = log.import(workflow, exists.then_some(&source as _)).await;
     if let Err(error) = imported {
-        let node = peers::node_name(core, lease.node).await;
+        let node = peers::node_name(context, lease.node).await;
         return Err(failed(format!(
             "cannot move its backlog from node `{node}` to the cluster buffer: {error}; it starts \
              once that succeeds, or once that node is removed from the cluster"
@@ -78,15 +78,15 @@ pub(crate) async fn move_in(
 
 /// Has the leader of a workflow's group remove its data, which it does only if nothing is lost.
 pub(crate) async fn move_out(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
 ) -> Result<(), BufferMoveError> {
     let request = BufferMigrationRequest::Release {
         workflow: workflow.to_owned(),
     };
-    let peers = peers::all(core).await;
+    let peers = peers::all(context).await;
     let nodes = peers.iter().map(Some).chain([None]);
-    let responses = join_all(nodes.map(|peer| call::<bool>(core, peer, request.clone()))).await;
+    let responses = join_all(nodes.map(|peer| call::<bool>(context, peer, request.clone()))).await;
     let mut result = Err(BufferMoveError::Pending);
     for response in responses {
         match response {
@@ -98,7 +98,7 @@ pub(crate) async fn move_out(
         }
     }
     result?;
-    let removed = placement::remove(core.registry(), workflow).await;
+    let removed = placement::remove(context.registry(), workflow).await;
     removed.map_err(|_| BufferMoveError::Pending)?;
     tracing::info!(workflow, "the workflow no longer uses the cluster buffer");
     Ok(())
@@ -106,15 +106,15 @@ pub(crate) async fn move_out(
 
 /// Handles a request about this node's data.
 pub(crate) async fn handle(
-    core: &PlatformContext,
+    context: &PlatformContext,
     request: BufferMigrationRequest,
 ) -> Result<Value, PlatformError> {
-    let engine = &core.engine;
+    let engine = &context.engine;
     let conflict =
         |error: &dyn ToString| PlatformError::new(PlatformErrorKind::Conflict, error.to_string());
     match request {
         BufferMigrationRequest::Manifest { workflow, since } => {
-            let store = core.metadata.id();
+            let store = context.metadata.id();
             let retired = engine.retire_if_fenced(&workflow, &store, since).await;
             retired.map_err(|error| conflict(&error))?;
             to_json(
@@ -138,7 +138,7 @@ pub(crate) async fn handle(
             to_json(&removed.map_err(|error| conflict(&error))?)
         }
         BufferMigrationRequest::Release { workflow } => {
-            let group = core.cluster_buffer.led_group(&workflow);
+            let group = context.cluster_buffer.led_group(&workflow);
             let Some(group) = group.filter(|_| engine.workflow(&workflow).is_none()) else {
                 return to_json(&false);
             };
@@ -154,20 +154,20 @@ pub(crate) async fn handle(
 
 /// Sends a request to a peer, or handles it on this node.
 async fn call<T: DeserializeOwned>(
-    core: &PlatformContext,
+    context: &PlatformContext,
     peer: Option<&PeerNode>,
     request: BufferMigrationRequest,
 ) -> Result<T, PlatformError> {
     match peer {
-        Some(peer) => call_peer(core, peer, NodeRuntimeRequest::BufferMigration(request)).await,
-        None => serde_json::from_value(handle(core, request).await?)
+        Some(peer) => call_peer(context, peer, NodeRuntimeRequest::BufferMigration(request)).await,
+        None => serde_json::from_value(handle(context, request).await?)
             .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string())),
     }
 }
 
 /// The node that last ran a workflow with a file buffer.
 struct PreviousOwner<'a> {
-    core: &'a PlatformContext,
+    context: &'a PlatformContext,
     /// `None` if it is this node.
     peer: Option<PeerNode>,
     workflow: &'a str,
@@ -180,7 +180,7 @@ impl PreviousOwner<'_> {
         &self,
         request: BufferMigrationRequest,
     ) -> Result<T, MigrationError> {
-        let response = call(self.core, self.peer.as_ref(), request).await;
+        let response = call(self.context, self.peer.as_ref(), request).await;
         response.map_err(|error| MigrationError::Source(error.message))
     }
 }

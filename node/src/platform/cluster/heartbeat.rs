@@ -17,22 +17,26 @@ use crate::platform::{
 /// Builds the operation that records this worker's heartbeat or departure. Fields set by users,
 /// notably `draining`, are preserved.
 pub(crate) async fn heartbeat_operation(
-    core: &PlatformContext,
+    context: &PlatformContext,
     is_leaving: bool,
 ) -> Option<StoreOperation> {
-    let key = ObjectKey::new(ObjectKind::Worker, core.guid.as_str());
-    let existing = core.store().get(&key, ReadConsistency::Local).await.ok()?;
+    let key = ObjectKey::new(ObjectKind::Worker, context.guid.as_str());
+    let existing = context
+        .store()
+        .get(&key, ReadConsistency::Local)
+        .await
+        .ok()?;
     let mut document: Map<String, Value> = existing
         .as_ref()
         .and_then(|object| serde_json::from_slice(&object.document).ok())
         .unwrap_or_default();
-    document.insert("id".to_owned(), core.guid.as_str().into());
-    document.insert("name".to_owned(), core.name.as_str().into());
-    document.insert("node".to_owned(), core.node_hex().into());
-    let now_ms = core.store().now_ms();
+    document.insert("id".to_owned(), context.guid.as_str().into());
+    document.insert("name".to_owned(), context.name.as_str().into());
+    document.insert("node".to_owned(), context.node_hex().into());
+    let now_ms = context.store().now_ms();
     let previous = |name: &str| document.get(name).and_then(Value::as_u64);
     let is_continuous =
-        previous(LAST_SEEN).is_some_and(|last_seen_ms| now_ms < last_seen_ms + millis(core.ttl));
+        previous(LAST_SEEN).is_some_and(|last_seen_ms| now_ms < last_seen_ms + millis(context.ttl));
     let up_since_ms = previous(UP_SINCE)
         .filter(|_| is_continuous)
         .unwrap_or(now_ms);
@@ -46,14 +50,14 @@ pub(crate) async fn heartbeat_operation(
     if !is_leaving {
         document.insert(LAST_SEEN.to_owned(), now_ms.into());
     }
-    document.insert("mode".to_owned(), core.mode.as_str().into());
+    document.insert("mode".to_owned(), context.mode.as_str().into());
     document.insert("version".to_owned(), env!("CARGO_PKG_VERSION").into());
-    match core.sharding {
+    match context.sharding {
         ShardingStrategy::Static(shard) => document.insert(SHARD.to_owned(), json!(shard)),
         ShardingStrategy::Live => document.remove(SHARD),
     };
     // Omit the disk space if it cannot be read.
-    match core.log.space() {
+    match context.log.space() {
         Ok(space) => document.insert(
             DISK.to_owned(),
             json!(DiskSpace {
@@ -63,19 +67,19 @@ pub(crate) async fn heartbeat_operation(
         ),
         Err(_) => document.remove(DISK),
     };
-    match core.metadata.address() {
+    match context.metadata.address() {
         Some(address) => document.insert("address".to_owned(), address.into()),
         None => document.remove("address"),
     };
-    if core.metadata.is_remote() {
+    if context.metadata.is_remote() {
         document.insert(REMOTE.to_owned(), true.into());
     } else {
         document.remove(REMOTE);
     }
-    if let Some(port) = core.metadata.http_port.get() {
+    if let Some(port) = context.metadata.http_port.get() {
         document.insert("port".to_owned(), (*port).into());
     }
-    document.extend(core.labels.clone());
+    document.extend(context.labels.clone());
     let precondition = existing.map_or(ObjectPrecondition::Absent, |object| {
         ObjectPrecondition::Version(object.version)
     });

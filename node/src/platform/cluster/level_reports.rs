@@ -44,7 +44,7 @@ struct LevelReport {
 
 /// Publishes this node's level and loads those of the others. If the store is unreachable, this is
 /// retried later.
-pub(crate) async fn init(core: &PlatformContext, will_provision: bool) {
+pub(crate) async fn init(context: &PlatformContext, will_provision: bool) {
     let wait = if will_provision {
         PROVISIONING_WAIT
     } else {
@@ -54,8 +54,8 @@ pub(crate) async fn init(core: &PlatformContext, will_provision: bool) {
     // Publish on every start, to supersede whatever another version wrote on this node in between.
     let mut is_published = false;
     loop {
-        is_published = is_published || publish(core).await;
-        let is_certain = refresh(core).await;
+        is_published = is_published || publish(context).await;
+        let is_certain = refresh(context).await;
         if is_certain || Instant::now() >= deadline {
             return;
         }
@@ -64,37 +64,41 @@ pub(crate) async fn init(core: &PlatformContext, will_provision: bool) {
 }
 
 /// Tracks members as they join, leave and are upgraded.
-pub(crate) async fn follow(core: &PlatformContext, stop: CancellationToken) {
+pub(crate) async fn follow(context: &PlatformContext, stop: CancellationToken) {
     loop {
         tokio::select! {
             () = sleep(POLL_INTERVAL) => {}
             () = stop.cancelled() => return,
         }
         // The store may have been unreachable at startup.
-        if let Ok(None) = core
+        if let Ok(None) = context
             .store()
-            .get(&own_key(core), ReadConsistency::Local)
+            .get(&own_key(context), ReadConsistency::Local)
             .await
         {
-            publish(core).await;
+            publish(context).await;
         }
-        refresh(core).await;
+        refresh(context).await;
     }
 }
 
-fn own_key(core: &PlatformContext) -> ObjectKey {
-    ObjectKey::new(ObjectKind::Setting, format!("{PREFIX}{}", core.node_hex()))
+fn own_key(context: &PlatformContext) -> ObjectKey {
+    ObjectKey::new(
+        ObjectKind::Setting,
+        format!("{PREFIX}{}", context.node_hex()),
+    )
 }
 
 /// Publishes this node's level, and returns whether the write succeeded.
-async fn publish(core: &PlatformContext) -> bool {
+async fn publish(context: &PlatformContext) -> bool {
     let report = LevelReport {
         level: NEWEST,
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
     let report = json!(report).to_string();
-    let transaction = StoreTransaction::new().put(own_key(core), ObjectPrecondition::Any, report);
-    let committed = core.registry().commit(transaction).await;
+    let transaction =
+        StoreTransaction::new().put(own_key(context), ObjectPrecondition::Any, report);
+    let committed = context.registry().commit(transaction).await;
     if let Err(error) = &committed {
         tracing::debug!(%error, "cannot publish this node's compatibility level; retrying");
     }
@@ -103,16 +107,16 @@ async fn publish(core: &PlatformContext) -> bool {
 
 /// Refreshes the levels of all members. Returns whether each has reported one or is known to run an
 /// older version.
-async fn refresh(core: &PlatformContext) -> bool {
-    let reports = core
+async fn refresh(context: &PlatformContext) -> bool {
+    let reports = context
         .registry()
         .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
-    let (Ok(reports), Ok(workers)) = (reports.await, core.registry().workers().await) else {
+    let (Ok(reports), Ok(workers)) = (reports.await, context.registry().workers().await) else {
         return false;
     };
     let mut is_certain = true;
     let mut outdated = Vec::new();
-    for peer in peers::all(core).await {
+    for peer in peers::all(context).await {
         let id = hex(peer.id);
         let reported = reports
             .iter()
@@ -130,7 +134,7 @@ async fn refresh(core: &PlatformContext) -> bool {
             });
         }
     }
-    core.compatibility.update(outdated);
+    context.compatibility.update(outdated);
     is_certain
 }
 

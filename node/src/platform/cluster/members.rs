@@ -28,23 +28,23 @@ const SILENCE_MAX: Duration = ClusterOverview::HEARD_MAX;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the leader's view of the cluster if the leader responds, and otherwise this node's.
-pub(crate) async fn cluster(core: &PlatformContext) -> ClusterOverview {
-    let Some(raft) = &core.metadata.raft else {
-        return local_view(core).await;
+pub(crate) async fn cluster(context: &PlatformContext) -> ClusterOverview {
+    let Some(raft) = &context.metadata.raft else {
+        return local_view(context).await;
     };
     let leader = raft.status().leader;
     let mut cluster = if leader == Some(raft.id()) {
-        local_view(core).await
+        local_view(context).await
     } else if let Some(leader) = leader
-        && let Some(cluster) = fetch_view(core, leader).await
+        && let Some(cluster) = fetch_view(context, leader).await
         && is_led_by(&cluster, leader)
     {
         ClusterOverview {
-            node: core.name.clone(),
+            node: context.name.clone(),
             ..cluster
         }
     } else {
-        poll_members(core).await
+        poll_members(context).await
     };
     // Raft notices a lost majority only after its election timeout.
     if !cluster.sees_majority() {
@@ -58,24 +58,24 @@ fn is_led_by(cluster: &ClusterOverview, node: u64) -> bool {
     cluster.members.iter().any(is_leader)
 }
 
-async fn fetch_view(core: &PlatformContext, node: u64) -> Option<ClusterOverview> {
-    let peer = peers::find(core, node).await?;
+async fn fetch_view(context: &PlatformContext, node: u64) -> Option<ClusterOverview> {
+    let peer = peers::find(context, node).await?;
     let response = timeout(
         RESPONSE_TIMEOUT,
-        rpc::call_peer(core, &peer, NodeRuntimeRequest::Cluster),
+        rpc::call_peer(context, &peer, NodeRuntimeRequest::Cluster),
     );
     response.await.ok()?.ok()
 }
 
 /// Polls every member. Followers do not hear from each other, so without a leader this is the only
 /// way to tell an election from a lost quorum.
-async fn poll_members(core: &PlatformContext) -> ClusterOverview {
-    let mut cluster = local_view(core).await;
+async fn poll_members(context: &PlatformContext) -> ClusterOverview {
+    let mut cluster = local_view(context).await;
     let polls = cluster.members.iter_mut().map(|member| async move {
-        let Some(node) = parse_hex(&member.id).filter(|node| *node != core.owner.node) else {
+        let Some(node) = parse_hex(&member.id).filter(|node| *node != context.owner.node) else {
             return;
         };
-        member.heard_ms_ago = match fetch_view(core, node).await {
+        member.heard_ms_ago = match fetch_view(context, node).await {
             Some(_) => Some(0),
             None => member
                 .heard_ms_ago
@@ -87,16 +87,16 @@ async fn poll_members(core: &PlatformContext) -> ClusterOverview {
 }
 
 /// Returns this node's view of the cluster.
-pub(crate) async fn local_view(core: &PlatformContext) -> ClusterOverview {
-    let writable = core.store().health().writable;
-    let workers = core.registry().workers().await.unwrap_or_default();
+pub(crate) async fn local_view(context: &PlatformContext) -> ClusterOverview {
+    let writable = context.store().health().writable;
+    let workers = context.registry().workers().await.unwrap_or_default();
     let workers: Vec<WorkerRecord> = workers.into_iter().map(|(_, worker)| worker).collect();
-    let (leader, term, tolerated_failures, members) = match &core.metadata.raft {
+    let (leader, term, tolerated_failures, members) = match &context.metadata.raft {
         Some(raft) => raft_membership(raft, &workers),
-        None => (None, None, 0, database_membership(core, &workers)),
+        None => (None, None, 0, database_membership(context, &workers)),
     };
     ClusterOverview {
-        node: core.name.clone(),
+        node: context.name.clone(),
         leader,
         term,
         writable,
@@ -144,8 +144,11 @@ fn raft_membership(raft: &RaftStore, workers: &[WorkerRecord]) -> MembershipView
 }
 
 /// Lists the nodes that share a database. Their fault tolerance depends on the database.
-fn database_membership(core: &PlatformContext, workers: &[WorkerRecord]) -> Vec<ClusterMemberInfo> {
-    let now_ms = core.store().now_ms();
+fn database_membership(
+    context: &PlatformContext,
+    workers: &[WorkerRecord],
+) -> Vec<ClusterMemberInfo> {
+    let now_ms = context.store().now_ms();
     let members = workers.iter().filter_map(|worker| {
         Some(ClusterMemberInfo {
             name: worker.name.clone(),

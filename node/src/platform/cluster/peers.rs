@@ -24,10 +24,10 @@ pub(crate) struct PeerNode {
 
 /// Returns all other nodes: the Raft members or the workers that share the database, plus remote
 /// workers.
-pub(crate) async fn all(core: &PlatformContext) -> Vec<PeerNode> {
+pub(crate) async fn all(context: &PlatformContext) -> Vec<PeerNode> {
     let mut members = Vec::new();
-    let is_raft = core.metadata.raft.is_some();
-    if let Some(raft) = &core.metadata.raft {
+    let is_raft = context.metadata.raft.is_some();
+    if let Some(raft) = &context.metadata.raft {
         let status = raft.status();
         let others = status
             .members
@@ -40,8 +40,8 @@ pub(crate) async fn all(core: &PlatformContext) -> Vec<PeerNode> {
         }));
     }
     // Without a membership list, a node that has been silent for a while is considered gone.
-    let now_ms = core.store().now_ms();
-    let workers = core.registry().workers().await.unwrap_or_default();
+    let now_ms = context.store().now_ms();
+    let workers = context.registry().workers().await.unwrap_or_default();
     let live = workers
         .into_iter()
         .map(|(_, worker)| worker)
@@ -52,7 +52,7 @@ pub(crate) async fn all(core: &PlatformContext) -> Vec<PeerNode> {
         let address = worker.more.get("address").and_then(Value::as_str);
         // A remote worker's gateway can reach it without an address.
         let address = address.or(is_remote.then_some(""))?.to_owned();
-        (id != core.owner.node && (is_remote || !is_raft)).then_some(PeerNode {
+        (id != context.owner.node && (is_remote || !is_raft)).then_some(PeerNode {
             id,
             name: worker.name,
             address,
@@ -62,20 +62,20 @@ pub(crate) async fn all(core: &PlatformContext) -> Vec<PeerNode> {
 }
 
 /// Returns the peer with the given ID.
-pub(crate) async fn find(core: &PlatformContext, id: u64) -> Option<PeerNode> {
-    all(core).await.into_iter().find(|peer| peer.id == id)
+pub(crate) async fn find(context: &PlatformContext, id: u64) -> Option<PeerNode> {
+    all(context).await.into_iter().find(|peer| peer.id == id)
 }
 
 /// Builds a call to a peer.
 pub(crate) fn call(
-    core: &PlatformContext,
+    context: &PlatformContext,
     peer: &PeerNode,
     topic: RpcTopic,
     body: Bytes,
 ) -> RpcRequest {
     RpcRequest {
-        cluster: core.metadata.cluster(),
-        from: core.owner.node,
+        cluster: context.metadata.cluster(),
+        from: context.owner.node,
         to: peer.id,
         topic,
         body,
@@ -86,9 +86,9 @@ pub(crate) fn call(
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the name of a node, such as a workflow's previous owner, given its ID.
-pub(crate) async fn node_name(core: &PlatformContext, node: u64) -> String {
+pub(crate) async fn node_name(context: &PlatformContext, node: u64) -> String {
     let id = hex(node);
-    let workers = core.registry().workers().await.unwrap_or_default();
+    let workers = context.registry().workers().await.unwrap_or_default();
     let worker_entry = workers
         .into_iter()
         .find(|(_, worker)| worker.node.as_deref() == Some(&*id));

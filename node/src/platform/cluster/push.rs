@@ -49,7 +49,7 @@ struct ForwardedPushEnvelope {
 
 /// Forwards push requests to other nodes.
 pub(crate) struct PushForwarder {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     paths: Arc<EndpointDirectory>,
     /// The nodes that were slow or unreachable. They are probed before they get another request,
     /// because a request that was never sent can be passed to the next owner.
@@ -57,9 +57,9 @@ pub(crate) struct PushForwarder {
 }
 
 impl PushForwarder {
-    pub(crate) fn new(core: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
+    pub(crate) fn new(context: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
         Self {
-            core,
+            context,
             paths,
             suspects: Mutex::default(),
         }
@@ -68,7 +68,7 @@ impl PushForwarder {
     /// Looks up whether any workflow owns the path.
     pub(crate) async fn locate(&self, protocol: PushProtocol, path: &str) -> PushSourceLocation {
         let endpoint = WorkflowEndpoint::Path(protocol, path.to_owned());
-        self.paths.locate(self.core.registry(), &endpoint).await
+        self.paths.locate(self.context.registry(), &endpoint).await
     }
 
     /// Returns whether the path belongs to a stopped workflow, according to this node's replica.
@@ -90,15 +90,15 @@ impl PushForwarder {
                 ForwardOutcome::Nobody
             };
         };
-        let Some(lease) = self.core.lease(&workflow).await else {
+        let Some(lease) = self.context.lease(&workflow).await else {
             return owner_unknown;
         };
-        let owner = lease.live_owner(self.core.store().now_ms());
-        let Some(owner) = owner.filter(|owner| owner.node != self.core.owner.node) else {
+        let owner = lease.live_owner(self.context.store().now_ms());
+        let Some(owner) = owner.filter(|owner| owner.node != self.context.owner.node) else {
             // The workflow is starting on this node, or has no owner.
             return owner_unknown;
         };
-        let Some(peer) = peers::find(&self.core, owner.node).await else {
+        let Some(peer) = peers::find(&self.context, owner.node).await else {
             return owner_unknown;
         };
         if !self.is_responsive(&peer, &workflow).await {
@@ -113,10 +113,10 @@ impl PushForwarder {
         let Ok(body) = postcard::to_allocvec(&envelope) else {
             return ForwardOutcome::OwnerUnreachable;
         };
-        let call = peers::call(&self.core, &peer, RpcTopic::Push, body.into());
+        let call = peers::call(&self.context, &peer, RpcTopic::Push, body.into());
         let response = tokio::select! {
             biased;
-            response = self.core.metadata.channel.call(&peer.address, call, timeout) => response,
+            response = self.context.metadata.channel.call(&peer.address, call, timeout) => response,
             () = self.wait_until_replaced(&workflow, peer.id) => return ForwardOutcome::OutcomeUnknown,
         };
         if matches!(response, Ok(_) | Err(RpcError::Refused { .. })) {
@@ -142,7 +142,7 @@ impl PushForwarder {
         }
         let workflow = workflow.to_owned();
         let probe = NodeRuntimeRequest::Status { workflow };
-        let probe = call_peer::<IgnoredAny>(&self.core, peer, probe);
+        let probe = call_peer::<IgnoredAny>(&self.context, peer, probe);
         let is_responsive = matches!(timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(_)));
         if is_responsive {
             self.suspects().remove(&peer.id);
@@ -156,7 +156,7 @@ impl PushForwarder {
         loop {
             sleep(LEASE_CHECK_INTERVAL).await;
             self.suspects().insert(owner);
-            let lease = self.core.lease(workflow).await;
+            let lease = self.context.lease(workflow).await;
             if lease.is_some_and(|lease| lease.node != owner) {
                 // After a planned handover, the response may still be on its way.
                 return sleep(LEASE_CHECK_INTERVAL).await;

@@ -40,14 +40,14 @@ pub(crate) struct RemoteMetrics {
 
 impl RemoteMetrics {
     /// Adds the series of remote workers to those of this node.
-    pub(crate) async fn add_to(&self, core: &PlatformContext, local: String) -> String {
+    pub(crate) async fn add_to(&self, context: &PlatformContext, local: String) -> String {
         let requested_at = Instant::now();
         // I9: concurrent scrapes share one collection.
         let mut latest = self.latest.lock().await;
         let scrapes = match &*latest {
             Some((finished_at, scrapes)) if *finished_at > requested_at => scrapes.clone(),
             _ => {
-                let scrapes = Arc::new(collect(core).await);
+                let scrapes = Arc::new(collect(context).await);
                 *latest = Some((Instant::now(), scrapes.clone()));
                 scrapes
             }
@@ -60,20 +60,25 @@ impl RemoteMetrics {
     }
 }
 
-async fn collect(core: &PlatformContext) -> Vec<(String, Option<String>)> {
-    let listing = async { (core.registry().workers().await, peers::all(core).await) };
+async fn collect(context: &PlatformContext) -> Vec<(String, Option<String>)> {
+    let listing = async {
+        (
+            context.registry().workers().await,
+            peers::all(context).await,
+        )
+    };
     let Ok((Ok(workers), peers)) = timeout(DEADLINE, listing).await else {
         return Vec::new();
     };
-    let now_ms = core.store().now_ms();
+    let now_ms = context.store().now_ms();
     let node_of = |worker: &WorkerRecord| worker.node.as_deref().and_then(parse_hex);
     let is_remote = |worker: &WorkerRecord| {
         // Standalone nodes are API servers themselves. If each included the others, sums would
         // count everything several times.
         let is_worker_only = worker.more.get("mode").and_then(Value::as_str) == Some("worker");
         worker.is_alive(now_ms)
-            && node_of(worker) != Some(core.owner.node)
-            && (is_worker_only || !core.mode.has_worker())
+            && node_of(worker) != Some(context.owner.node)
+            && (is_worker_only || !context.mode.has_worker())
     };
     let workers = workers.into_iter().map(|(_, worker)| worker);
     let scrapes = workers.filter(is_remote).map(|worker| {
@@ -84,7 +89,7 @@ async fn collect(core: &PlatformContext) -> Vec<(String, Option<String>)> {
             };
             let response = timeout(
                 DEADLINE,
-                rpc::call_peer::<String>(core, peer, NodeRuntimeRequest::Metrics),
+                rpc::call_peer::<String>(context, peer, NodeRuntimeRequest::Metrics),
             );
             (worker.id, response.await.ok().and_then(Result::ok))
         }

@@ -113,14 +113,14 @@ impl From<PlatformError> for NodeErrorResponse {
 
 /// Sends a request to another node.
 pub(crate) async fn call_peer<T: DeserializeOwned>(
-    core: &PlatformContext,
+    context: &PlatformContext,
     peer: &PeerNode,
     request: impl Into<NodeRequest>,
 ) -> Result<T, PlatformError> {
     let body = serde_json::to_vec(&request.into())
         .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string()))?;
-    let call = peers::call(core, peer, RpcTopic::Question, body.into());
-    let channel = &core.metadata.channel;
+    let call = peers::call(context, peer, RpcTopic::Question, body.into());
+    let channel = &context.metadata.channel;
     let response = channel.call(&peer.address, call, REQUEST_TIMEOUT).await;
     let body = response.map_err(|error| {
         let kind = match error {

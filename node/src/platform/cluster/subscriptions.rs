@@ -25,15 +25,15 @@ const GRACE: Duration = Duration::from_secs(5);
 
 /// Polls other nodes for stream events.
 pub(crate) struct StreamProxy {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     paths: Arc<EndpointDirectory>,
     permits: Semaphore,
 }
 
 impl StreamProxy {
-    pub(crate) fn new(core: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
+    pub(crate) fn new(context: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
         Self {
-            core,
+            context,
             paths,
             permits: Semaphore::new(POLLS_MAX),
         }
@@ -42,7 +42,7 @@ impl StreamProxy {
     /// Serves a subscriber of a stream that no local sink currently publishes.
     pub(crate) async fn listen(&self, request: SsePollRequest) -> SsePollResponse {
         let endpoint = WorkflowEndpoint::Stream(request.stream.clone());
-        match self.paths.locate(self.core.registry(), &endpoint).await {
+        match self.paths.locate(self.context.registry(), &endpoint).await {
             PushSourceLocation::Elsewhere => {}
             PushSourceLocation::Nowhere if self.paths.is_stopped(&endpoint) => {
                 return SsePollResponse::Stopped;
@@ -63,19 +63,19 @@ impl StreamProxy {
         request: SsePollRequest,
     ) -> Option<SsePollResponse> {
         let workflow = self.paths.workflow(endpoint)?;
-        let lease = self.core.lease(&workflow).await?;
-        let owner = lease.live_owner(self.core.store().now_ms())?.node;
-        if owner == self.core.owner.node {
-            return poll_local(&self.core.engine, &request).await;
+        let lease = self.context.lease(&workflow).await?;
+        let owner = lease.live_owner(self.context.store().now_ms())?.node;
+        if owner == self.context.owner.node {
+            return poll_local(&self.context.engine, &request).await;
         }
-        let peer = peers::find(&self.core, owner).await?;
+        let peer = peers::find(&self.context, owner).await?;
         let Ok(_permit) = self.permits.try_acquire() else {
             return Some(SsePollResponse::TooMany);
         };
         let body = postcard::to_allocvec(&request).ok()?;
-        let call = peers::call(&self.core, &peer, RpcTopic::Listen, body.into());
+        let call = peers::call(&self.context, &peer, RpcTopic::Listen, body.into());
         let timeout = Duration::from_millis(request.wait_ms) + GRACE;
-        let channel = &self.core.metadata.channel;
+        let channel = &self.context.metadata.channel;
         match channel.call(&peer.address, call, timeout).await {
             Ok(response) => postcard::from_bytes(&response).ok(),
             Err(error) => {

@@ -49,7 +49,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Accepts connections from remote workers.
 pub(crate) struct RemoteWorkerGateway {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     /// The configured registration token.
     token: Option<Secret>,
     is_production: bool,
@@ -70,9 +70,13 @@ impl fmt::Debug for RemoteWorkerGateway {
 }
 
 impl RemoteWorkerGateway {
-    pub(crate) fn new(core: Arc<PlatformContext>, config: &NodeConfig, directory: &Path) -> Self {
+    pub(crate) fn new(
+        context: Arc<PlatformContext>,
+        config: &NodeConfig,
+        directory: &Path,
+    ) -> Self {
         Self {
-            core,
+            context,
             token: config.worker_reg_token.clone(),
             is_production: config.is_production,
             directory: directory.to_owned(),
@@ -85,7 +89,7 @@ impl RemoteWorkerGateway {
         if let Some(state) = self.state.get() {
             return Ok(state);
         }
-        let key = self.core.key.get().ok_or("this node is starting")?;
+        let key = self.context.key.get().ok_or("this node is starting")?;
         let token = match &self.token {
             Some(token) => token.resolve().map_err(|error| error.to_string())?,
             None if self.is_production => {
@@ -100,13 +104,13 @@ impl RemoteWorkerGateway {
             None => fs::read_to_string(self.directory.join(TOKEN_FILE))
                 .unwrap_or_else(|_| derive_token(key)),
         };
-        let identity = NodeTlsIdentity::from_secret(token.trim().as_bytes(), &self.core.name);
+        let identity = NodeTlsIdentity::from_secret(token.trim().as_bytes(), &self.context.name);
         let identity = identity.map_err(|_| {
             "this node's registration token is too short for remote workers; it must be at least 16 bytes"
         })?;
         let handler = WorkerRequestHandler {
-            core: self.core.clone(),
-            store: RemoteStoreServer::new(self.core.store().clone(), RESTRICTED_KINDS),
+            context: self.context.clone(),
+            store: RemoteStoreServer::new(self.context.store().clone(), RESTRICTED_KINDS),
         };
         let tunnel_server = RpcTunnelServer::new(&identity, Arc::new(handler));
         Ok(self.state.get_or_init(|| GatewayState {
@@ -124,14 +128,14 @@ impl RemoteWorkerGateway {
         let tunnel =
             RpcTunnelClient::open("a worker", connection, ConnectionSide::Accepted, identity)
                 .await?;
-        let core = &self.core;
+        let context = &self.context;
         let handshake = WorkerHandshake {
-            node: core.node_hex(),
-            address: core.metadata.address(),
+            node: context.node_hex(),
+            address: context.metadata.address(),
         };
         let call = RpcRequest {
-            cluster: core.metadata.cluster(),
-            from: core.owner.node,
+            cluster: context.metadata.cluster(),
+            from: context.owner.node,
             to: 0,
             topic: RpcTopic::Meet,
             body: serde_json::to_vec(&handshake)?.into(),
@@ -141,7 +145,7 @@ impl RemoteWorkerGateway {
         let node = worker.id();
         let node = node.ok_or_else(|| anyhow::anyhow!("the worker did not identify itself"))?;
         tracing::info!(node = worker.node, "worker connected");
-        core.metadata.relay.register(node, tunnel).await;
+        context.metadata.relay.register(node, tunnel).await;
         tracing::info!(node = worker.node, "worker disconnected");
         Ok(())
     }
@@ -200,22 +204,22 @@ impl WorkerGateway for RemoteWorkerGateway {
 
 /// Handles requests from remote workers.
 struct WorkerRequestHandler {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     store: RemoteStoreServer,
 }
 
 impl WorkerRequestHandler {
     /// Relays a call to its destination node, as if this node had made it.
     async fn relay(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
-        let core = &self.core;
-        let is_local = [0, core.owner.node].contains(&call.to);
+        let context = &self.context;
+        let is_local = [0, context.owner.node].contains(&call.to);
         if is_local {
-            return core.metadata.router.admitted(call, timeout).await;
+            return context.metadata.router.admitted(call, timeout).await;
         }
-        let peer = peers::find(core, call.to).await;
+        let peer = peers::find(context, call.to).await;
         let peer = peer.ok_or("the destination node is unknown")?;
-        let call = peers::call(core, &peer, call.topic, call.body);
-        match core
+        let call = peers::call(context, &peer, call.topic, call.body);
+        match context
             .metadata
             .channel
             .call(&peer.address, call, timeout)
@@ -231,7 +235,7 @@ impl WorkerRequestHandler {
 #[async_trait]
 impl RpcHandler for WorkerRequestHandler {
     async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
-        let metadata = &self.core.metadata;
+        let metadata = &self.context.metadata;
         if call.cluster != 0 && call.cluster != metadata.cluster() {
             return Err("the worker belongs to a different platform".to_owned());
         }
@@ -246,7 +250,7 @@ impl RpcHandler for WorkerRequestHandler {
             }
             RpcTopic::Store => self.store.handle(call, timeout).await,
             RpcTopic::StoreKey => {
-                let key = self.core.key.get().ok_or("this node is starting")?;
+                let key = self.context.key.get().ok_or("this node is starting")?;
                 Ok(Bytes::copy_from_slice(key.current().expose()))
             }
             RpcTopic::Push | RpcTopic::Question | RpcTopic::Listen => {

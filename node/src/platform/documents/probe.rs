@@ -103,7 +103,7 @@ where
     let Err(error) = connect_result else {
         return check().await;
     };
-    if error.kind() != ErrorKind::Auth {
+    if error.kind() != ErrorKind::ACTION_REQUIRED {
         return Err(error);
     }
     match check().await {

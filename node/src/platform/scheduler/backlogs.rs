@@ -16,8 +16,8 @@ use crate::platform::{
 };
 
 /// Lists the backlogs of all nodes.
-pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, PlatformError> {
-    let registry = core.registry();
+pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>, PlatformError> {
+    let registry = context.registry();
     let disks = registry
         .all(ObjectKind::Backlog)
         .await
@@ -30,14 +30,14 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, Pl
         .into_iter()
         .map(|object| object.key.id)
         .collect();
-    let now_ms = core.store().now_ms();
+    let now_ms = context.store().now_ms();
     let mut backlogs: Vec<StreamBacklog> = Vec::new();
     for object in disks {
         let Ok(disk) = serde_json::from_slice::<ReportedDisk>(&object.document) else {
             continue;
         };
         for stream in disk.streams {
-            let lease = core.lease(&stream.workflow).await;
+            let lease = context.lease(&stream.workflow).await;
             let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
             let is_owner = owner.is_some_and(|owner| hex(owner.node) == *object.key.id);
             let key = lost_marker_key(&stream.workflow, &stream.stream);
@@ -53,9 +53,9 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, Pl
         }
     }
     // A node that crashed may have accepted messages after its last report.
-    let awaited = handover::all_awaited(core).await;
+    let awaited = handover::all_awaited(context).await;
     for record in awaited.map_err(|error| from_registry_error(&error))? {
-        let lease = core.lease(&record.workflow).await;
+        let lease = context.lease(&record.workflow).await;
         let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
         if owner.is_none_or(|owner| hex(owner.node) != record.node)
             && backlogs
@@ -78,12 +78,12 @@ pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, Pl
 
 /// Declares an orphaned backlog lost, so that nothing waits for it anymore.
 pub(crate) async fn declare_lost(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     stream: &str,
     entry: AuditEntryDraft,
 ) -> Result<(), PlatformError> {
-    let backlogs = all(core).await?;
+    let backlogs = all(context).await?;
     let backlogs = backlogs
         .iter()
         .find(|backlog| backlog.workflow == workflow && backlog.stream == stream);
@@ -101,12 +101,12 @@ pub(crate) async fn declare_lost(
     let key = lost_marker_key(workflow, stream);
     let document = json!({
         "workflow": workflow, "stream": stream, "node": backlog.node,
-        "messages": backlog.messages, "barred_ms": core.store().now_ms(),
+        "messages": backlog.messages, "barred_ms": context.store().now_ms(),
     });
     let transaction = StoreTransaction::new()
         .put(key, ObjectPrecondition::Any, document.to_string())
         .record(entry);
-    let result = core.registry().commit(transaction).await;
+    let result = context.registry().commit(transaction).await;
     result
         .map(drop)
         .map_err(|error| from_registry_error(&error))

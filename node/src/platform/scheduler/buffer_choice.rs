@@ -27,12 +27,16 @@ pub(super) struct BufferChooser {
 }
 
 impl BufferChooser {
-    pub(super) async fn read(core: &PlatformContext) -> Result<Self, RegistryError> {
+    pub(super) async fn read(context: &PlatformContext) -> Result<Self, RegistryError> {
         Ok(Self {
-            placed: placement::placed_workflows(core.registry()).await?,
-            is_default: core.compatibility.all_support(CLUSTER_BUFFER)
-                && core.sharding == ShardingStrategy::Live
-                && core.cluster_buffer.topology().await.is_highly_available(),
+            placed: placement::placed_workflows(context.registry()).await?,
+            is_default: context.compatibility.all_support(CLUSTER_BUFFER)
+                && context.sharding == ShardingStrategy::Live
+                && context
+                    .cluster_buffer
+                    .topology()
+                    .await
+                    .is_highly_available(),
         })
     }
 

@@ -64,7 +64,7 @@ pub(crate) fn checkpoint_key(workflow: &str, source: &str) -> ObjectKey {
 /// Returns whether the store holds a stateful workflow's operator state, so that another node can
 /// resume it.
 pub(crate) async fn has_saved_state(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     document: &Map<String, Value>,
 ) -> bool {
@@ -75,7 +75,7 @@ pub(crate) async fn has_saved_state(
         return false;
     };
     let key = checkpoint_key(workflow, source);
-    let stored = core.store().get(&key, ReadConsistency::Local);
+    let stored = context.store().get(&key, ReadConsistency::Local);
     let checkpoint =
         stored.await.ok().flatten().and_then(|object| {
             serde_json::from_slice::<StoredSourceCheckpoint>(&object.document).ok()

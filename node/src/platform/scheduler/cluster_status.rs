@@ -28,14 +28,14 @@ pub(crate) enum WorkflowOwner {
 }
 
 /// Returns the holder of a workflow's lease.
-pub(crate) async fn owner(core: &PlatformContext, workflow: &str) -> WorkflowOwner {
-    let lease = core.lease(workflow).await;
-    let now_ms = core.store().now_ms();
+pub(crate) async fn owner(context: &PlatformContext, workflow: &str) -> WorkflowOwner {
+    let lease = context.lease(workflow).await;
+    let now_ms = context.store().now_ms();
     let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
     match owner {
         None => WorkflowOwner::Unowned,
-        Some(owner) if owner.node == core.owner.node => WorkflowOwner::Local,
-        Some(owner) => match peers::find(core, owner.node).await {
+        Some(owner) if owner.node == context.owner.node => WorkflowOwner::Local,
+        Some(owner) => match peers::find(context, owner.node).await {
             Some(peer) => WorkflowOwner::Peer(peer),
             None => WorkflowOwner::Unknown,
         },
@@ -45,10 +45,10 @@ pub(crate) async fn owner(core: &PlatformContext, workflow: &str) -> WorkflowOwn
 /// Returns the statuses that owners last reported to the store, for all workflows or the given
 /// ones.
 pub(crate) async fn reported(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow_ids: Option<&[&str]>,
 ) -> BTreeMap<String, StoredWorkflowStatus> {
-    let objects = objects(core, ObjectKind::Status, workflow_ids)
+    let objects = objects(context, ObjectKind::Status, workflow_ids)
         .await
         .into_iter();
     let reported = objects.filter_map(|object| StoredWorkflowStatus::read(&object));
@@ -59,16 +59,16 @@ pub(crate) async fn reported(
 
 /// Returns the objects of a kind that is keyed by workflow ID, for all workflows or the given ones.
 async fn objects(
-    core: &PlatformContext,
+    context: &PlatformContext,
     kind: ObjectKind,
     workflow_ids: Option<&[&str]>,
 ) -> Vec<StoreObject> {
     let Some(ids) = workflow_ids else {
-        return core.registry().all(kind).await.unwrap_or_default();
+        return context.registry().all(kind).await.unwrap_or_default();
     };
     let mut found = Vec::new();
     for id in ids {
-        let object = core
+        let object = context
             .store()
             .get(&ObjectKey::new(kind, *id), ReadConsistency::Local)
             .await;
@@ -79,21 +79,22 @@ async fn objects(
 
 /// Returns the workflows that have a live lease.
 async fn leased_workflows(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow_ids: Option<&[&str]>,
 ) -> HashSet<String> {
-    let now_ms = core.store().now_ms();
+    let now_ms = context.store().now_ms();
     let leases = match workflow_ids {
         Some(ids) => {
             let names: Vec<_> = ids
                 .iter()
                 .map(|id| workflow_lease_name(id).into())
                 .collect();
-            core.store()
+            context
+                .store()
                 .leases_named(&names, ReadConsistency::Local)
                 .await
         }
-        None => core.store().leases(ReadConsistency::Local).await,
+        None => context.store().leases(ReadConsistency::Local).await,
     };
     let leases = leases.unwrap_or_default().into_iter();
     let live = leases.filter(|lease| lease.live_owner(now_ms).is_some());
@@ -104,25 +105,26 @@ async fn leased_workflows(
 /// Completes the statuses of unowned workflows with their last report or the reason they are
 /// unassigned.
 pub(crate) async fn explain_unassigned(
-    core: &PlatformContext,
+    context: &PlatformContext,
     statuses: &mut BTreeMap<String, StoredWorkflowStatus>,
     workflow_ids: Option<&[&str]>,
 ) {
-    let leased = leased_workflows(core, workflow_ids).await;
-    let mut unassigned = objects(core, ObjectKind::Workflow, workflow_ids).await;
+    let leased = leased_workflows(context, workflow_ids).await;
+    let mut unassigned = objects(context, ObjectKind::Workflow, workflow_ids).await;
     unassigned.retain(|object| !leased.contains(&*object.key.id));
     if !unassigned.is_empty() {
-        let pool = WorkerPool::read(core).await;
+        let pool = WorkerPool::read(context).await;
         for object in &unassigned {
             let id = &*object.key.id;
             let last_report = statuses.get(id);
-            if let Some(status) = unassigned::waiting_status(core, &pool, object, last_report).await
+            if let Some(status) =
+                unassigned::waiting_status(context, &pool, object, last_report).await
             {
                 statuses.insert(id.to_owned(), status.into());
             }
         }
     }
-    let heartbeats = last_heartbeats(core).await;
+    let heartbeats = last_heartbeats(context).await;
     for (id, reported) in statuses {
         let (status, is_leased) = (&mut reported.status, leased.contains(id));
         invalidate_if_unleased(status, is_leased);
@@ -136,8 +138,8 @@ pub(crate) async fn explain_unassigned(
 }
 
 /// Returns each node's last heartbeat, by name.
-async fn last_heartbeats(core: &PlatformContext) -> HashMap<String, u64> {
-    let workers = core.registry().workers().await.unwrap_or_default();
+async fn last_heartbeats(context: &PlatformContext) -> HashMap<String, u64> {
+    let workers = context.registry().workers().await.unwrap_or_default();
     let heartbeats = workers
         .into_iter()
         .filter_map(|(_, worker)| Some((worker.name, worker.seen_ms?)));

@@ -41,7 +41,7 @@ pub(crate) fn warning(server: &ServerBackend, bundle: &Value) -> Option<Document
 /// nodes can forward gRPC calls, or if gRPC is deliberately off and messages arrive over the REST
 /// API.
 pub(crate) async fn check(
-    core: &PlatformContext,
+    context: &PlatformContext,
     server: &ServerBackend,
     id: &str,
     workflow: &Map<String, Value>,
@@ -51,7 +51,7 @@ pub(crate) async fn check(
         return Ok(());
     };
     // An unreadable bundle is reported when the workflow starts.
-    let bundle = core.registry().bundle_of(workflow).await;
+    let bundle = context.registry().bundle_of(workflow).await;
     if !bundle.is_ok_and(|bundle| grpc_source_index(&bundle).is_some()) {
         return Ok(());
     }

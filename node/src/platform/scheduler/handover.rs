@@ -67,11 +67,11 @@ pub(super) fn waits_after_crash(workflow: &Map<String, Value>) -> bool {
 }
 
 async fn read(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: Option<&str>,
 ) -> Result<Vec<(StoreObject, HandoverRecord)>, RegistryError> {
     let prefix = workflow.map_or_else(|| PREFIX.to_owned(), |id| format!("{PREFIX}{id}/"));
-    let registry = core.registry();
+    let registry = context.registry();
     let objects = registry.below(ObjectKind::Backlog, &prefix, ReadConsistency::Local);
     let records = objects.await?.into_iter().filter_map(|object| {
         let record = serde_json::from_slice(&object.document).ok()?;
@@ -83,21 +83,21 @@ async fn read(
 /// Returns the records of one or all workflows, without those of streams that were declared lost or
 /// whose node was removed.
 async fn awaited(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: Option<&str>,
 ) -> Result<Vec<HandoverRecord>, RegistryError> {
-    let records = read(core, workflow).await?;
+    let records = read(context, workflow).await?;
     if records.is_empty() {
         return Ok(Vec::new());
     }
-    let workers = core.registry().workers().await?;
+    let workers = context.registry().workers().await?;
     let mut awaited = Vec::new();
     for (_, record) in records {
         let mut workers = workers.iter().map(|(_, worker)| worker);
         let worker = workers.find(|worker| worker.node.as_deref() == Some(&*record.node));
         let lost_marker = lost_marker_key(&record.workflow, &record.stream);
-        let lost_marker = core.store().get(&lost_marker, ReadConsistency::Local);
-        if lost_marker.await?.is_none() && worker.is_some_and(|worker| is_member(core, worker)) {
+        let lost_marker = context.store().get(&lost_marker, ReadConsistency::Local);
+        if lost_marker.await?.is_none() && worker.is_some_and(|worker| is_member(context, worker)) {
             awaited.push(record);
         }
     }
@@ -105,29 +105,29 @@ async fn awaited(
 }
 
 /// Returns whether a worker's node has not been removed from the cluster.
-fn is_member(core: &PlatformContext, worker: &WorkerRecord) -> bool {
+fn is_member(context: &PlatformContext, worker: &WorkerRecord) -> bool {
     let node = worker.node.as_deref().and_then(parse_hex);
-    let membership = core.metadata.raft.as_ref().zip(node);
+    let membership = context.metadata.raft.as_ref().zip(node);
     worker_record::is_remote(worker)
         || membership.is_none_or(|(raft, node)| raft.member_address(node).is_some())
 }
 
 /// Returns the streams that next owners are waiting for, or would after a crash.
 pub(super) async fn all_awaited(
-    core: &PlatformContext,
+    context: &PlatformContext,
 ) -> Result<Vec<HandoverRecord>, RegistryError> {
-    awaited(core, None).await
+    awaited(context, None).await
 }
 
 /// Returns the oldest backlog that must be delivered before `stream`, if there is one.
 pub(super) async fn older_backlog(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     stream: &str,
 ) -> Result<Option<HandoverRecord>, RegistryError> {
     // The name of a ring has no epoch. It is always the newest buffer.
     let epoch = first_epoch(stream).unwrap_or(u64::MAX);
-    let records = awaited(core, Some(workflow)).await?.into_iter();
+    let records = awaited(context, Some(workflow)).await?.into_iter();
     let older = records.filter(|record| first_epoch(&record.stream).unwrap_or(0) < epoch);
     let others = older.filter(|record| record.stream != stream);
     Ok(others.min_by_key(|record| first_epoch(&record.stream)))
@@ -136,17 +136,17 @@ pub(super) async fn older_backlog(
 /// Writes or removes the record of a workflow that has started on this node, depending on whether
 /// its next owner is to wait after a crash. Stops the workflow if that fails.
 pub(super) async fn record_start(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &Workflow,
     document: &Map<String, Value>,
     lease_lost: &CancellationToken,
 ) -> Result<(), String> {
     let is_awaited = waits_after_crash(document) && is_durable(workflow);
-    let result = update(core, workflow, is_awaited, lease_lost).await;
+    let result = update(context, workflow, is_awaited, lease_lost).await;
     if result.is_err() {
         workflow.abort();
         workflow.ended().await;
-        core.engine.forget(workflow.id());
+        context.engine.forget(workflow.id());
     }
     result.map_err(|reason| format!("cannot record its buffer in the metadata store: {reason}"))
 }
@@ -154,12 +154,12 @@ pub(super) async fn record_start(
 /// Records whether a workflow that has stopped leaves a backlog. Must be called before its lease is
 /// released.
 pub(super) async fn record_stop(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &Workflow,
     lease_lost: &CancellationToken,
 ) {
     let is_awaited = workflow.status().buffered > 0 && is_durable(workflow);
-    if let Err(reason) = update(core, workflow, is_awaited, lease_lost).await {
+    if let Err(reason) = update(context, workflow, is_awaited, lease_lost).await {
         tracing::warn!(
             workflow = %workflow.id(),
             reason,
@@ -177,17 +177,21 @@ fn is_durable(workflow: &Workflow) -> bool {
 /// Writes or removes the record of a workflow's buffer in this node's log. Retries for as long as
 /// the lease is held.
 async fn update(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &Workflow,
     is_awaited: bool,
     lease_lost: &CancellationToken,
 ) -> Result<(), String> {
     let id = &**workflow.id();
-    let has_no_record = async || read(core, Some(id)).await.is_ok_and(|all| all.is_empty());
+    let has_no_record = async || {
+        read(context, Some(id))
+            .await
+            .is_ok_and(|all| all.is_empty())
+    };
     if workflow.plan().uses_cluster_buffer() || (!is_awaited && has_no_record().await) {
         return Ok(());
     }
-    let mut backlogs = core.engine.backlogs().into_iter();
+    let mut backlogs = context.engine.backlogs().into_iter();
     let Some(backlog) = backlogs.find(|backlog| backlog.scope == id) else {
         return Ok(());
     };
@@ -197,8 +201,8 @@ async fn update(
         let record = HandoverRecord {
             workflow: backlog.workflow,
             stream: backlog.stream,
-            node: core.node_hex(),
-            node_name: core.name.clone(),
+            node: context.node_hex(),
+            node_name: context.name.clone(),
         };
         transaction.put(key, ObjectPrecondition::Any, json!(record).to_string())
     } else {
@@ -207,7 +211,7 @@ async fn update(
     while !lease_lost.is_cancelled() {
         let operation = StoreOperation::Commit(transaction.clone());
         if let Ok(Ok(mut outcomes)) =
-            timeout(WRITE_TIMEOUT, core.store().submit(vec![operation])).await
+            timeout(WRITE_TIMEOUT, context.store().submit(vec![operation])).await
         {
             return match outcomes.pop() {
                 Some(OperationOutcome::Refused(rejection)) => Err(rejection.to_string()),
@@ -222,10 +226,10 @@ async fn update(
 /// Removes the records of this node's streams that are delivered or gone, and returns the streams
 /// of the remaining ones. `active` are the workflows that are running or starting on this node.
 pub(super) async fn release_delivered(
-    core: &PlatformContext,
+    context: &PlatformContext,
     active: &HashSet<String>,
 ) -> Result<HashSet<String>, RegistryError> {
-    let (mut records, node) = (read(core, None).await?, core.node_hex());
+    let (mut records, node) = (read(context, None).await?, context.node_hex());
     records.retain(|(_, record)| record.node == node);
     if records.is_empty() {
         return Ok(HashSet::new());
@@ -233,7 +237,7 @@ pub(super) async fn release_delivered(
     let is_in_use = |backlog: &BufferBacklog| {
         backlog.messages() > 0 || (!backlog.is_orphaned() && active.contains(&backlog.workflow))
     };
-    let in_use = core.engine.backlogs().into_iter().filter(is_in_use);
+    let in_use = context.engine.backlogs().into_iter().filter(is_in_use);
     let in_use: HashSet<String> = in_use.map(|backlog| backlog.stream).collect();
     let (remaining, delivered): (Vec<_>, Vec<_>) = records
         .into_iter()
@@ -244,7 +248,7 @@ pub(super) async fn release_delivered(
     });
     let removals: Vec<_> = removals.take(REMOVALS_MAX).collect();
     if !removals.is_empty()
-        && let Ok(submitted) = timeout(WRITE_TIMEOUT, core.store().submit(removals)).await
+        && let Ok(submitted) = timeout(WRITE_TIMEOUT, context.store().submit(removals)).await
     {
         submitted?;
     }

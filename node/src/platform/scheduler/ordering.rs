@@ -19,9 +19,9 @@ use crate::platform::{
 
 /// Returns a warning for each sink of a valid bundle that a failover could overwrite with older
 /// values. Blocks on reads of the metadata store.
-pub(crate) fn warnings(core: &PlatformContext, bundle: &Value) -> Vec<DocumentDiagnostic> {
-    let can_fail_over = core.metadata.has_peers()
-        && core.sharding == ShardingStrategy::Live
+pub(crate) fn warnings(context: &PlatformContext, bundle: &Value) -> Vec<DocumentDiagnostic> {
+    let can_fail_over = context.metadata.has_peers()
+        && context.sharding == ShardingStrategy::Live
         && assignment::bundle_pin(bundle) == Ok(None);
     let Some(workflow) = bundle["workflow"].as_object().filter(|_| can_fail_over) else {
         return Vec::new();
@@ -40,7 +40,7 @@ pub(crate) fn warnings(core: &PlatformContext, bundle: &Value) -> Vec<DocumentDi
     if keyed.is_empty() {
         return Vec::new();
     }
-    let is_shared = has_shared_buffer(core, workflow, &plan.id, !plan.pushed().is_empty());
+    let is_shared = has_shared_buffer(context, workflow, &plan.id, !plan.pushed().is_empty());
     let runtime = tokio::runtime::Handle::current();
     let is_shared = tokio::task::block_in_place(|| runtime.block_on(is_shared)).unwrap_or(false);
     let can_be_orphaned =
@@ -75,7 +75,7 @@ fn rejects_stale_writes(sink: &SinkPlan, document: &Value) -> bool {
 
 /// Returns whether a workflow's next owner would continue with the same buffer.
 async fn has_shared_buffer(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &Map<String, Value>,
     id: &str,
     has_push_source: bool,
@@ -84,7 +84,7 @@ async fn has_shared_buffer(
     if buffer.is_some_and(|buffer| buffer["sink_id"].is_string()) {
         return Ok(true);
     }
-    let has_run = core
+    let has_run = context
         .registry()
         .find(ObjectKind::Status, id)
         .await?
@@ -95,7 +95,9 @@ async fn has_shared_buffer(
         is_pinned: false,
         is_new_push_workflow: has_push_source && !has_run,
     };
-    Ok(BufferChooser::read(core).await?.chooses_cluster(&candidate))
+    Ok(BufferChooser::read(context)
+        .await?
+        .chooses_cluster(&candidate))
 }
 
 fn orphaned_backlog_warning(sink: &str) -> DocumentDiagnostic {

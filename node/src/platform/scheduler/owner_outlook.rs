@@ -50,12 +50,12 @@ impl OwnerOutlook {
     /// Returns whether the workflow that owns a path is likely to accept messages soon.
     pub(crate) async fn expects_owner(
         &self,
-        core: &PlatformContext,
+        context: &PlatformContext,
         protocol: PushProtocol,
         path: &str,
     ) -> bool {
         let endpoint = WorkflowEndpoint::Path(protocol, path.to_owned());
-        let Some(workflow) = core.paths.workflow(&endpoint) else {
+        let Some(workflow) = context.paths.workflow(&endpoint) else {
             return false;
         };
         let is_recent = |(at, _): &(Instant, bool)| at.elapsed() < DECISION_TTL;
@@ -64,15 +64,15 @@ impl OwnerOutlook {
             return is_expected;
         }
         let is_expected =
-            !self.is_store_down(core) && is_starting(core, &workflow).await.unwrap_or(true);
+            !self.is_store_down(context) && is_starting(context, &workflow).await.unwrap_or(true);
         let mut decisions = lock(&self.decisions);
         decisions.retain(|_, decision| is_recent(decision));
         decisions.insert(workflow, (Instant::now(), is_expected));
         is_expected
     }
 
-    fn is_store_down(&self, core: &PlatformContext) -> bool {
-        let (now, is_writable) = (Instant::now(), core.store().health().writable);
+    fn is_store_down(&self, context: &PlatformContext) -> bool {
+        let (now, is_writable) = (Instant::now(), context.store().health().writable);
         let mut outage = lock(&self.store_outage);
         // The store may have recovered while no request was being held.
         let ongoing = outage.filter(|(_, last)| now - *last < ELECTION_TIME_MAX);
@@ -84,16 +84,16 @@ impl OwnerOutlook {
 
 /// Returns whether an active workflow is on its way to running, rather than stopping for good,
 /// failed or blocked.
-async fn is_starting(core: &PlatformContext, id: &str) -> Result<bool, RegistryError> {
+async fn is_starting(context: &PlatformContext, id: &str) -> Result<bool, RegistryError> {
     let key = ObjectKey::new(ObjectKind::Workflow, id);
-    let Some(workflow) = core.store().get(&key, ReadConsistency::Local).await? else {
+    let Some(workflow) = context.store().get(&key, ReadConsistency::Local).await? else {
         return Ok(false);
     };
     let entity = RegistryEntity::read(&workflow)?;
-    if entity.is(registry::DRAINING) || core.registry().workers().await?.is_empty() {
+    if entity.is(registry::DRAINING) || context.registry().workers().await?.is_empty() {
         return Ok(false);
     }
-    let Some(status) = core.registry().find(ObjectKind::Status, id).await? else {
+    let Some(status) = context.registry().find(ObjectKind::Status, id).await? else {
         return Ok(true);
     };
     let number = |name| status.document.get(name).and_then(Value::as_u64);
@@ -105,7 +105,7 @@ async fn is_starting(core: &PlatformContext, id: &str) -> Result<bool, RegistryE
         Some("failed" | "completed") => false,
         // At level `durable`, it accepts messages while its sinks are unreachable.
         Some("probing") if needs_sinks(&entity) => number("since_ms")
-            .is_none_or(|since_ms| core.store().now_ms() < since_ms + PROBING_TIME_MAX_MS),
+            .is_none_or(|since_ms| context.store().now_ms() < since_ms + PROBING_TIME_MAX_MS),
         _ => true,
     })
 }

@@ -29,24 +29,26 @@ const LAST_HOLD_TIME: Duration = Duration::from_secs(4);
 const STORE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Returns whether a worker on another node is accepting workflows.
-pub(super) async fn has_other_workers(core: &PlatformContext) -> bool {
-    let Ok(Ok(workers)) = timeout(STORE_TIMEOUT, core.registry().workers()).await else {
+pub(super) async fn has_other_workers(context: &PlatformContext) -> bool {
+    let Ok(Ok(workers)) = timeout(STORE_TIMEOUT, context.registry().workers()).await else {
         return false;
     };
-    let now_ms = core.store().now_ms();
-    let mut others = workers.iter().filter(|(_, worker)| worker.id != core.guid);
-    others.any(|(_, worker)| worker_record::is_live(worker, now_ms, core.ttl))
+    let now_ms = context.store().now_ms();
+    let mut others = workers
+        .iter()
+        .filter(|(_, worker)| worker.id != context.guid);
+    others.any(|(_, worker)| worker_record::is_live(worker, now_ms, context.ttl))
 }
 
 /// Leaves the rotation, while the worker is stopping its workflows. If no other node could take
 /// them, this one reports at once that it is not ready, and keeps listening until it exits.
 pub(crate) async fn leave(
-    core: &PlatformContext,
+    context: &PlatformContext,
     backend: &ServerBackend,
     stop_server: &CancellationToken,
     deadline: &ShutdownDeadline,
 ) {
-    if !has_other_workers(core).await {
+    if !has_other_workers(context).await {
         return backend.stop();
     }
     let close = async {
@@ -68,5 +70,5 @@ pub(crate) async fn leave(
         stop_server.cancel();
     };
     // Each group moves as soon as its own workflows have stopped.
-    tokio::join!(core.cluster_buffer.hand_over_all(), close);
+    tokio::join!(context.cluster_buffer.hand_over_all(), close);
 }

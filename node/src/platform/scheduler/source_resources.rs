@@ -76,7 +76,7 @@ impl SourceResourceRecord {
 /// # Errors
 /// Fails if the store does not accept the record. The resources must not be created in that case.
 pub(crate) async fn record(
-    core: &PlatformContext,
+    context: &PlatformContext,
     plan: &WorkflowPlan,
     bundle: &Value,
     generation: u64,
@@ -92,13 +92,16 @@ pub(crate) async fn record(
             generation,
             document: document.cloned().unwrap_or_default(),
         };
-        record_one(core, &resource).await?;
+        record_one(context, &resource).await?;
     }
     Ok(())
 }
 
-async fn record_one(core: &PlatformContext, resource: &SourceResourceRecord) -> Result<(), String> {
-    let existing = core
+async fn record_one(
+    context: &PlatformContext,
+    resource: &SourceResourceRecord,
+) -> Result<(), String> {
+    let existing = context
         .store()
         .get(&resource.key(), ReadConsistency::Local)
         .await;
@@ -113,7 +116,7 @@ async fn record_one(core: &PlatformContext, resource: &SourceResourceRecord) -> 
         ObjectPrecondition::Any,
         json!(resource).to_string(),
     );
-    let committed = core.registry().commit(transaction).await;
+    let committed = context.registry().commit(transaction).await;
     committed.map(drop).map_err(|error| error.to_string())
 }
 
@@ -138,14 +141,14 @@ fn resources_of(source: &SourcePlan, workflow: &str, generation: u64) -> Vec<(Te
 }
 
 /// Removes resources that no workflow needs, until the node stops.
-pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken) {
+pub(crate) async fn run_cleanup(context: &PlatformContext, stop: CancellationToken) {
     let mut backoffs: HashMap<ObjectKey, (Instant, Duration)> = HashMap::new();
     loop {
         tokio::select! {
             () = sleep(CLEANUP_INTERVAL) => {}
             () = stop.cancelled() => return,
         }
-        let records = core
+        let records = context
             .registry()
             .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local)
             .await;
@@ -160,7 +163,7 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
                 tracing::error!(note = %object.key, "cannot parse source resource record");
                 continue;
             };
-            if is_needed(core, &resource).await {
+            if is_needed(context, &resource).await {
                 continue;
             }
             if is_used_by_another_workflow(&records, &resource) {
@@ -169,13 +172,13 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
                     what = resource.description,
                     "keeping source resource because another workflow uses the same name"
                 );
-                delete_record(core, object, &resource).await;
+                delete_record(context, object, &resource).await;
                 continue;
             }
-            match remove(core, &resource).await {
+            match remove(context, &resource).await {
                 Ok(()) => {
                     backoffs.remove(&object.key);
-                    delete_record(core, object, &resource).await;
+                    delete_record(context, object, &resource).await;
                 }
                 Err(error) => {
                     let previous = backoffs
@@ -197,8 +200,8 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
 
 /// Returns whether the workflow still has a source that uses the resource. Assumes so if that
 /// cannot be determined.
-async fn is_needed(core: &PlatformContext, resource: &SourceResourceRecord) -> bool {
-    let registry = core.registry();
+async fn is_needed(context: &PlatformContext, resource: &SourceResourceRecord) -> bool {
+    let registry = context.registry();
     let workflow = match registry
         .find(ObjectKind::Workflow, &resource.workflow)
         .await
@@ -210,7 +213,7 @@ async fn is_needed(core: &PlatformContext, resource: &SourceResourceRecord) -> b
     let Ok(bundle) = registry.bundle_of(&workflow.document).await else {
         return true;
     };
-    let Ok(bundle) = core.decrypt_bundle(bundle) else {
+    let Ok(bundle) = context.decrypt_bundle(bundle) else {
         return true;
     };
     let Ok(validated) = catalog::check(&bundle) else {
@@ -237,9 +240,9 @@ fn is_used_by_another_workflow(records: &[StoreObject], resource: &SourceResourc
     })
 }
 
-async fn remove(core: &PlatformContext, resource: &SourceResourceRecord) -> Result<(), String> {
+async fn remove(context: &PlatformContext, resource: &SourceResourceRecord) -> Result<(), String> {
     let owner = ObjectKey::new(ObjectKind::Source, resource.source.as_str());
-    let document = core.decrypt_document(&owner, resource.document.clone())?;
+    let document = context.decrypt_document(&owner, resource.document.clone())?;
     let configured = catalog::configure(
         hermod_api::platform::ConnectorDirection::Source,
         &document,
@@ -256,7 +259,7 @@ async fn remove(core: &PlatformContext, resource: &SourceResourceRecord) -> Resu
 }
 
 async fn delete_record(
-    core: &PlatformContext,
+    context: &PlatformContext,
     object: &StoreObject,
     resource: &SourceResourceRecord,
 ) {
@@ -264,7 +267,7 @@ async fn delete_record(
         object.key.clone(),
         ObjectPrecondition::Version(object.version),
     );
-    match core.registry().commit(transaction).await {
+    match context.registry().commit(transaction).await {
         Ok(_) => tracing::info!(
             workflow = resource.workflow,
             what = resource.description,

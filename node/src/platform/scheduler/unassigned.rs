@@ -131,15 +131,15 @@ pub(crate) struct WorkerPool {
 }
 
 impl WorkerPool {
-    pub(crate) async fn read(core: &PlatformContext) -> Self {
-        let workers = core.registry().workers().await.unwrap_or_default();
-        let health = core.store().health();
+    pub(crate) async fn read(context: &PlatformContext) -> Self {
+        let workers = context.registry().workers().await.unwrap_or_default();
+        let health = context.store().health();
         Self {
             workers: workers.into_iter().map(|(_, worker)| worker).collect(),
-            now_ms: core.store().now_ms(),
-            ttl: core.ttl,
+            now_ms: context.store().now_ms(),
+            ttl: context.ttl,
             store_problem: health.reason.filter(|_| !health.writable),
-            buffer_groups: core.cluster_buffer.observed(),
+            buffer_groups: context.cluster_buffer.observed(),
         }
     }
 
@@ -356,7 +356,7 @@ impl From<ExtendedWorkflowStatus> for StoredWorkflowStatus {
 
 /// Returns a waiting status, with the reason, for an unowned workflow that should be running.
 pub(crate) async fn waiting_status(
-    core: &PlatformContext,
+    context: &PlatformContext,
     pool: &WorkerPool,
     object: &StoreObject,
     reported: Option<&StoredWorkflowStatus>,
@@ -378,15 +378,15 @@ pub(crate) async fn waiting_status(
     }
     let id = &*object.key.id;
     let document = serde_json::from_slice(&object.document).unwrap_or_default();
-    let reason = if uses_cluster_buffer(core, object, &document).await {
+    let reason = if uses_cluster_buffer(context, object, &document).await {
         pool.buffer_reason(id)
     } else if let Some(reason) = pool.global_reason() {
         reason
     } else {
         let has_local_state = hermod_engine::has_local_state(&document)
-            && !has_saved_state(core, id, &document).await;
-        let lease = core.lease(id).await;
-        let pin = pin(core, object).await;
+            && !has_saved_state(context, id, &document).await;
+        let lease = context.lease(id).await;
+        let pin = pin(context, object).await;
         pool.unassigned_reason(id, pin, lease.as_ref(), has_local_state)
     };
     let mut status = super::status::new(id, WorkflowState::Waiting, pool.now_ms);
@@ -408,25 +408,28 @@ pub(crate) async fn waiting_status(
 
 /// Returns whether a workflow runs on the leader of a buffer group.
 async fn uses_cluster_buffer(
-    core: &PlatformContext,
+    context: &PlatformContext,
     object: &StoreObject,
     document: &Map<String, Value>,
 ) -> bool {
     let is_chosen = match RequestedBuffer::of(document) {
-        RequestedBuffer::Cluster => core.metadata.has_raft_store(),
+        RequestedBuffer::Cluster => context.metadata.has_raft_store(),
         RequestedBuffer::Other => false,
-        RequestedBuffer::Unspecified => placement::is_placed(core.registry(), &object.key.id)
+        RequestedBuffer::Unspecified => placement::is_placed(context.registry(), &object.key.id)
             .await
             .unwrap_or(false),
     };
-    is_chosen && pin(core, object).await == Ok(None)
+    is_chosen && pin(context, object).await == Ok(None)
 }
 
 /// Returns the worker that a workflow is pinned to, directly or through its source or sinks.
-async fn pin(core: &PlatformContext, object: &StoreObject) -> Result<Option<String>, PinConflict> {
+async fn pin(
+    context: &PlatformContext,
+    object: &StoreObject,
+) -> Result<Option<String>, PinConflict> {
     let workflow =
         RegistryEntity::read(object).map_or_else(|_| Map::new(), |entity| entity.document);
-    let bundle = core.registry().bundle_of(&workflow).await;
+    let bundle = context.registry().bundle_of(&workflow).await;
     // An unreadable document pins nothing.
     assignment::bundle_pin(&bundle.unwrap_or_else(|_| json!({"workflow": workflow})))
 }

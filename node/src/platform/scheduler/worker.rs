@@ -99,7 +99,7 @@ impl WorkerHandle {
 
 /// The worker of this process.
 pub(crate) struct WorkflowWorker {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     backend: Arc<ServerBackend>,
     reporter: Arc<WorkerReporter>,
     backlogs: Arc<BacklogStatus>,
@@ -120,16 +120,16 @@ pub(crate) struct WorkflowWorker {
 
 impl WorkflowWorker {
     pub(crate) fn new(
-        core: Arc<PlatformContext>,
+        context: Arc<PlatformContext>,
         backend: Arc<ServerBackend>,
         paths: Arc<EndpointDirectory>,
         metrics: &WorkerMetrics,
     ) -> Self {
         let backlogs = Arc::new(BacklogStatus::new(metrics.stranded()));
-        let reporter = Arc::new(WorkerReporter::new(core.clone(), backlogs.clone()));
+        let reporter = Arc::new(WorkerReporter::new(context.clone(), backlogs.clone()));
         Self {
-            desired: DesiredStateReader::new(core.clone(), paths),
-            orphans: orphans::OrphanDrainer::new(core.clone()),
+            desired: DesiredStateReader::new(context.clone(), paths),
+            orphans: orphans::OrphanDrainer::new(context.clone()),
             limiter: LifecycleLimiter::new(),
             backend,
             reporter,
@@ -144,7 +144,7 @@ impl WorkflowWorker {
             durations: metrics.durations(),
             errors: metrics.errors(),
             failures: metrics.failed(),
-            core,
+            context,
         }
     }
 
@@ -166,10 +166,10 @@ impl WorkflowWorker {
         let backlogs = self.backlogs.clone();
         tasks.spawn(
             "orphaned backlogs",
-            backlogs.follow(self.core.clone(), stop.clone()),
+            backlogs.follow(self.context.clone(), stop.clone()),
         );
-        let mut watch = self.core.store().watch();
-        let mut leadership = self.core.cluster_buffer.leadership_changes();
+        let mut watch = self.context.store().watch();
+        let mut leadership = self.context.cluster_buffer.leadership_changes();
         while !stop.is_cancelled() {
             let started = Instant::now();
             self.reconcile(&mut claim).await;
@@ -190,7 +190,7 @@ impl WorkflowWorker {
             self.drain_queues();
         }
         self.stop().await;
-        claim.release(&self.core).await;
+        claim.release(&self.context).await;
         stop_reporting.cancel();
     }
 
@@ -208,10 +208,10 @@ impl WorkflowWorker {
     async fn reconcile(&mut self, claim: &mut WorkerIdClaim) {
         let timer = self
             .durations
-            .with_label_values(&[&*self.core.guid])
+            .with_label_values(&[&*self.context.guid])
             .start_timer();
         self.abort_lost();
-        let desired = match claim.is_held(&self.core).await {
+        let desired = match claim.is_held(&self.context).await {
             // While the store is unreachable, assume that the ID is still ours; lease expiry
             // decides otherwise.
             Ok(true) | Err(_) => self.desired.load().await,
@@ -226,11 +226,11 @@ impl WorkflowWorker {
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot read the desired workflows");
-                self.errors.with_label_values(&[&*self.core.guid]).inc();
+                self.errors.with_label_values(&[&*self.context.guid]).inc();
             }
         }
         self.backend.set_failures(self.failed.len());
-        let failures = self.failures.with_label_values(&[&*self.core.guid]);
+        let failures = self.failures.with_label_values(&[&*self.context.guid]);
         failures.set(self.failed.len() as i64);
         timer.observe_duration();
     }
@@ -260,12 +260,12 @@ impl WorkflowWorker {
             running.workflow.abort();
             self.backend.remove(&running.workflow);
             self.reporter.forget(&id);
-            let core = self.core.clone();
+            let context = self.context.clone();
             self.spawn_task(id.clone(), async move {
                 running.workflow.ended().await;
                 // The lease is still held if only the session of its buffer group has ended.
-                core.leases.release(&workflow_lease_name(&id)).await;
-                core.engine.forget(&id);
+                context.leases.release(&workflow_lease_name(&id)).await;
+                context.engine.forget(&id);
                 WorkerTaskOutcome::Stopped(id)
             });
         }
@@ -305,7 +305,7 @@ impl WorkflowWorker {
                     None => "it was removed",
                 };
                 tracing::info!(workflow = id, why, "workflow is stopped on this node");
-                let timeout = HANDOVER_TIMEOUT.min(self.core.drain_timeout);
+                let timeout = HANDOVER_TIMEOUT.min(self.context.drain_timeout);
                 self.begin_stop(id, running, timeout);
             }
         }
@@ -334,17 +334,17 @@ impl WorkflowWorker {
     fn drain_requested(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
         for (id, running) in &mut self.running {
             if desired.get(id).is_some_and(|desired| desired.should_drain) {
-                running.drain(&self.core);
+                running.drain(&self.context);
             }
         }
     }
 
     fn begin_stop(&mut self, id: String, running: OwnedWorkflow, mut timeout: Duration) {
-        if running.desired.group.is_some() && self.core.cluster_buffer.has_successor(&id) {
+        if running.desired.group.is_some() && self.context.cluster_buffer.has_successor(&id) {
             timeout = timeout.min(QUICK_HANDOVER_TIMEOUT);
         }
-        let (core, backend, reporter) = (
-            self.core.clone(),
+        let (context, backend, reporter) = (
+            self.context.clone(),
             self.backend.clone(),
             self.reporter.clone(),
         );
@@ -352,7 +352,7 @@ impl WorkflowWorker {
         self.spawn_task(id.clone(), async move {
             let drained = tokio::select! {
                 drained = running.workflow.drain(timeout) => drained,
-                drained = running.yield_to_successor(&core, QUICK_HANDOVER_TIMEOUT), if is_active => drained,
+                drained = running.yield_to_successor(&context, QUICK_HANDOVER_TIMEOUT), if is_active => drained,
             };
             if drained.undelivered > 0 {
                 let undelivered = drained.undelivered;
@@ -368,13 +368,13 @@ impl WorkflowWorker {
                 reason: None,
                 revision: running.desired.revision,
                 epoch: running.epoch,
-                last_status: Some(final_status(&core, &running.workflow)),
+                last_status: Some(final_status(&context, &running.workflow)),
             };
             let _permit = limiter.lease().await;
-            handover::record_stop(&core, &running.workflow, &running.lost).await;
+            handover::record_stop(&context, &running.workflow, &running.lost).await;
             reporter.report_end(&id, inactive).await;
-            core.leases.release(&workflow_lease_name(&id)).await;
-            core.engine.forget(&id);
+            context.leases.release(&workflow_lease_name(&id)).await;
+            context.engine.forget(&id);
             WorkerTaskOutcome::Stopped(id)
         });
     }
@@ -388,7 +388,7 @@ impl WorkflowWorker {
             if is_backing_off || self.busy.contains(&id) || self.running.contains_key(&id) {
                 continue;
             }
-            if desired.is_held_elsewhere(&self.core.owner, self.core.store().now_ms()) {
+            if desired.is_held_elsewhere(&self.context.owner, self.context.store().now_ms()) {
                 continue;
             }
             if let Some(reason) = desired.problem.clone() {
@@ -396,15 +396,15 @@ impl WorkflowWorker {
                 continue;
             }
             let starter = start::WorkflowStarter {
-                core: self.core.clone(),
+                context: self.context.clone(),
                 reporter: self.reporter.clone(),
                 backend: self.backend.clone(),
                 exits: self.exits.0.clone(),
                 limiter: self.limiter.clone(),
             };
             self.spawn_task(id.clone(), async move {
-                let (core, server) = (&starter.core, &starter.backend);
-                match super::grpc_sources::check(core, server, &id, desired.document()).await {
+                let (context, server) = (&starter.context, &starter.backend);
+                match super::grpc_sources::check(context, server, &id, desired.document()).await {
                     Ok(()) => starter.run(id, desired).await,
                     Err(reason) => WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason),
                 }
@@ -444,7 +444,7 @@ impl WorkflowWorker {
     }
 
     fn on_start_failed(&mut self, id: &str, desired: DesiredWorkflow, reason: String) {
-        self.errors.with_label_values(&[&*self.core.guid]).inc();
+        self.errors.with_label_values(&[&*self.context.guid]).inc();
         let (code, revision) = (
             hermod_api::ErrorCode::WorkflowStart.text(),
             desired.revision,
@@ -521,47 +521,47 @@ impl WorkflowWorker {
             reason,
             revision,
             epoch,
-            last_status: Some(final_status(&self.core, &running.workflow)),
+            last_status: Some(final_status(&self.context, &running.workflow)),
         };
         self.desired.record_end(&id, &inactive);
         if has_failed {
             // Shown until the workflow is retried.
             self.reporter.set_inactive(&id, inactive.clone());
         }
-        let (core, reporter) = (self.core.clone(), self.reporter.clone());
+        let (context, reporter) = (self.context.clone(), self.reporter.clone());
         self.spawn_task(id.clone(), async move {
-            handover::record_stop(&core, &running.workflow, &running.lost).await;
+            handover::record_stop(&context, &running.workflow, &running.lost).await;
             if !has_failed {
                 reporter.report_end(&id, inactive).await;
             }
             if was_draining && !has_failed {
                 let audit = AuditAction::of_node("workflow.drained");
-                if let Err(error) = core.registry().end_drain(&id, &audit).await {
+                if let Err(error) = context.registry().end_drain(&id, &audit).await {
                     // The workflow is restarted, finds nothing to deliver, and reports completion
                     // again.
                     tracing::warn!(workflow = id, %error, "cannot record the completed drain in the store");
                 }
             }
-            core.leases.release(&workflow_lease_name(&id)).await;
-            core.engine.forget(&id);
+            context.leases.release(&workflow_lease_name(&id)).await;
+            context.engine.forget(&id);
             WorkerTaskOutcome::Stopped(id)
         });
     }
 
     /// Drains all workflows and releases their leases.
     async fn stop(&mut self) {
-        let deadline = Instant::now() + self.core.drain_timeout;
+        let deadline = Instant::now() + self.context.drain_timeout;
         self.reporter.leave();
         let running_workflows: Vec<_> = self.running.drain().collect();
         for (id, running) in running_workflows {
-            let timeout = self.core.drain_timeout;
+            let timeout = self.context.drain_timeout;
             self.begin_stop(id, running, timeout);
         }
         loop {
             match tokio::time::timeout(RECONCILE_INTERVAL, self.tasks.join_next_with_id()).await {
                 Ok(None) => break,
                 Ok(Some(Ok((_, WorkerTaskOutcome::Started(id, running))))) => {
-                    let timeout = self.core.drain_timeout;
+                    let timeout = self.context.drain_timeout;
                     self.begin_stop(id, *running, timeout);
                 }
                 Ok(Some(outcome)) => self.on_task_done(outcome),

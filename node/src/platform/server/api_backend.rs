@@ -19,7 +19,7 @@ use crate::{
 
 /// The backend of the node's API.
 pub(crate) struct ApiBackend {
-    pub(crate) core: Arc<PlatformContext>,
+    pub(crate) context: Arc<PlatformContext>,
     pub(crate) handler: Arc<NodeRequestHandler>,
     pub(crate) server: Arc<ServerBackend>,
     pub(crate) database: DatabaseSettings,

@@ -30,7 +30,7 @@ const LEASE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The cluster context of a node with a metadata store.
 pub(crate) struct PlatformClusterContext {
-    pub(crate) core: Arc<PlatformContext>,
+    pub(crate) context: Arc<PlatformContext>,
     pub(crate) forwarder: PushForwarder,
     pub(crate) hold_queue: HoldQueue,
     pub(crate) outlook: OwnerOutlook,
@@ -51,8 +51,10 @@ impl ClusterContext for PlatformClusterContext {
     }
 
     async fn is_alone(&self) -> bool {
-        let core = &self.core;
-        core.mode.has_worker() && !core.metadata.has_peers() && peers::all(core).await.is_empty()
+        let context = &self.context;
+        context.mode.has_worker()
+            && !context.metadata.has_peers()
+            && peers::all(context).await.is_empty()
     }
 
     fn hold_queue(&self) -> &HoldQueue {
@@ -60,7 +62,9 @@ impl ClusterContext for PlatformClusterContext {
     }
 
     async fn expects_owner(&self, protocol: PushProtocol, path: &str) -> bool {
-        self.outlook.expects_owner(&self.core, protocol, path).await
+        self.outlook
+            .expects_owner(&self.context, protocol, path)
+            .await
     }
 
     async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
@@ -72,7 +76,7 @@ impl ClusterContext for PlatformClusterContext {
     }
 
     fn store_state(&self) -> StoreState {
-        let mut health = self.core.store().health();
+        let mut health = self.context.store().health();
         // Until the reset is applied, the old password still works and the new one does not.
         if health.writable && PendingRecovery::exists(&self.data_dir) {
             health.writable = false;
@@ -92,8 +96,8 @@ impl ClusterContext for PlatformClusterContext {
     }
 
     async fn workers(&self) -> WorkerCounts {
-        let now_ms = self.core.store().now_ms();
-        let workers = self.core.registry().workers().await.unwrap_or_default();
+        let now_ms = self.context.store().now_ms();
+        let workers = self.context.registry().workers().await.unwrap_or_default();
         let recent = workers
             .iter()
             .filter(|(_, worker)| worker.is_alive(now_ms))
@@ -105,10 +109,10 @@ impl ClusterContext for PlatformClusterContext {
     }
 
     async fn leases(&self) -> LeaseState {
-        let (owned, renewed) = if self.core.mode.has_worker() {
-            self.core.leases.state()
+        let (owned, renewed) = if self.context.mode.has_worker() {
+            self.context.leases.state()
         } else {
-            let result = tokio::time::timeout(LEASE_CHECK_TIMEOUT, workflow_leases(&self.core));
+            let result = tokio::time::timeout(LEASE_CHECK_TIMEOUT, workflow_leases(&self.context));
             let result = result.await.ok().and_then(Result::ok);
             result.unwrap_or((0, false))
         };
@@ -120,30 +124,32 @@ impl ClusterContext for PlatformClusterContext {
     }
 
     async fn with_remote_metrics(&self, local: String) -> String {
-        if !self.core.mode.has_api() {
+        if !self.context.mode.has_api() {
             return local;
         }
-        self.remote_metrics.add_to(&self.core, local).await
+        self.remote_metrics.add_to(&self.context, local).await
     }
 }
 
 /// Returns how many workflows are leased to a worker, and whether all active, uncompleted ones are.
-async fn workflow_leases(core: &PlatformContext) -> Result<(usize, bool), registry::RegistryError> {
+async fn workflow_leases(
+    context: &PlatformContext,
+) -> Result<(usize, bool), registry::RegistryError> {
     let (leases, now_ms) = (
-        core.store().leases(ReadConsistency::Local).await?,
-        core.store().now_ms(),
+        context.store().leases(ReadConsistency::Local).await?,
+        context.store().now_ms(),
     );
     let owned: BTreeSet<&str> = leases
         .iter()
         .filter(|lease| lease.live_owner(now_ms).is_some())
         .filter_map(|lease| registry::workflow_id_from_lease(&lease.name))
         .collect();
-    for workflow in core.registry().all(ObjectKind::Workflow).await? {
+    for workflow in context.registry().all(ObjectKind::Workflow).await? {
         let id: &str = &workflow.key.id;
         if owned.contains(id) || !RegistryEntity::read(&workflow)?.is("active") {
             continue;
         }
-        let status = core.registry().find(ObjectKind::Status, id).await?;
+        let status = context.registry().find(ObjectKind::Status, id).await?;
         if status.is_none_or(|status| status.text("state") != Some("completed")) {
             return Ok((owned.len(), false));
         }

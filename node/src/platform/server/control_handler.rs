@@ -57,7 +57,7 @@ fn write_archive(archive: &StoreArchive, path: &Path) -> std::io::Result<()> {
 
 /// The node's control socket handler.
 pub(crate) struct PlatformControlHandler {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     /// The data directory.
     directory: PathBuf,
     /// Log files pinned for backups in progress.
@@ -67,12 +67,12 @@ pub(crate) struct PlatformControlHandler {
 #[async_trait]
 impl ControlHandler for PlatformControlHandler {
     async fn handle(&self, uid: u32, request: ControlRequest) -> Result<Value, CommandError> {
-        let audit_log = LocalAuditLog::for_node(uid, Some(self.core.registry()));
+        let audit_log = LocalAuditLog::for_node(uid, Some(self.context.registry()));
         match request {
             ControlRequest::DeadLetters(query) => {
-                let is_owned_elsewhere = self.core.modifies_foreign_workflow(&query).await;
+                let is_owned_elsewhere = self.context.modifies_foreign_workflow(&query).await;
                 dead_letters::handle_request(
-                    &self.core.dead_letters,
+                    &self.context.dead_letters,
                     is_owned_elsewhere,
                     &audit_log,
                     query,
@@ -114,7 +114,7 @@ impl ControlHandler for PlatformControlHandler {
                 self.copy_store(&audit_log, hold, allow_stale).await
             }
             ControlRequest::ReleaseStore => {
-                let store = self.core.store();
+                let store = self.context.store();
                 registry::release(&**store)
                     .await
                     .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
@@ -140,10 +140,10 @@ impl ControlHandler for PlatformControlHandler {
 }
 
 impl PlatformControlHandler {
-    pub(crate) fn new(core: Arc<PlatformContext>, directory: &Path) -> Self {
+    pub(crate) fn new(context: Arc<PlatformContext>, directory: &Path) -> Self {
         let directory = directory.to_owned();
         Self {
-            core,
+            context,
             directory,
             holds: CopyHolds::default(),
         }
@@ -151,7 +151,7 @@ impl PlatformControlHandler {
 
     /// Issues a new setup link.
     async fn renew_setup(&self) -> Result<Value, CommandError> {
-        let offer = hermod_api::offer_setup(self.core.registry(), true).await;
+        let offer = hermod_api::offer_setup(self.context.registry(), true).await;
         match offer.map_err(|error| CommandError::new(ErrorCode::Store, error))? {
             SetupOffer::Made { token } => Ok(json!({"token": token})),
             SetupOffer::Done => Err(CommandError::new(
@@ -178,13 +178,13 @@ impl PlatformControlHandler {
         } else {
             audit_log.record(action, object, details).await?;
         }
-        let (store, store_failed) = (self.core.store(), |error| {
+        let (store, store_failed) = (self.context.store(), |error| {
             CommandError::new(ErrorCode::Store, error)
         });
         if hold {
             registry::hold(&**store).await.map_err(store_failed)?;
         }
-        let (state, is_stale) = match (store.copy().await, &self.core.metadata.raft) {
+        let (state, is_stale) = match (store.copy().await, &self.context.metadata.raft) {
             (Err(_), Some(raft)) if allow_stale => (raft.copy_local().await, true),
             (state, _) => (state, false),
         };
@@ -192,7 +192,7 @@ impl PlatformControlHandler {
         let replicated = buffer_records::placed_workflows(&state);
         let name = format!("{EXPORT_PREFIX}-{:016x}", rand::random::<u64>());
         let (revision, destination) = (state.revision().0, self.directory.join(&name));
-        let archive = StoreArchive::new(self.core.metadata.id(), state);
+        let archive = StoreArchive::new(self.context.metadata.id(), state);
         let path = destination.clone();
         let write_task = tokio::task::spawn_blocking(move || write_archive(&archive, &path)).await;
         let written = write_task.map_err(std::io::Error::other).flatten();
@@ -208,7 +208,7 @@ impl PlatformControlHandler {
     /// Describes the cluster.
     async fn cluster(&self) -> Result<Value, CommandError> {
         let status = self.raft()?.status();
-        let (cluster, groups) = tokio::join!(members::cluster(&self.core), self.buffer_groups());
+        let (cluster, groups) = tokio::join!(members::cluster(&self.context), self.buffer_groups());
         let groups = groups?;
         let members: Vec<_> = status
             .members
@@ -223,7 +223,7 @@ impl PlatformControlHandler {
             })
             .collect();
         Ok(json!({
-            "cluster": hex(status.cluster), "node": self.core.name, "term": status.term,
+            "cluster": hex(status.cluster), "node": self.context.name, "term": status.term,
             "applied": status.applied, "last_log": status.last_log, "snapshot": status.snapshot,
             "members": members, "survives": cluster.survives,
             "outlook": cluster.fault_tolerance(), "advice": cluster.advice(), "quorum_lost": cluster.is_quorum_lost(),
@@ -233,9 +233,9 @@ impl PlatformControlHandler {
 
     /// Describes the buffer groups, and names this node.
     async fn buffer_groups(&self) -> Result<Value, CommandError> {
-        let groups = buffer_groups::all(&self.core).await;
+        let groups = buffer_groups::all(&self.context).await;
         let groups = groups.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
-        Ok(json!({"node": self.core.name, "groups": groups}))
+        Ok(json!({"node": self.context.name, "groups": groups}))
     }
 
     /// Removes a member.
@@ -262,7 +262,7 @@ impl PlatformControlHandler {
     /// Lists the backlogs on this node's disk.
     async fn backlogs(&self) -> Result<Value, CommandError> {
         let mut rows = Vec::new();
-        for backlog in self.core.engine.backlogs() {
+        for backlog in self.context.engine.backlogs() {
             if backlog.messages() == 0 && !backlog.is_orphaned() {
                 continue;
             }
@@ -284,12 +284,12 @@ impl PlatformControlHandler {
             .with("workflow", backlog.workflow.as_str())
             .with("messages", messages);
         let entry = audit.draft_of("stream", stream);
-        self.core
+        self.context
             .registry()
             .record(entry)
             .await
             .map_err(store_error)?;
-        let discarded = self.core.engine.discard_orphaned(&backlog.scope).await;
+        let discarded = self.context.engine.discard_orphaned(&backlog.scope).await;
         discarded.map_err(|error| CommandError::new(ErrorCode::Control, error))?;
         self.clear_lost_marker(&backlog, None).await?;
         Ok(json!({"stream": stream, "messages": messages}))
@@ -311,7 +311,7 @@ impl PlatformControlHandler {
     }
 
     fn find_orphaned(&self, stream: &str) -> Result<BufferBacklog, CommandError> {
-        let backlogs = self.core.engine.backlogs().into_iter();
+        let backlogs = self.context.engine.backlogs().into_iter();
         let mut backlogs = backlogs.filter(|backlog| backlog.stream == stream);
         match backlogs.next() {
             Some(backlog) if backlog.is_orphaned() => Ok(backlog),
@@ -331,7 +331,11 @@ impl PlatformControlHandler {
 
     async fn is_declared_lost(&self, backlog: &BufferBacklog) -> Result<bool, CommandError> {
         let key = lost_marker_key(&backlog.workflow, &backlog.stream);
-        let marker = self.core.store().get(&key, ReadConsistency::Latest).await;
+        let marker = self
+            .context
+            .store()
+            .get(&key, ReadConsistency::Latest)
+            .await;
         marker
             .map(|object| object.is_some())
             .map_err(|error| CommandError::new(ErrorCode::Store, error))
@@ -345,12 +349,12 @@ impl PlatformControlHandler {
         let key = lost_marker_key(&backlog.workflow, &backlog.stream);
         let mut transaction = StoreTransaction::new().delete(key, ObjectPrecondition::Any);
         transaction.entries.extend(entry);
-        let result = self.core.registry().commit(transaction).await;
+        let result = self.context.registry().commit(transaction).await;
         result.map(drop).map_err(store_error)
     }
 
     fn raft(&self) -> Result<&RaftStore, CommandError> {
-        self.core.metadata.raft.as_deref().ok_or_else(|| {
+        self.context.metadata.raft.as_deref().ok_or_else(|| {
             CommandError::new(
                 ErrorCode::Store,
                 "this node uses a shared database, which has no cluster members",

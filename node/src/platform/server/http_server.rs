@@ -28,17 +28,17 @@ pub(crate) struct FrontendResources {
 /// Builds the API, if the node's mode has one.
 pub(crate) fn api(
     config: &NodeConfig,
-    core: &Arc<PlatformContext>,
+    context: &Arc<PlatformContext>,
     handler: Arc<NodeRequestHandler>,
     server: Arc<ServerBackend>,
     frontend: FrontendResources,
     stop: CancellationToken,
 ) -> Result<Option<RestApi>, CommandError> {
-    if !core.mode.has_api() {
+    if !context.mode.has_api() {
         return Ok(None);
     }
     let backend = ApiBackend {
-        core: core.clone(),
+        context: context.clone(),
         handler,
         server,
         database: DatabaseSettings::new(config),
@@ -56,7 +56,7 @@ pub(crate) fn api(
     let mut hsts = HstsOptions::default();
     hsts.include_subdomains = config.hsts_include_subdomains;
     let services = PlatformServices::new(Arc::new(backend));
-    let api = RestApi::with_services(options, hsts, core.registry().clone(), services);
+    let api = RestApi::with_services(options, hsts, context.registry().clone(), services);
     api.map(Some)
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error))
 }
@@ -64,12 +64,12 @@ pub(crate) fn api(
 /// Binds the server.
 pub(crate) async fn server(
     config: &NodeConfig,
-    core: &PlatformContext,
+    context: &PlatformContext,
     backend: Arc<ServerBackend>,
     api: Option<RestApi>,
     gateway: Option<Arc<RemoteWorkerGateway>>,
 ) -> Result<(Server<ServerBackend>, NodeEndpoints), CommandError> {
-    let port = if core.mode.has_api() {
+    let port = if context.mode.has_api() {
         config.port
     } else {
         worker_port(config).await
@@ -87,7 +87,8 @@ pub(crate) async fn server(
     let server = Server::with_listeners(options, limits, listeners, backend, api).await;
     let server = server.map_err(node::bind_error)?;
     let endpoints = NodeEndpoints::from_server(&server, config, tls.as_ref());
-    core.metadata
+    context
+        .metadata
         .http_port
         .get_or_init(|| endpoints.address.port());
     Ok((server, endpoints))

@@ -30,7 +30,7 @@ use crate::{
 
 /// Handles requests about this node.
 pub(crate) struct NodeRequestHandler {
-    pub(crate) core: Arc<PlatformContext>,
+    pub(crate) context: Arc<PlatformContext>,
     pub(crate) worker: Option<worker::WorkerHandle>,
     pub(crate) jobs: Arc<JobService>,
     pub(crate) taps: Arc<TapViewerRegistry>,
@@ -41,13 +41,13 @@ const SOURCE_COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends a command to the source of a locally running workflow.
 pub(crate) async fn send_source_command(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     command: SourceCommand,
 ) -> Result<(), PlatformError> {
     let conflict =
         || PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running");
-    let running = core.engine.workflow(workflow).ok_or_else(conflict)?;
+    let running = context.engine.workflow(workflow).ok_or_else(conflict)?;
     let result = tokio::time::timeout(SOURCE_COMMAND_TIMEOUT, running.command_source(command));
     let result = result.await.map_err(|_| {
         let message = "the source has not started the command yet; it may still do so once it becomes readable";
@@ -68,44 +68,47 @@ impl NodeRequestHandler {
         &self,
         request: NodeRequest,
     ) -> Result<serde_json::Value, PlatformError> {
-        let core = &self.core;
+        let context = &self.context;
         let runtime_request = match request {
             NodeRequest::DeadLetters(request) => {
-                let is_owned_elsewhere = core.modifies_foreign_workflow(&request).await;
-                return core.dead_letters.handle(request, is_owned_elsewhere).await;
+                let is_owned_elsewhere = context.modifies_foreign_workflow(&request).await;
+                return context
+                    .dead_letters
+                    .handle(request, is_owned_elsewhere)
+                    .await;
             }
             NodeRequest::Work(runtime_request) => runtime_request,
         };
         match runtime_request {
-            NodeRuntimeRequest::Cluster => to_json(&members::local_view(core).await),
-            NodeRuntimeRequest::Metrics => to_json(&core.engine.metrics_text()),
+            NodeRuntimeRequest::Cluster => to_json(&members::local_view(context).await),
+            NodeRuntimeRequest::Metrics => to_json(&context.engine.metrics_text()),
             NodeRuntimeRequest::Status { workflow } => to_json(&self.status(&workflow)),
             NodeRuntimeRequest::Tap { workflow, query } => {
-                to_json(&self.taps.poll(core, &workflow, &query)?)
+                to_json(&self.taps.poll(context, &workflow, &query)?)
             }
             NodeRuntimeRequest::Source { workflow, command } => {
-                to_json(&send_source_command(core, &workflow, command).await?)
+                to_json(&send_source_command(context, &workflow, command).await?)
             }
             NodeRuntimeRequest::Sink {
                 workflow,
                 sink,
                 command: order,
             } => to_json(&sink_controls::apply_command(
-                core, &workflow, &sink, &order,
+                context, &workflow, &sink, &order,
             )?),
             NodeRuntimeRequest::Messages { workflow, query } => {
-                to_json(&retained::list_local(core, &workflow, &query).await?)
+                to_json(&retained::list_local(context, &workflow, &query).await?)
             }
             NodeRuntimeRequest::SendAgain {
                 workflow,
                 selection,
-            } => to_json(&retained::resend(core, &workflow, &selection).await?),
-            NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(core).await?),
+            } => to_json(&retained::resend(context, &workflow, &selection).await?),
+            NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
             NodeRuntimeRequest::BufferMigration(request) => {
-                buffer_migration::handle(core, request).await
+                buffer_migration::handle(context, request).await
             }
             NodeRuntimeRequest::Job(request) => self.jobs.handle(request).await,
-            NodeRuntimeRequest::History(request) => core.history.handle(request).await,
+            NodeRuntimeRequest::History(request) => context.history.handle(request).await,
         }
     }
 
@@ -118,21 +121,21 @@ impl NodeRequestHandler {
         let request = request.into();
         let mut responses = Vec::new();
         let mut nodes = Vec::new();
-        let peers = peers::all(&self.core).await;
+        let peers = peers::all(&self.context).await;
         let is_selected = |name: &str| only_node.is_none_or(|only_node| only_node == name);
         let exists =
-            is_selected(&self.core.name) || peers.iter().any(|peer| is_selected(&peer.name));
+            is_selected(&self.context.name) || peers.iter().any(|peer| is_selected(&peer.name));
         if !exists {
             let message = format!("node `{}` does not exist", only_node.unwrap_or_default());
             return Err(PlatformError::new(PlatformErrorKind::Missing, message));
         }
-        if is_selected(&self.core.name) {
+        if is_selected(&self.context.name) {
             let local = self.handle_request(request.clone()).await?;
             let local = serde_json::from_value(local).map_err(|error| {
                 PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
             })?;
-            responses.push((self.core.name.clone(), local));
-            nodes.push(node_response(&self.core.name, true));
+            responses.push((self.context.name.clone(), local));
+            nodes.push(node_response(&self.context.name, true));
         }
         let targets: Vec<&PeerNode> = peers
             .iter()
@@ -141,7 +144,7 @@ impl NodeRequestHandler {
         let results = join_all(
             targets
                 .iter()
-                .map(|peer| call_peer(&self.core, peer, request.clone())),
+                .map(|peer| call_peer(&self.context, peer, request.clone())),
         );
         for (peer, result) in targets.iter().zip(results.await) {
             nodes.push(node_response(&peer.name, result.is_ok()));

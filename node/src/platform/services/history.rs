@@ -35,11 +35,11 @@ const COMPACTION_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Samples and records the local workflows until `stop` is cancelled.
 pub(crate) async fn run(
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     worker: Option<worker::WorkerHandle>,
     stop: CancellationToken,
 ) {
-    let history = &core.history;
+    let history = &context.history;
     // The node keeps working even if the history database cannot be opened.
     let store = loop {
         match history.open().await {
@@ -60,9 +60,9 @@ pub(crate) async fn run(
         }
     };
     let mut sampler = HistorySampler {
-        recorder: HistoryRecorder::new(&core.name),
+        recorder: HistoryRecorder::new(&context.name),
         running: Vec::new(),
-        core: core.clone(),
+        context: context.clone(),
         worker,
         is_failing: false,
     };
@@ -77,7 +77,7 @@ pub(crate) async fn run(
             last_sample = Some(Instant::now());
             sampler.sample(history.take_started());
             sampler.flush(store).await;
-        } else if let Err(error) = store.lives(sampler.core.store().now_ms()).await {
+        } else if let Err(error) = store.lives(sampler.context.store().now_ms()).await {
             // Report only errors: a successful heartbeat does not prove that other writes work.
             sampler.log_outcome(Err(error));
         }
@@ -87,16 +87,16 @@ pub(crate) async fn run(
         if is_due(last_compaction, COMPACTION_INTERVAL) {
             last_compaction = Some(Instant::now());
             sampler.log_outcome(store.downsample().await);
-            sampler.log_outcome(store.expire(sampler.core.store().now_ms()).await);
+            sampler.log_outcome(store.expire(sampler.context.store().now_ms()).await);
         }
         stop.run_until_cancelled(sleep(TICK)).await;
     }
-    sampler.log_outcome(store.close(sampler.core.store().now_ms()).await);
+    sampler.log_outcome(store.close(sampler.context.store().now_ms()).await);
 }
 
 /// The state carried from one sample to the next.
 struct HistorySampler {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     worker: Option<worker::WorkerHandle>,
     recorder: HistoryRecorder,
     /// Workflows to sample. Each stays until it has been sampled once after ending.
@@ -108,7 +108,7 @@ struct HistorySampler {
 impl HistorySampler {
     /// Records the node's start, and how long it was down.
     fn record_startup(&mut self, store: &HistoryStore) {
-        let now_ms = self.core.store().now_ms();
+        let now_ms = self.context.store().now_ms();
         let event = match store.before() {
             None => HistoryEvent::at(now_ms, HistoryEventKind::NodeStarted),
             Some((alive_ms, has_stopped)) => {
@@ -145,15 +145,15 @@ impl HistorySampler {
             )
         });
         let failing = self.worker.as_ref().map(worker::WorkerHandle::failing);
-        let space = self.core.log.space().ok();
+        let space = self.context.log.space().ok();
         let disk = space.map_or((0, 0), |space| (space.available_bytes, space.total_bytes));
-        let now_ms = self.core.store().now_ms();
+        let now_ms = self.context.store().now_ms();
         let failing = failing.unwrap_or_default();
         self.recorder.observe(now_ms, &samples, &failing, disk);
     }
 
     fn sample_workflow(&self, workflow: &Workflow) -> WorkflowCounterSample {
-        let (status, metrics) = (workflow.status(), self.core.engine.metrics());
+        let (status, metrics) = (workflow.status(), self.context.engine.metrics());
         let totals = workflow.totals(metrics);
         let sinks = status.sinks.iter().zip(&totals.sinks);
         WorkflowCounterSample {
@@ -183,7 +183,7 @@ impl HistorySampler {
 
     async fn flush(&mut self, store: &HistoryStore) {
         let pending = self.recorder.take_updates();
-        let result = store.store(self.core.store().now_ms(), &pending).await;
+        let result = store.store(self.context.store().now_ms(), &pending).await;
         if result.is_err() {
             self.recorder.restore_updates(pending);
         }
@@ -218,7 +218,7 @@ pub(crate) async fn metrics(
     query: &MetricsHistoryQuery,
 ) -> Result<MetricsHistoryResponse, PlatformError> {
     let (from_ms, until_ms) = (query.from_ms, query.until_ms);
-    let resolution = MetricResolution::of(from_ms, until_ms, handler.core.store().now_ms());
+    let resolution = MetricResolution::of(from_ms, until_ms, handler.context.store().now_ms());
     let request = NodeHistoryRequest::Course {
         scope: query.scope.clone(),
         from_ms,

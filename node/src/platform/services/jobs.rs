@@ -56,16 +56,16 @@ struct JobHandle {
 
 /// Runs the jobs that this node coordinates, and slices of jobs coordinated elsewhere.
 pub(crate) struct JobService {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     slices: SliceExecutor,
     active: Mutex<HashMap<String, JobHandle>>,
 }
 
 impl JobService {
-    pub(crate) fn new(core: Arc<PlatformContext>) -> Arc<Self> {
+    pub(crate) fn new(context: Arc<PlatformContext>) -> Arc<Self> {
         Arc::new(Self {
-            slices: SliceExecutor::new(core.clone()),
-            core,
+            slices: SliceExecutor::new(context.clone()),
+            context,
             active: Mutex::default(),
         })
     }
@@ -108,7 +108,7 @@ impl JobService {
             active.insert(job.id.clone(), handle.clone());
         }
         let record = job.record();
-        let saved = self.core.registry().add_job(&job.id, &record, entry);
+        let saved = self.context.registry().add_job(&job.id, &record, entry);
         if let Err(error) = saved.await {
             self.lock().remove(&job.id);
             return Err(from_registry_error(&error));
@@ -123,7 +123,7 @@ impl JobService {
                 &handle,
             ),
         );
-        self.core.tasks.spawn("job", async move {
+        self.context.tasks.spawn("job", async move {
             let id = coordinator.id().to_owned();
             coordinator.run().await;
             jobs.lock().remove(&id);
@@ -134,9 +134,9 @@ impl JobService {
 
     /// Returns the sorted names of the nodes that a job covers.
     async fn nodes(&self, only_node: Option<&str>) -> Result<Vec<String>, PlatformError> {
-        let peers = peers::all(&self.core).await.into_iter();
+        let peers = peers::all(&self.context).await.into_iter();
         let mut names: Vec<_> = peers.map(|peer| peer.name).collect();
-        names.push(self.core.name.clone());
+        names.push(self.context.name.clone());
         names.retain(|name| only_node.is_none_or(|only_node| only_node == name));
         names.sort();
         match only_node {
@@ -155,10 +155,10 @@ impl JobService {
         slice: &JobSliceRequest,
         options: &DeadLetterJobOptions,
     ) -> Result<Option<SliceOutcome>, PlatformError> {
-        if node == self.core.name {
+        if node == self.context.name {
             return self.slices.execute(slice.clone(), options.clone()).await;
         }
-        let peers = peers::all(&self.core).await;
+        let peers = peers::all(&self.context).await;
         let Some(peer) = peers.iter().find(|peer| peer.name == node) else {
             let message = format!("node `{node}` is no longer in the cluster");
             return Err(PlatformError::new(PlatformErrorKind::Unavailable, message));
@@ -171,7 +171,7 @@ impl JobService {
             NodeJobRequest::StepWith { slice, options }
         };
         let request = rpc::NodeRuntimeRequest::Job(request);
-        rpc::call_peer(&self.core, peer, request).await
+        rpc::call_peer(&self.context, peer, request).await
     }
 
     async fn cancel(&self, job: &str) {
@@ -185,7 +185,7 @@ impl JobService {
 
     /// Marks the jobs that this node was coordinating before it restarted as interrupted.
     pub(crate) async fn mark_interrupted(&self) {
-        let registry = self.core.registry();
+        let registry = self.context.registry();
         let objects = match registry.all(ObjectKind::Job).await {
             Ok(objects) => objects,
             Err(error) => return tracing::warn!(%error, "cannot read jobs from the previous run"),
@@ -195,7 +195,7 @@ impl JobService {
             else {
                 continue;
             };
-            let is_ours = job.node == self.core.name && job.state == JobState::Running;
+            let is_ours = job.node == self.context.name && job.state == JobState::Running;
             if !is_ours || self.lock().contains_key(&job.id) {
                 continue;
             }

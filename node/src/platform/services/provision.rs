@@ -84,14 +84,14 @@ impl ProvisionError {
 /// Provisions a directory's documents, and returns their workflow IDs. Retries while the store is
 /// unreachable, without repeating completed work.
 pub(crate) async fn provision(
-    core: &PlatformContext,
+    context: &PlatformContext,
     directory: &WorkflowDirectory,
 ) -> Result<Vec<String>, CommandError> {
     if directory.documents.is_empty() && !directory.is_complete {
         return Ok(Vec::new());
     }
     loop {
-        match provision_once(core, directory).await {
+        match provision_once(context, directory).await {
             Ok(ids) => return Ok(ids),
             Err(error) if error.is_store_unavailable() => {
                 tracing::warn!(%error, "waiting for the metadata store to provision the workflows directory");
@@ -103,10 +103,10 @@ pub(crate) async fn provision(
 }
 
 async fn provision_once(
-    core: &PlatformContext,
+    context: &PlatformContext,
     directory: &WorkflowDirectory,
 ) -> Result<Vec<String>, ProvisionError> {
-    let legacy_ids = history::legacy_workflow_ids(core.registry()).await?;
+    let legacy_ids = history::legacy_workflow_ids(context.registry()).await?;
     let mut ids = Vec::new();
     // A document may claim a path that a later one releases, so retry a rejected document once at
     // the end.
@@ -119,8 +119,8 @@ async fn provision_once(
         let (file, valid) = document;
         let id = valid.checked.plan.id.to_string();
         let provisioner = DocumentProvisioner {
-            core,
-            key: core.key.get().ok_or(ProvisionError::NoKey)?,
+            context,
+            key: context.key.get().ok_or(ProvisionError::NoKey)?,
             id: &id,
             file: file.display().to_string(),
             bundle: &valid.bundle,
@@ -153,18 +153,18 @@ async fn provision_once(
         ids.push(id);
     }
     if directory.is_complete {
-        report_removed_files(core, &ids, legacy_ids).await?;
+        report_removed_files(context, &ids, legacy_ids).await?;
     }
     Ok(ids)
 }
 
 /// Logs, once each, the workflows whose file has been removed.
 async fn report_removed_files(
-    core: &PlatformContext,
+    context: &PlatformContext,
     ids: &[String],
     legacy_ids: BTreeSet<String>,
 ) -> Result<(), registry::RegistryError> {
-    let registry = core.registry();
+    let registry = context.registry();
     let records = ProvisionRecord::all(registry).await?;
     let is_removed = |id: &String| !ids.contains(id);
     // Workflows provisioned before provisioning records existed.
@@ -174,7 +174,7 @@ async fn report_removed_files(
         legacy_ids.map(|id| (id, ProvisionRecord::default(), ObjectPrecondition::Absent));
     let mut removed: Vec<_> = legacy_ids.collect();
     for (id, (mut record, version)) in records {
-        if is_removed(&id) && record.forget_worker(&core.guid) {
+        if is_removed(&id) && record.forget_worker(&context.guid) {
             removed.push((id, record, ObjectPrecondition::Version(version)));
         }
     }
@@ -203,7 +203,7 @@ async fn report_removed_files(
 
 /// Provisions one document.
 struct DocumentProvisioner<'a> {
-    core: &'a PlatformContext,
+    context: &'a PlatformContext,
     key: &'a StoreKey,
     id: &'a str,
     file: String,
@@ -245,7 +245,7 @@ impl DocumentProvisioner<'_> {
 
     /// Rejects a document that uses features unknown to a member that is not yet upgraded.
     fn ensure_compatible(&self) -> Result<(), ProvisionError> {
-        let problems = self.core.check_cluster_support(self.bundle);
+        let problems = self.context.check_cluster_support(self.bundle);
         if problems.is_empty() {
             return Ok(());
         }
@@ -271,7 +271,11 @@ impl DocumentProvisioner<'_> {
         };
         let mut bundle = json!({"workflow": changes.workflow, "sources": parts(ObjectKind::Source), "sinks": parts(ObjectKind::Sink)});
         bundle["workflow"]["id"] = self.id.into();
-        let claim = self.core.paths.claim(self.core.registry(), &bundle).await;
+        let claim = self
+            .context
+            .paths
+            .claim(self.context.registry(), &bundle)
+            .await;
         claim.map_err(|conflicts| {
             let messages: Vec<_> = conflicts
                 .into_iter()
@@ -282,10 +286,10 @@ impl DocumentProvisioner<'_> {
     }
 
     async fn attempt(&self) -> Result<(), ProvisionError> {
-        let registry = self.core.registry();
+        let registry = self.context.registry();
         let (mut record, precondition) = ProvisionRecord::read(registry, self.id).await?;
         let fingerprint = fingerprint_document(self.key, self.bundle);
-        let baseline = match record.classify(&self.core.guid, &fingerprint) {
+        let baseline = match record.classify(&self.context.guid, &fingerprint) {
             FileChange::Unchanged => return self.log_drift(&record).await,
             FileChange::SeenElsewhere { outdated } => {
                 if outdated {
@@ -297,7 +301,7 @@ impl DocumentProvisioner<'_> {
                          node; keeping the newer version"
                     );
                 }
-                record.record_seen(&self.core.guid, &fingerprint);
+                record.record_seen(&self.context.guid, &fingerprint);
                 registry
                     .commit(record.save_transaction(self.id, precondition))
                     .await?;
@@ -316,7 +320,7 @@ impl DocumentProvisioner<'_> {
         let document = current.as_ref().map(|(_, document)| document);
         let changes = self.changes(&record, &baseline, document).await?;
         record.record_provisioned(&self.file, &fingerprint, changes.fingerprints.clone());
-        record.record_seen(&self.core.guid, &fingerprint);
+        record.record_seen(&self.context.guid, &fingerprint);
         let record_update = record.save_transaction(self.id, precondition);
         if deleted || is_up_to_date(&changes, document) {
             registry.commit(record_update).await?;
@@ -358,7 +362,8 @@ impl DocumentProvisioner<'_> {
     ) -> Result<ProvisionChanges, ProvisionError> {
         let declared = object(self.bundle.get(WORKFLOW));
         let mut workflow = declared.clone();
-        let connections = connection::read(self.core, self.bundle, &mut workflow, current).await?;
+        let connections =
+            connection::read(self.context, self.bundle, &mut workflow, current).await?;
         let fingerprints = PartFingerprints {
             declared: fingerprint_document(self.key, &normalized(&declared).into()),
             stored: fingerprint_document(self.key, &normalized(&workflow).into()),
@@ -425,7 +430,7 @@ impl DocumentProvisioner<'_> {
             stored: fingerprint_document(self.key, &document),
         };
         let recorded = record.part(&connection.part);
-        let stored = connection::read_stored(self.core, key).await?;
+        let stored = connection::read_stored(self.context, key).await?;
         let current_fingerprint = stored
             .as_ref()
             .map(|(_, stored)| fingerprint_document(self.key, stored));
@@ -437,7 +442,7 @@ impl DocumentProvisioner<'_> {
                 fingerprints.is_edited(recorded, current_fingerprint.as_ref()),
             ),
             ProvisionBaseline::History(history) => {
-                let is_changed = history.is_connection_changed(self.core.registry(), key);
+                let is_changed = history.is_connection_changed(self.context.registry(), key);
                 (is_changed.await?, !history.was_declared)
             }
         };
@@ -461,7 +466,7 @@ impl DocumentProvisioner<'_> {
         }
         changes.parts.push(ConnectorWrite {
             key: key.clone(),
-            document: connection.encrypted(self.core)?,
+            document: connection.encrypted(self.context)?,
             expect: precondition,
             audit,
         });
@@ -474,7 +479,7 @@ impl DocumentProvisioner<'_> {
         if changes.replaced.is_empty() {
             return Ok(origin);
         }
-        let versions = self.core.registry().versions(self.id).await?;
+        let versions = self.context.registry().versions(self.id).await?;
         let version = |part: &String| match versions.first() {
             Some(latest) if part == WORKFLOW => {
                 format!("version {} by `{}`", latest.version, latest.author)
@@ -496,7 +501,7 @@ impl DocumentProvisioner<'_> {
     /// Logs how a workflow has drifted from its unchanged file.
     async fn log_drift(&self, record: &ProvisionRecord) -> Result<(), ProvisionError> {
         let current = self
-            .core
+            .context
             .registry()
             .find(ObjectKind::Workflow, self.id)
             .await?;

@@ -13,7 +13,7 @@ const PREVIEW_BYTES: usize = 4_000;
 
 /// Returns the messages in a workflow's buffer on this node.
 pub(crate) async fn list_local(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     query: &MessageQuery,
 ) -> Result<BufferedMessagePage, PlatformError> {
@@ -25,7 +25,7 @@ pub(crate) async fn list_local(
         limit: query.limit,
         is_whole: query.is_whole,
     };
-    let (log, id) = (core.log_of(workflow), workflow.to_owned());
+    let (log, id) = (context.log_of(workflow), workflow.to_owned());
     // Blocks on disk I/O.
     let page = tokio::task::spawn_blocking(move || browse(&log, &id, &filter)).await;
     let page = page
@@ -38,7 +38,7 @@ pub(crate) async fn list_local(
         .messages
         .into_iter()
         .map(|retained| BufferedMessageView {
-            node: core.name.clone(),
+            node: context.name.clone(),
             seq: retained.seq,
             epoch: page.epoch,
             message: MessageView::of(&retained.message).masked(),
@@ -55,7 +55,7 @@ pub(crate) async fn list_local(
     Ok(BufferedMessagePage {
         data: messages.collect(),
         parts: vec![BufferScanPosition {
-            node: core.name.clone(),
+            node: context.name.clone(),
             next: page.next,
             first: Some(page.first),
             oldest_ms: page.oldest_ms.map(i64::cast_unsigned),
@@ -78,12 +78,12 @@ fn truncate_payload(mut retained: BufferedMessageView) -> BufferedMessageView {
 
 /// Resends retained messages of a locally running workflow.
 pub(crate) async fn resend(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     request: &ResendMessagesRequest,
 ) -> Result<ResendMessagesResponse, PlatformError> {
     let conflict = |message: &str| PlatformError::new(PlatformErrorKind::Conflict, message);
-    let running = core.engine.workflow(workflow);
+    let running = context.engine.workflow(workflow);
     let running = running.filter(super::taps::is_running);
     let running = running.ok_or_else(|| conflict("the workflow is not running"))?;
     let all_sinks: Vec<_> = running
@@ -112,7 +112,7 @@ pub(crate) async fn resend(
     let matches_text =
         |message: &MessagePreview, text: &str| MessageView::of(message).masked().contains(text);
     match running
-        .resend(&core.log_of(workflow), &resend, matches_text)
+        .resend(&context.log_of(workflow), &resend, matches_text)
         .await
     {
         Ok(Some((sent, next))) => Ok(ResendMessagesResponse { sent, next }),

@@ -19,7 +19,7 @@ pub(crate) use vitals::VitalsReporter;
 
 /// A singleton task owned by this node, with the epoch that fences its writes (I5).
 struct SingletonLease {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     lease: &'static str,
     epoch: u64,
 }
@@ -32,14 +32,14 @@ impl SingletonLease {
 }
 
 /// Spawns all singleton tasks, and this node's health reporter and buffer monitor.
-pub(crate) fn spawn_all(core: &Arc<PlatformContext>, vitals: VitalsReporter, tasks: &TaskGroup) {
+pub(crate) fn spawn_all(context: &Arc<PlatformContext>, vitals: VitalsReporter, tasks: &TaskGroup) {
     let stop = tasks.cancelled().clone();
     let has_quota = vitals.has_quota();
-    tasks.spawn("vitals", vitals.run(core.clone(), stop.clone()));
-    if core.metadata.is_remote() {
+    tasks.spawn("vitals", vitals.run(context.clone(), stop.clone()));
+    if context.metadata.is_remote() {
         return;
     }
-    match buffer_monitor::BufferMonitor::new(core.clone()) {
+    match buffer_monitor::BufferMonitor::new(context.clone()) {
         Ok(monitor) => {
             let stop = stop.clone();
             tasks.spawn("buffer monitor", async move {
@@ -48,19 +48,19 @@ pub(crate) fn spawn_all(core: &Arc<PlatformContext>, vitals: VitalsReporter, tas
         }
         Err(error) => tracing::error!(%error, "cannot register the cluster buffer's metrics"),
     }
-    let alerts_runner = SingletonRunner::new(core, "duty/alerts", &stop);
+    let alerts_runner = SingletonRunner::new(context, "duty/alerts", &stop);
     tasks.spawn("alerts", async move {
         alerts_runner
             .run(async |singleton| alerts::run(singleton).await)
             .await;
     });
-    let notices_runner = SingletonRunner::new(core, "duty/notices", &stop);
+    let notices_runner = SingletonRunner::new(context, "duty/notices", &stop);
     tasks.spawn("notices", async move {
         notices_runner
             .run(async |singleton| notices::send(singleton).await)
             .await;
     });
-    let audit_export_runner = SingletonRunner::new(core, "duty/journal", &stop);
+    let audit_export_runner = SingletonRunner::new(context, "duty/journal", &stop);
     tasks.spawn("audit log export", async move {
         audit_export_runner
             .run(async |singleton| audit_export::run(singleton).await)
@@ -70,15 +70,15 @@ pub(crate) fn spawn_all(core: &Arc<PlatformContext>, vitals: VitalsReporter, tas
 
 /// Acquires a singleton task's lease whenever it is available.
 struct SingletonRunner {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     lease: &'static str,
     stop: CancellationToken,
 }
 
 impl SingletonRunner {
-    fn new(core: &Arc<PlatformContext>, lease: &'static str, stop: &CancellationToken) -> Self {
+    fn new(context: &Arc<PlatformContext>, lease: &'static str, stop: &CancellationToken) -> Self {
         Self {
-            core: core.clone(),
+            context: context.clone(),
             lease,
             stop: stop.clone(),
         }
@@ -86,11 +86,11 @@ impl SingletonRunner {
 
     /// Runs the task while this node holds the lease, and stands by while another node does.
     async fn run(&self, work: impl AsyncFn(&SingletonLease)) {
-        let leases = &self.core.leases;
+        let leases = &self.context.leases;
         while !self.stop.is_cancelled() {
             if let Ok(Some(acquired)) = leases.acquire(self.lease).await {
                 let singleton = SingletonLease {
-                    core: self.core.clone(),
+                    context: self.context.clone(),
                     lease: self.lease,
                     epoch: acquired.grant.epoch,
                 };
@@ -101,7 +101,7 @@ impl SingletonRunner {
                 }
                 leases.release(self.lease).await;
             }
-            let pause = (self.core.ttl / 2).min(Duration::from_secs(5));
+            let pause = (self.context.ttl / 2).min(Duration::from_secs(5));
             self.stop.run_until_cancelled(sleep(pause)).await;
         }
     }

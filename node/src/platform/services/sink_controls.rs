@@ -27,8 +27,8 @@ fn parse_paused(object: &StoreObject) -> Option<(String, BTreeSet<String>)> {
     Some((workflow.to_owned(), sinks.collect()))
 }
 
-async fn load_paused(core: &PlatformContext) -> Option<BTreeMap<String, BTreeSet<String>>> {
-    let objects = core.registry().below(
+async fn load_paused(context: &PlatformContext) -> Option<BTreeMap<String, BTreeSet<String>>> {
+    let objects = context.registry().below(
         ObjectKind::Setting,
         PAUSED_SINKS_KEY_PREFIX,
         ReadConsistency::Local,
@@ -44,30 +44,30 @@ async fn load_paused(core: &PlatformContext) -> Option<BTreeMap<String, BTreeSet
 }
 
 /// Loads the paused sinks into the engine before the first workflow starts.
-pub(crate) async fn init(core: &PlatformContext) {
-    for (workflow, sinks) in load_paused(core).await.unwrap_or_default() {
-        core.engine.pause_sinks(&workflow, sinks);
+pub(crate) async fn init(context: &PlatformContext) {
+    for (workflow, sinks) in load_paused(context).await.unwrap_or_default() {
+        context.engine.pause_sinks(&workflow, sinks);
     }
 }
 
 /// Keeps the engine in sync with the store until `stop` is cancelled.
-pub(crate) async fn follow(core: Arc<PlatformContext>, stop: CancellationToken) {
+pub(crate) async fn follow(context: Arc<PlatformContext>, stop: CancellationToken) {
     let mut applied = BTreeMap::<String, BTreeSet<String>>::new();
     while stop
         .run_until_cancelled(sleep(POLL_INTERVAL))
         .await
         .is_some()
     {
-        let Some(current) = load_paused(&core).await else {
+        let Some(current) = load_paused(&context).await else {
             continue;
         };
         for (workflow, sinks) in &current {
             if applied.get(workflow) != Some(sinks) {
-                core.engine.pause_sinks(workflow, sinks.clone());
+                context.engine.pause_sinks(workflow, sinks.clone());
             }
         }
         for workflow in applied.keys().filter(|id| !current.contains_key(*id)) {
-            core.engine.pause_sinks(workflow, BTreeSet::new());
+            context.engine.pause_sinks(workflow, BTreeSet::new());
         }
         applied = current;
     }
@@ -75,12 +75,12 @@ pub(crate) async fn follow(core: Arc<PlatformContext>, stop: CancellationToken) 
 
 /// Applies a command to a sink of a locally running workflow.
 pub(crate) fn apply_command(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &str,
     sink: &str,
     command: &SinkControlCommand,
 ) -> Result<(), PlatformError> {
-    let running = core.engine.workflow(workflow);
+    let running = context.engine.workflow(workflow);
     let running = running.filter(super::taps::is_running);
     let running = running.ok_or_else(|| {
         PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")

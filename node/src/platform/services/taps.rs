@@ -37,15 +37,15 @@ impl TapViewerRegistry {
     /// Returns a viewer's new samples. The first poll opens the tap.
     pub(crate) fn poll(
         self: &Arc<Self>,
-        core: &PlatformContext,
+        context: &PlatformContext,
         workflow: &str,
         query: &TapQuery,
     ) -> Result<TapPollResponse, PlatformError> {
-        let running = core.engine.workflow(workflow).filter(is_running);
+        let running = context.engine.workflow(workflow).filter(is_running);
         let running = running.ok_or_else(|| conflict("the workflow is not running"))?;
         let epoch = running.epoch();
         if query.epoch.is_some_and(|expected| expected != epoch) {
-            let message = format!("the workflow was restarted on node `{}`", core.name);
+            let message = format!("the workflow was restarted on node `{}`", context.name);
             return Err(conflict(message));
         }
         let mut viewers = self.lock();
@@ -66,7 +66,7 @@ impl TapViewerRegistry {
                     tap: tap.map_err(api_error)?,
                     last_poll: Instant::now(),
                 };
-                self.spawn_expiry(core, query.viewer.clone());
+                self.spawn_expiry(context, query.viewer.clone());
                 viewers.entry(query.viewer.clone()).or_insert(viewer)
             }
         };
@@ -87,9 +87,9 @@ impl TapViewerRegistry {
     }
 
     /// Spawns a task that removes a viewer once it stops polling.
-    fn spawn_expiry(self: &Arc<Self>, core: &PlatformContext, viewer: String) {
-        let (taps, stop) = (Arc::clone(self), core.tasks.cancelled().clone());
-        core.tasks.spawn("tap", async move {
+    fn spawn_expiry(self: &Arc<Self>, context: &PlatformContext, viewer: String) {
+        let (taps, stop) = (Arc::clone(self), context.tasks.cancelled().clone());
+        context.tasks.spawn("tap", async move {
             while let Some(deadline) = taps.deadline_or_expire(&viewer) {
                 tokio::select! {
                     () = stop.cancelled() => return,

@@ -39,7 +39,7 @@ pub(crate) async fn check_sink(
     };
     match connection.run(lookup).await {
         // A publish-only user is a valid setup.
-        Err(error) if error.kind() == ErrorKind::Auth => {
+        Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED => {
             let text = format!("not permitted to inspect the stream for subject `{subject}`");
             Ok(vec![PreflightFinding::new(FindingSeverity::Note, text)])
         }

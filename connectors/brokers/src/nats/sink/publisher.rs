@@ -100,7 +100,7 @@ impl JetStreamPublisher {
         match self.connection.run(read).await {
             Ok(recent_ids) => self.recent_ids = recent_ids,
             // A publish-only user is a valid setup.
-            Err(error) if error.kind() == ErrorKind::Auth => {
+            Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED => {
                 tracing::warn!(
                     error = %error.report(),
                     "cannot read the streams; messages stored before a long outage may be duplicated"

@@ -96,6 +96,6 @@ impl SourceConnector for RabbitmqQueueSource {
 
 fn queue_not_found(queue: &str) -> ConnectorError {
     let message = format!("queue `{queue}` does not exist");
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         .with_remedy("create the queue, or set `create` to `quorum` or `classic`")
 }

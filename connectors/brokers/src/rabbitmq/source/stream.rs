@@ -106,6 +106,6 @@ impl SourceConnector for RabbitmqStreamSource {
 
 fn stream_not_found(stream: &str) -> ConnectorError {
     let message = format!("stream `{stream}` does not exist");
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         .with_remedy("create a durable queue with the argument `x-queue-type: stream`")
 }

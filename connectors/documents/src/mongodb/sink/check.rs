@@ -36,7 +36,7 @@ pub(crate) async fn run(
             findings.push(PreflightFinding::new(FindingSeverity::Note, text));
             return Ok(findings);
         }
-        Err(error) if error.kind() == ErrorKind::Auth => {
+        Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED => {
             let text = format!(
                 "the user is not allowed to inspect `{name}`; this permission is not needed for writing"
             );

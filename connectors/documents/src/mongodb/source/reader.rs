@@ -118,7 +118,7 @@ impl MongodbCollectionReader {
             if is_new {
                 reader.resume_token = batch.resume_token.ok_or_else(|| {
                     let message = "the server did not return a resume token; MongoDB 4.2 or newer is required";
-                    ConnectorError::new(ErrorKind::Auth, message)
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 })?;
                 reader.position.token = encode_token(&reader.resume_token)?;
                 fetched.bare_position = Some(reader.position.clone());
@@ -384,7 +384,7 @@ impl MongodbCollectionReader {
             280 | 286 | 40_576 => ConnectorError::gap(self.history_lost_message(&server_error)),
             40_573 => {
                 let message = format!("cannot read changes from `{collection}`: {server_error}");
-                ConnectorError::new(ErrorKind::Auth, message).with_remedy(
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
                     "change streams require a replica set; to convert a standalone server, set \
                      `replSetName` in its configuration and run rs.initiate()",
                 )

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs::File, io, sync::Arc};
 
-use hermod_formats::records::manner::{DetectedFormat, is_default};
+use hermod_formats::records::detected::{DetectedFormat, is_default};
 use hermod_sdk::{Position, Text, TypedPosition};
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -32,7 +32,7 @@ use super::{
 pub struct FileCheckpoints {
     pub(super) files: Vec<FileCheckpoint>,
     #[serde(rename = "read")]
-    pub(super) extents: BTreeMap<Text, ReadExtent>,
+    pub(super) extents: BTreeMap<Text, ReadPrefix>,
     #[serde(rename = "behind")]
     pub(super) watermarks: Vec<FileWatermark>,
     // Set when decoding a version 1 position, which treats all matching files that sort before its
@@ -65,7 +65,7 @@ pub(super) struct FileCheckpoint {
 
 /// How much of a file has been read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ReadExtent {
+pub(super) struct ReadPrefix {
     pub(super) bytes: u64,
     /// CRC-32 of these bytes, if known.
     pub(super) checksum: Option<u32>,
@@ -132,7 +132,7 @@ impl Serialize for FileCheckpoints {
                 |index| index + 1,
             )
         };
-        let to_stored = |extent: &ReadExtent| {
+        let to_stored = |extent: &ReadPrefix| {
             StoredExtent(
                 extent.bytes,
                 extent.checksum,
@@ -161,7 +161,7 @@ impl From<VersionedCheckpoints> for FileCheckpoints {
             VersionedCheckpoints::PerFile(v2) => v2,
             VersionedCheckpoints::SingleFile(position) => return Self::from(position),
         };
-        let to_extent = |StoredExtent(bytes, checksum, stamp, format_index)| ReadExtent {
+        let to_extent = |StoredExtent(bytes, checksum, stamp, format_index)| ReadPrefix {
             bytes,
             checksum,
             stamp,
@@ -216,14 +216,14 @@ impl FileCheckpoint {
 
     /// Builds the checkpoint at the end of `extent`. Returns `None` if the file no longer matches
     /// what was read.
-    pub(super) fn from_extent(
+    pub(super) fn from_read_prefix(
         name: &Text,
         file: &File,
-        extent: ReadExtent,
+        extent: ReadPrefix,
         format: DetectedFormat,
     ) -> io::Result<Option<Self>> {
         let identity = SourceFileIdentity::from_file(file)?;
-        let ReadExtent {
+        let ReadPrefix {
             bytes: offset,
             checksum,
             stamp,
@@ -421,7 +421,7 @@ mod tests {
             assert_eq!(current.covers(&other), expected, "{other:?}");
         }
         let mut with_extent = current.clone();
-        let extent = ReadExtent {
+        let extent = ReadPrefix {
             bytes: 5,
             checksum: None,
             stamp: 1,
@@ -470,7 +470,7 @@ mod tests {
         assert_eq!(as_v1(&current), Some(("c".to_owned(), 30, vec![1, 2])));
 
         // Version 1 would skip the rest of an earlier file, or parse the file differently.
-        let unfinished = ReadExtent {
+        let unfinished = ReadPrefix {
             bytes: 5,
             checksum: None,
             stamp: 0,
@@ -494,7 +494,7 @@ mod tests {
         let mut semicolon = comma;
         semicolon.separator = Some(';');
         for (name, format) in [("b", Some(comma)), ("c", Some(semicolon)), ("d", None)] {
-            let extent = ReadExtent {
+            let extent = ReadPrefix {
                 bytes: 5,
                 checksum: Some(6),
                 stamp: 7,

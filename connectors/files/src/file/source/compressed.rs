@@ -4,12 +4,12 @@ use std::{fs::File, io};
 
 use crc32fast::Hasher;
 use hermod_formats::records::{
-    manner::{Compression, DetectedFormat},
+    detected::{Compression, DetectedFormat},
     sample::compression,
 };
 
 use super::{
-    checkpoints::{FileCheckpoint, ReadExtent},
+    checkpoints::{FileCheckpoint, ReadPrefix},
     identity::{HEAD_BYTES, SourceFileIdentity, bytes_at},
     text::FileText,
     window::FillOutcome,
@@ -80,14 +80,15 @@ pub(super) fn locate_checkpoint(
     }
     let mut format = checkpoint.format;
     format.compression = compression;
-    let extent = ReadExtent {
+    let extent = ReadPrefix {
         bytes: text.window.offset(),
         checksum: None,
         stamp: SourceFileIdentity::from_file(file)?.stamp(),
         format: None,
     };
     let format = format.at(offset);
-    let relocated = FileCheckpoint::from_extent(&checkpoint.position.file, file, extent, format)?;
+    let relocated =
+        FileCheckpoint::from_read_prefix(&checkpoint.position.file, file, extent, format)?;
     Ok(relocated.map(|mut relocated| {
         relocated.position.series = checkpoint.position.series;
         relocated.position.past = checkpoint.position.past.clone();

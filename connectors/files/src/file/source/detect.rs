@@ -4,7 +4,7 @@ use std::{fs::File, io, path::Path, time::Duration};
 
 use hermod_connectors_kit::disk;
 use hermod_formats::records::{
-    manner::{Compression, DetectedFormat},
+    detected::{Compression, DetectedFormat},
     record::HOLE_BYTES_MIN,
     sample::{
         InputSample, RecordFormatError, SAMPLE_BYTES, compression, detect_format,

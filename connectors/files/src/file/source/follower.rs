@@ -11,7 +11,7 @@ use hermod_sdk::{ConnectorError, Text};
 use super::{
     LocalFilesConfig, ReadMode,
     batch::FileReadBatch,
-    checkpoints::{FileCheckpoint, ReadExtent},
+    checkpoints::{FileCheckpoint, ReadPrefix},
     discovery::SourceDirectory,
     identity::{SourceFileIdentity, TIMESTAMP_GRANULARITY, now_ns, position_file_key},
     open_file::OpenSourceFile,
@@ -49,7 +49,7 @@ pub(super) enum FileReadOutcome {
 enum SavedProgress {
     Unread,
     Checkpoint(FileCheckpoint),
-    Extent(ReadExtent),
+    Extent(ReadPrefix),
 }
 
 /// What to read after reaching the end of a file.
@@ -79,7 +79,7 @@ pub(super) struct FileFollower {
     // The file's stamp when it had been read to the end, or 0 if there may be more.
     caught_up_stamp: u32,
     // Whether the name is missing or belongs to a file that another follower tracks.
-    is_nameless: bool,
+    is_detached_from_path: bool,
     // Whether the file was fully read before it disappeared.
     ended: bool,
     // Whether a last line without a line break counts as a record.
@@ -107,7 +107,7 @@ impl FileFollower {
     }
 
     /// Creates a follower that resumes after `extent`.
-    pub(super) fn from_extent(name: Text, extent: ReadExtent) -> Self {
+    pub(super) fn from_read_prefix(name: Text, extent: ReadPrefix) -> Self {
         Self::with_progress(name, SavedProgress::Extent(extent), extent.stamp)
     }
 
@@ -121,7 +121,7 @@ impl FileFollower {
             verified_stamp: 0,
             verified_at: None,
             caught_up_stamp,
-            is_nameless: false,
+            is_detached_from_path: false,
             ended: false,
             is_complete: false,
         }
@@ -145,7 +145,7 @@ impl FileFollower {
 
     /// Records whether the name currently refers to a file that belongs to this follower.
     pub(super) fn set_owns_name(&mut self, owns: bool) {
-        self.is_nameless = !owns;
+        self.is_detached_from_path = !owns;
     }
 
     /// Treats a last line without a line break as a record.
@@ -218,12 +218,12 @@ impl FileFollower {
     }
 
     /// Returns how much of the file has been read, or `None` if nothing has.
-    pub(super) fn extent(&mut self) -> Result<Option<ReadExtent>, ConnectorError> {
+    pub(super) fn extent(&mut self) -> Result<Option<ReadPrefix>, ConnectorError> {
         if let (None, SavedProgress::Extent(extent)) = (&self.current, &self.saved) {
             return Ok(Some(*extent));
         }
         let checkpoint = self.checkpoint()?;
-        Ok(checkpoint.map(|checkpoint| ReadExtent {
+        Ok(checkpoint.map(|checkpoint| ReadPrefix {
             bytes: checkpoint.position.offset,
             checksum: checkpoint.checksum,
             stamp: checkpoint.stamp,
@@ -463,7 +463,7 @@ impl FileFollower {
 
     /// Determines what to read after the current file.
     fn successor(&mut self, context: &FileReadContext) -> Result<FileSuccessor, ConnectorError> {
-        let under_name = self.file_under_name(context)?;
+        let under_name = self.file_at_own_path(context)?;
         let Some(current) = &mut self.current else {
             return Ok(FileSuccessor::SameFile);
         };

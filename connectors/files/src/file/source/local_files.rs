@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use hermod_connectors_kit::connection::offload::{BlockingState, blocking};
 use hermod_formats::records::{
     RecordFormat,
-    manner::{Compression, JsonLayout, LineEnd, Quote},
-    told::{self, FormatNames, RecordOptions},
+    detected::{Compression, JsonLayout, LineEnd, Quote},
+    options::{self, FormatNames, RecordOptions},
 };
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
@@ -192,7 +192,7 @@ impl LocalFilesConfig {
     pub(super) fn format_settings(&self) -> RecordOptions {
         RecordOptions {
             format: self.format,
-            separator: self.delimiter.as_deref().and_then(told::separator),
+            separator: self.delimiter.as_deref().and_then(options::separator),
             quote: self.quote,
             has_header: self.has_header,
             header_line: self.header_line,
@@ -201,7 +201,7 @@ impl LocalFilesConfig {
             guarded_formulas: self.guarded_formulas,
             decimal_comma: self.decimal_comma,
             json_layout: self.json_layout,
-            encoding: self.encoding.as_deref().and_then(told::encoding),
+            encoding: self.encoding.as_deref().and_then(options::encoding),
             line_end: self.line_end,
             is_all: self.skips_detection,
             names: FormatNames {
@@ -213,7 +213,7 @@ impl LocalFilesConfig {
 
     fn check_csv(&self, problems: &mut ConfigProblems) {
         if let Some(delimiter) = &self.delimiter {
-            told::check_separator(delimiter, problems);
+            options::check_separator(delimiter, problems);
         }
         let is_csv = self.format == RecordFormat::Csv;
         if !self.columns.is_empty() && (self.has_header || !is_csv) {
@@ -222,7 +222,7 @@ impl LocalFilesConfig {
                 "only applies with `format: csv` and `has_header: false`",
             );
         }
-        told::check_columns(&self.columns, problems);
+        options::check_columns(&self.columns, problems);
         if self.header_line.is_some() && !self.has_header {
             problems.add("/header_line", "has no effect with `has_header: false`");
         }
@@ -251,7 +251,7 @@ impl ConnectorConfig for LocalFilesConfig {
             problems.add("/key_field", "has no effect with `format: raw`");
         }
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
     }
 

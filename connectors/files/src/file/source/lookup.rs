@@ -171,7 +171,7 @@ impl FileLookup {
                         self.config.local_path,
                         BYTES_MAX >> 20
                     );
-                    return Err(ConnectorError::new(ErrorKind::Auth, message)
+                    return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                         .with_remedy("load the records into a database such as SQLite"));
                 }
                 records.insert(key, record);
@@ -183,7 +183,7 @@ impl FileLookup {
                 self.config.local_path,
                 self.key_fields.join("`, `")
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message)
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("correct `by` in the `lookup` step, or add the fields to the file"));
         }
         Ok(records)
@@ -207,7 +207,7 @@ fn into_pause_error(error: ConnectorError) -> ConnectorError {
     if error.kind().policy() == ErrorPolicy::Pause {
         return error;
     }
-    ConnectorError::new(ErrorKind::Auth, error.report())
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, error.report())
 }
 
 #[async_trait]

@@ -11,8 +11,8 @@ use hermod_formats::records::{
     RecordFormat,
     columns::{CsvColumns, FieldCountMismatch},
     csv,
+    detected::{Compression, DetectedFormat},
     encoding::{self, EncodingVerdict},
-    manner::{Compression, DetectedFormat},
     reading::RecordParser,
     record::{HOLE_BYTES_MIN, QuoteLookahead, RecordSpan, UTF8_BOM, line_end},
 };

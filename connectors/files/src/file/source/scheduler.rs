@@ -26,7 +26,7 @@ const FILES_MAX: usize = 100_000;
 const OPEN_MAX: usize = 16;
 /// Extra delay between scans for each file beyond the first thousand.
 const SCAN_DELAY_PER_FILE: Duration = Duration::from_micros(50);
-const SCAN_DELAY_FREE_FILES: usize = 1000;
+const SCAN_DELAY_THRESHOLD_FILES: usize = 1000;
 /// How long one of several files is skipped after a read error, unless it changes.
 const FAILURE_BACKOFF: Duration = Duration::from_mins(1);
 /// How long to wait for the rest of an unterminated last line, as a multiple of `rotate_wait_ms`.
@@ -34,8 +34,7 @@ const PARTIAL_LINE_WAIT_FACTOR: u64 = 5;
 
 /// Budget for file entries within the 64 KiB limit of a position.
 const POSITION_BYTES: usize = 56 << 10;
-/// Maximum number of files stored with a full fingerprint, followed by upper estimates of the
-/// encoded sizes.
+/// Maximum number of files stored with a full fingerprint.
 const CHECKPOINTS_MAX: usize = 32;
 const CHECKPOINT_BYTES: usize = 400;
 const SERIES_BYTES: usize = 21;
@@ -56,7 +55,7 @@ pub(super) struct FileScheduler {
     scanned_at: Option<Instant>,
     watermarks: FileWatermarks,
     // Files of the current round (see [`FileWatermarks`]) that were unread at scan time, each with
-    // the name that precedes its own.
+    // the name of the previous file in name order, and the index of its follower.
     round: VecDeque<(Option<Text>, Option<usize>)>,
     // The last name in that round.
     round_last_name: Option<Text>,
@@ -79,7 +78,7 @@ struct TrackedFile {
     gone_since: Option<Instant>,
     // Whether there is nothing to read until the file reappears.
     is_missing: bool,
-    // The file's stamp at the last scan, and the stamp and time of the last read error.
+    // The file's metadata hash (inode, length, mtime) at the last scan, and that hash and the time at the last read error.
     stamp: u32,
     failed: Option<(u32, Instant)>,
 }
@@ -155,7 +154,7 @@ impl FileScheduler {
     pub(super) fn new(start: Option<FileCheckpoints>) -> Self {
         let start = start.unwrap_or_default();
         let extents = start.extents.into_iter();
-        let extents = extents.map(|(name, extent)| FileFollower::from_extent(name, extent));
+        let extents = extents.map(|(name, extent)| FileFollower::from_read_prefix(name, extent));
         // The most recently read files are stored first.
         let checkpoints = start
             .files
@@ -205,7 +204,7 @@ impl FileScheduler {
 
     /// Scans for new files and new data, unless the last scan was too recent.
     pub(super) fn scan(&mut self, context: &FileReadContext) -> Result<(), ConnectorError> {
-        let excess_files = self.files.len().saturating_sub(SCAN_DELAY_FREE_FILES) as u32;
+        let excess_files = self.files.len().saturating_sub(SCAN_DELAY_THRESHOLD_FILES) as u32;
         let delay = match context.config.mode {
             _ if !self.is_idle() => {
                 SCAN_DELAY_PER_FILE * excess_files
@@ -247,7 +246,9 @@ impl FileScheduler {
         let is_fresh = |file: &SourceFileIdentity| {
             file.ctime_ns > started_ns - TIMESTAMP_GRANULARITY.as_nanos() as i128
         };
-        if scanned.len() > SCAN_DELAY_FREE_FILES && scanned.iter().any(|(_, file)| is_fresh(file)) {
+        if scanned.len() > SCAN_DELAY_THRESHOLD_FILES
+            && scanned.iter().any(|(_, file)| is_fresh(file))
+        {
             // A position cannot list this many files, so wait one clock tick to ensure that
             // timestamps separate the unlisted ones from later files.
             std::thread::sleep(TIMESTAMP_GRANULARITY);
@@ -279,7 +280,7 @@ impl FileScheduler {
         let last_index = self.files.len().saturating_sub(1);
         let wait_ns =
             i128::from(PARTIAL_LINE_WAIT_FACTOR * context.config.rotate_wait_ms) * 1_000_000;
-        // The remainder of a file that has lost its name is read before the file that replaced it.
+        // The remainder of a file that was renamed or deleted is read before the file that replaced it.
         let entries = self.files.iter().enumerate();
         let unlinked = entries.filter(|(_, entry)| entry.gone_since.is_some() && !entry.is_missing);
         let mut live: Vec<usize> = unlinked.map(|(index, _)| index).collect();
@@ -348,7 +349,7 @@ impl FileScheduler {
         let Some(index) = queue.pop_front() else {
             return Ok(());
         };
-        let is_one_of_many = self.files.len() > OPEN_MAX;
+        let exceeds_open_limit = self.files.len() > OPEN_MAX;
         let entry = &mut self.files[index];
         // After an error, the file is not queued again until the next scan.
         let outcome = entry.follower.read(context, batch);
@@ -357,7 +358,7 @@ impl FileScheduler {
         if outcome != FileReadOutcome::Messages {
             entry.is_tailing = true;
             entry.is_missing = outcome == FileReadOutcome::Missing;
-            if is_one_of_many && !entry.follower.is_rotating() {
+            if exceeds_open_limit && !entry.follower.is_rotating() {
                 entry.follower.close()?;
             }
             return Ok(());

@@ -8,7 +8,7 @@ use std::{fs::File, io};
 
 use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE};
 use hermod_formats::records::{
-    manner::{Compression, DetectedFormat},
+    detected::{Compression, DetectedFormat},
     reading::PrefixReader,
     unpack::{StreamDecompressor, TEXT_BYTES},
     workbook,

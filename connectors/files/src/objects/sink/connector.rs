@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use hermod_connectors_kit::text::{
     csv_records::CsvEncoderSettings, interpolation::MessageTextTemplate,
 };
-use hermod_formats::records::{csv::check_delimiter, told};
+use hermod_formats::records::{csv::check_delimiter, options};
 use hermod_sdk::{
     Batch, BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
     ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, Sink,
@@ -194,7 +194,7 @@ impl<S: ObjectService> ConnectorConfig for ObjectSinkConfig<S> {
         if self.format != ObjectFormat::Csv && !self.columns.is_empty() {
             problems.add("/columns", "applies only with `format: csv`");
         }
-        told::check_columns(&self.columns, problems);
+        options::check_columns(&self.columns, problems);
         if self.format == ObjectFormat::Parquet {
             if !cfg!(feature = "parquet") {
                 problems.add(

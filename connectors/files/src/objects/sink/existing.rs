@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use futures_util::StreamExt as _;
-use hermod_formats::records::{manner::Compression, unpack::StreamDecompressor};
+use hermod_formats::records::{detected::Compression, unpack::StreamDecompressor};
 use hermod_sdk::ConnectorError;
 use object_store::{Error, ObjectStoreExt as _};
 use sha2::{Digest as _, Sha256};

@@ -2,7 +2,7 @@
 
 use hermod_formats::records::{
     RecordFormat,
-    told::{self, RecordOptions},
+    options::{self, RecordOptions},
 };
 use hermod_sdk::ConfigProblems;
 use schemars::JsonSchema;
@@ -100,7 +100,7 @@ impl ObjectSourceSettings {
             let message = "applies only with `format: csv` and `has_header: false`";
             problems.add("/columns", message);
         }
-        told::check_columns(&text_options.columns, problems);
+        options::check_columns(&text_options.columns, problems);
         if text_options.header_line.is_some() && !text_options.has_header {
             problems.add("/header_line", "has no effect with `has_header: false`");
         }

@@ -4,8 +4,8 @@ use std::marker::PhantomData;
 
 use async_trait::async_trait;
 use hermod_formats::records::{
-    manner::{JsonLayout, LineEnd, Quote},
-    told,
+    detected::{JsonLayout, LineEnd, Quote},
+    options,
 };
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
@@ -187,8 +187,8 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             prefix: self.key_prefix.clone(),
             suffix: self.suffix.clone().unwrap_or_default(),
             format: self.format,
-            text_options: told::RecordOptions {
-                separator: self.delimiter.as_deref().and_then(told::separator),
+            text_options: options::RecordOptions {
+                separator: self.delimiter.as_deref().and_then(options::separator),
                 quote: self.quote,
                 has_header: self.has_header,
                 header_line: self.header_line,
@@ -197,13 +197,13 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
                 guarded_formulas: self.guarded_formulas,
                 decimal_comma: self.decimal_comma,
                 json_layout: self.json_layout,
-                encoding: self.encoding.as_deref().and_then(told::encoding),
+                encoding: self.encoding.as_deref().and_then(options::encoding),
                 line_end: self.line_end,
-                names: told::FormatNames {
+                names: options::FormatNames {
                     json: "ndjson",
                     raw: "raw",
                 },
-                ..told::RecordOptions::unset(self.format.text_format())
+                ..options::RecordOptions::unset(self.format.text_format())
             },
             sheet: self.sheet.clone(),
             order: self.order,
@@ -221,10 +221,10 @@ impl<S: ObjectService> ConnectorConfig for ObjectSourceConfig<S> {
         self.service.check(problems);
         self.settings().check(problems);
         if let Some(delimiter) = &self.delimiter {
-            told::check_separator(delimiter, problems);
+            options::check_separator(delimiter, problems);
         }
         if let Some(name) = &self.encoding {
-            told::check_encoding(name, problems);
+            options::check_encoding(name, problems);
         }
         self.road.check(problems);
     }

@@ -64,7 +64,7 @@ pub(crate) fn check_engine(table: &MysqlCatalogTable) -> Result<(), ConnectorErr
         table.engine
     );
     let hint = format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted_name());
-    Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
+    Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint))
 }
 
 /// Opens a consistent view of the tables and returns it with the matching binlog position. Returns

@@ -25,14 +25,14 @@ async fn logs_in_over_tcp_and_unix_socket() {
     let error = probe(server, credentials("old", "wrong"))
         .await
         .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(!error.report().contains("wrong"), "{}", error.report());
 }
 
 #[tokio::test]
 async fn sslmode_require_rejects_server_without_tls() {
     let error = probe(MariaDb::shared(), json!({"sslmode": "require"})).await;
-    assert_eq!(error.unwrap_err().kind(), ErrorKind::Auth);
+    assert_eq!(error.unwrap_err().kind(), ErrorKind::ACTION_REQUIRED);
 }
 
 #[tokio::test]

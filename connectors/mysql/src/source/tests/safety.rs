@@ -254,7 +254,7 @@ async fn i11_rejects_large_table_that_reading_would_lock() {
         .await
         .read_until_error()
         .await;
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     server.run(error.remedy().unwrap());
     let mut reader = CdcReader::open(&source, None).await;
     reader.read(2000).await;

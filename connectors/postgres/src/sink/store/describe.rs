@@ -68,7 +68,7 @@ pub(crate) async fn describe(
     let relation: &str = table_row.try_get(2).map_err(connector_error)?;
     let persistence: &str = table_row.try_get(3).map_err(connector_error)?;
     let config_error = |message, hint| {
-        let error = ConnectorError::new(ErrorKind::Auth, message);
+        let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
         Err(ConnectorError::with_remedy(error, hint))
     };
     if !matches!(relation, "r" | "p") {

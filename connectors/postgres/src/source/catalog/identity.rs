@@ -100,7 +100,8 @@ pub(crate) async fn members_query(catalog: &mut PgCatalog) -> Result<String, Con
 /// Creates the error that prevents the source from starting.
 pub(crate) fn startup_error(problems: &[IdentityProblem]) -> ConnectorError {
     let message = format!("cannot start CDC: {}", texts(problems));
-    ConnectorError::new(ErrorKind::Auth, message).with_remedy(fixes(problems, usize::MAX))
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+        .with_remedy(fixes(problems, usize::MAX))
 }
 
 /// Describes problems with their fixes, for a warning.

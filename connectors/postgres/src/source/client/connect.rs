@@ -139,7 +139,7 @@ impl PgCdcEndpoint {
             None => std::env::var("USER").map_err(|_| {
                 let message =
                     "`user` is not set, and the `USER` environment variable is missing; set `user`";
-                ConnectorError::new(ErrorKind::Auth, message)
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             })?,
         };
         Ok(PgLogin {
@@ -189,7 +189,7 @@ impl PgCdcEndpoint {
         let Ok(driver) = driver;
         let name = ServerName::try_from(server.host.clone()).map_err(|error| {
             let message = format!("`{}` is not a valid TLS server name", server.host);
-            ConnectorError::new(ErrorKind::Auth, message).with_source(error)
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
         })?;
         let stream = driver
             .0
@@ -228,7 +228,7 @@ async fn check_server(
              session; connect directly to the server, usually on port 5432",
             server.display_name()
         );
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
     if connection.version() < VERSION_MIN {
         let message = format!(
@@ -236,7 +236,7 @@ async fn check_server(
             server.display_name(),
             connection.version()
         );
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
     if cell(1) == Some("t") {
         let message = format!(
@@ -259,7 +259,7 @@ fn startup_error(server: &PgHost, wire_error: PgWireError) -> ConnectorError {
             server.display_name(),
             response.message
         );
-        return ConnectorError::new(ErrorKind::Auth, message);
+        return ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
     }
     match wire_error {
         PgWireError::Io(error) => connect_error(server, error),

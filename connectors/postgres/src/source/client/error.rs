@@ -88,8 +88,8 @@ impl PgErrorResponse {
             // Invalid authorization; unknown database or schema; undefined object or insufficient
             // privilege; unsupported feature; object not in prerequisite state. A slot in use by
             // another process (55006) is transient.
-            "28" | "3D" | "3F" | "42" | "0A" => ErrorKind::Auth,
-            "55" if self.code != "55006" && self.code != "55P03" => ErrorKind::Auth,
+            "28" | "3D" | "3F" | "42" | "0A" => ErrorKind::ACTION_REQUIRED,
+            "55" if self.code != "55006" && self.code != "55P03" => ErrorKind::ACTION_REQUIRED,
             _ => ErrorKind::Unavailable,
         }
     }

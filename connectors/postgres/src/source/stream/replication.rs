@@ -78,7 +78,7 @@ impl PgReplicationTask {
         if connection.encoding() == "SQL_ASCII" {
             let message = "CDC does not support the `SQL_ASCII` encoding, which leaves the meaning of text \
              undefined; use a database in UTF8 or another defined encoding";
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         let mut server = slot::identify(&mut connection).await?;
         if let Some(mut position) = position {
@@ -108,7 +108,7 @@ impl PgReplicationTask {
                      `{}`); choose another `slot_name`",
                     self.slot, existing.plugin, existing.database
                 );
-                return Err(ConnectorError::new(ErrorKind::Auth, message));
+                return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
             }
             let position = self.initial_position(&server, existing.confirmed);
             slot::check(Some(&existing), &server, &position)?;

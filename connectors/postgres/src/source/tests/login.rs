@@ -82,7 +82,12 @@ async fn every_auth_method_works_with_and_without_tls() {
         let error = connect(&server, &format!("{user}:wrong"), "")
             .await
             .unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
+        assert_eq!(
+            error.kind(),
+            ErrorKind::ACTION_REQUIRED,
+            "{}",
+            error.report()
+        );
         assert!(!error.report().contains("wrong"));
         assert_eq!(error.kind_name(), "auth");
     }

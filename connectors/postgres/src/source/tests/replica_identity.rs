@@ -130,7 +130,7 @@ async fn check_managed(fixture: &CdcFixture<'_>, major: u32, case: &str) {
     assert_eq!(!fixes(fixture).await.is_empty(), is_rejected, "{case}");
     if is_rejected {
         let refusal = fixture.open(None).await.err().expect(case);
-        assert_eq!(refusal.kind(), ErrorKind::Auth, "{case}");
+        assert_eq!(refusal.kind(), ErrorKind::ACTION_REQUIRED, "{case}");
         assert_eq!(fixture.run(&count_leftovers_sql(name)), "0", "{case}");
         let fix = refusal.remedy().unwrap();
         // `CONCURRENTLY` cannot run in a transaction, and the columns are a placeholder for the

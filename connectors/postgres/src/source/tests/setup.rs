@@ -332,7 +332,7 @@ async fn user_managed_publication_must_contain_configured_tables() {
         .await
         .err()
         .expect("the publication lists a different table");
-    assert_eq!(error.kind(), hermod_sdk::ErrorKind::Auth);
+    assert_eq!(error.kind(), hermod_sdk::ErrorKind::ACTION_REQUIRED);
     fixture.run(error.remedy().unwrap());
     fixture.open_without_snapshot().await.close().await.unwrap();
     assert!(
@@ -374,7 +374,7 @@ async fn rejects_server_older_than_14_and_reports_its_version() {
     config.connection_string = Some(hermod_sdk::Secret::new(url));
     let error = PostgresCdcSource::probe(&config).await.unwrap_err();
     server_thread.join().unwrap();
-    assert_eq!(error.kind(), hermod_sdk::ErrorKind::Auth);
+    assert_eq!(error.kind(), hermod_sdk::ErrorKind::ACTION_REQUIRED);
     let expected =
         format!("`127.0.0.1:{port}` runs PostgreSQL 13, but CDC requires version 14 or later");
     assert!(error.to_string().contains(&expected), "{error}");

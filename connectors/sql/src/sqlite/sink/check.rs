@@ -25,7 +25,7 @@ pub(crate) async fn probe(options: &SqliteSinkOptions) -> Result<(), ConnectorEr
     let described = describe::describe(&mut connection, &name).await;
     if described.map_err(connector_error)?.is_none() && !options.create_table {
         let message = format!("table `{name}` does not exist");
-        return Err(ConnectorError::new(ErrorKind::Auth, message)
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("create it, or set `create_table`"));
     }
     Ok(())

@@ -92,7 +92,9 @@ impl SqlSinkDatabase for SqliteDatabaseFile {
             if !self.create_missing {
                 let message = "table `hermod_tokens` does not exist";
                 let hint = format!("set `create_table`, or run: {CREATE_OFFSET_TABLE}");
-                return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
+                return Err(
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint)
+                );
             }
             connection.query_as_text(CREATE_OFFSET_TABLE).await?;
         }

@@ -106,7 +106,7 @@ pub(crate) fn failure_in(
     let is_auth = error_names_in_fields(fields, DEPTH_MAX).any(|name| AUTH_CODES.contains(&&*name));
     Some((
         if is_auth {
-            ErrorKind::Auth
+            ErrorKind::ACTION_REQUIRED
         } else {
             failure_kind(transient)
         },
@@ -118,7 +118,7 @@ pub(crate) fn failure_in(
 pub(crate) fn kind_by_error_code(body: &Value) -> Option<ErrorKind> {
     error_names_in_fields(body.as_object()?, DEPTH_MAX).find_map(|name| {
         if AUTH_CODES.contains(&&*name) {
-            return Some(ErrorKind::Auth);
+            return Some(ErrorKind::ACTION_REQUIRED);
         }
         let is_transient = TRANSIENT_CODES.iter().any(|code| name.contains(code));
         is_transient.then_some(ErrorKind::Throttled)

@@ -15,7 +15,7 @@ use reqwest::StatusCode;
 use serde_json::{Map, Value};
 
 use super::{
-    HttpSinkResponse,
+    HttpResponseSummary,
     failure_markers::{failure_in, failure_in_text, is_result_name, is_transient_error, status_of},
     first_line, server_message,
 };
@@ -31,7 +31,7 @@ struct BodyFailure {
     reason: String,
 }
 
-impl HttpSinkResponse {
+impl HttpResponseSummary {
     /// Returns the outcome of each message in a request that succeeded overall.
     ///
     /// # Errors
@@ -80,7 +80,7 @@ impl HttpSinkResponse {
                 self.status,
                 sent.len()
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
         }
         Ok(SinkWriteResult::All)
     }

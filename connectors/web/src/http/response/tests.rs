@@ -4,8 +4,8 @@ use reqwest::header::HeaderMap;
 
 use super::*;
 
-fn response(status: u16, body: &'static str) -> HttpSinkResponse {
-    HttpSinkResponse {
+fn response(status: u16, body: &'static str) -> HttpResponseSummary {
+    HttpResponseSummary {
         status: StatusCode::from_u16(status).unwrap(),
         retry_after: None,
         location: None,
@@ -34,24 +34,24 @@ fn maps_statuses_to_error_kinds() {
         (200, None),
         (204, None),
         (299, None),
-        (301, Some(ErrorKind::Auth)),
-        (304, Some(ErrorKind::Auth)),
+        (301, Some(ErrorKind::ACTION_REQUIRED)),
+        (304, Some(ErrorKind::ACTION_REQUIRED)),
         (400, Some(ErrorKind::Rejected)),
-        (401, Some(ErrorKind::Auth)),
-        (402, Some(ErrorKind::Auth)),
-        (403, Some(ErrorKind::Auth)),
-        (404, Some(ErrorKind::Auth)),
-        (405, Some(ErrorKind::Auth)),
+        (401, Some(ErrorKind::ACTION_REQUIRED)),
+        (402, Some(ErrorKind::ACTION_REQUIRED)),
+        (403, Some(ErrorKind::ACTION_REQUIRED)),
+        (404, Some(ErrorKind::ACTION_REQUIRED)),
+        (405, Some(ErrorKind::ACTION_REQUIRED)),
         (408, Some(ErrorKind::Unavailable)),
         (409, Some(ErrorKind::Rejected)),
-        (410, Some(ErrorKind::Auth)),
+        (410, Some(ErrorKind::ACTION_REQUIRED)),
         (413, Some(ErrorKind::Rejected)),
-        (414, Some(ErrorKind::Auth)),
-        (421, Some(ErrorKind::Auth)),
+        (414, Some(ErrorKind::ACTION_REQUIRED)),
+        (421, Some(ErrorKind::ACTION_REQUIRED)),
         (422, Some(ErrorKind::Rejected)),
         (423, Some(ErrorKind::Unavailable)),
         (425, Some(ErrorKind::Unavailable)),
-        (426, Some(ErrorKind::Auth)),
+        (426, Some(ErrorKind::ACTION_REQUIRED)),
         (429, Some(ErrorKind::Throttled)),
         (500, Some(ErrorKind::Unavailable)),
         (503, Some(ErrorKind::Unavailable)),
@@ -100,7 +100,7 @@ fn honors_retry_delay_in_response_body() {
         ("slow down", None),
     ] {
         let error = response(429, body)
-            .error("It", RequestTraits::default())
+            .error("It", RequestProperties::default())
             .unwrap();
         let expected = millis.map(Duration::from_millis);
         assert_eq!(error.retry_after(), expected, "{body}");
@@ -139,7 +139,7 @@ fn without_statuses_only_items_with_error_field_fail() {
 fn i3_result_list_of_wrong_length_is_an_error() {
     for body in [r#"{"items": [{"status": 200}]}"#, "{}", "", "not json"] {
         let error = items(body, 2).unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Auth, "{body}");
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED, "{body}");
     }
 }
 
@@ -151,19 +151,19 @@ fn shared_cause_pauses_sink_and_per_message_cause_rejects_message() {
             .unwrap()
             .kind()
     };
-    let per_message = RequestTraits {
+    let per_message = RequestProperties {
         content_type: true,
         long_header: true,
         in_flight: true,
     };
     for (status, when_shared, when_per_message) in [
-        (415, ErrorKind::Auth, ErrorKind::Rejected),
-        (431, ErrorKind::Auth, ErrorKind::Rejected),
+        (415, ErrorKind::ACTION_REQUIRED, ErrorKind::Rejected),
+        (431, ErrorKind::ACTION_REQUIRED, ErrorKind::Rejected),
         (409, ErrorKind::Rejected, ErrorKind::Unavailable),
         (422, ErrorKind::Rejected, ErrorKind::Rejected),
     ] {
         assert_eq!(
-            kind(status, RequestTraits::default()),
+            kind(status, RequestProperties::default()),
             when_shared,
             "{status}"
         );
@@ -178,14 +178,14 @@ fn conflict_with_in_flight_request_is_retryable() {
         "A request with this key is being processed",
     ] {
         let error = response(409, body)
-            .error("It", RequestTraits::default())
+            .error("It", RequestProperties::default())
             .unwrap();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{body}");
     }
     let mut with_retry_after = response(409, "");
     with_retry_after.retry_after = Some(Duration::from_secs(1));
     let error = with_retry_after
-        .error("It", RequestTraits::default())
+        .error("It", RequestProperties::default())
         .unwrap();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
 }
@@ -193,7 +193,7 @@ fn conflict_with_in_flight_request_is_retryable() {
 #[test]
 fn gone_endpoint_error_includes_hint() {
     let gone = response(410, "")
-        .error("It", RequestTraits::default())
+        .error("It", RequestProperties::default())
         .unwrap();
     assert_eq!(
         gone.to_string(),
@@ -204,7 +204,7 @@ fn gone_endpoint_error_includes_hint() {
 #[test]
 fn error_quotes_message_from_server() {
     let error = response(422, "{\"error\": {\"message\": \"total\\nis missing\"}}")
-        .error("POST `http://x/`", RequestTraits::default())
+        .error("POST `http://x/`", RequestProperties::default())
         .unwrap();
     assert_eq!(
         error.to_string(),
@@ -212,7 +212,7 @@ fn error_quotes_message_from_server() {
     );
     let error_text = |body: &'static str| {
         response(422, body)
-            .error("It", RequestTraits::default())
+            .error("It", RequestProperties::default())
             .unwrap()
             .to_string()
     };
@@ -230,7 +230,7 @@ fn redirect_error_shows_target_without_query_or_credentials() {
     let mut redirect = response(302, "");
     redirect.location = Some("https://user:pw@elsewhere.example/new?token=hunter2".to_owned());
     let text = redirect
-        .error("POST `http://x/`", RequestTraits::default())
+        .error("POST `http://x/`", RequestProperties::default())
         .unwrap()
         .to_string();
     assert!(text.contains("`https://elsewhere.example/new`"), "{text}");
@@ -248,9 +248,13 @@ fn throttling_and_expired_credentials_never_reject_a_message() {
         (
             400,
             r#"{"__type":"ExpiredTokenException"}"#,
-            ErrorKind::Auth,
+            ErrorKind::ACTION_REQUIRED,
         ),
-        (400, r#"{"error":"invalid_token"}"#, ErrorKind::Auth),
+        (
+            400,
+            r#"{"error":"invalid_token"}"#,
+            ErrorKind::ACTION_REQUIRED,
+        ),
         (409, "deadlock detected", ErrorKind::Unavailable),
         (499, "", ErrorKind::Unavailable),
         (400, r#"{"error":"invalid_timeout"}"#, ErrorKind::Rejected),
@@ -261,7 +265,7 @@ fn throttling_and_expired_credentials_never_reject_a_message() {
         ),
     ] {
         assert_eq!(
-            response(status, body).kind(RequestTraits::default()),
+            response(status, body).kind(RequestProperties::default()),
             Some(kind),
             "{body}"
         );
@@ -270,5 +274,5 @@ fn throttling_and_expired_credentials_never_reject_a_message() {
     let error = slack
         .detect_outcomes(&[&Message::new("1", "{}")])
         .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
 }

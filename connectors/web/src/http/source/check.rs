@@ -25,7 +25,7 @@ async fn first_page(
     let response = poller.client.send(&request, None).await?;
     let not_modified = || {
         let message = "the service returned 304 Not Modified for an unconditional request";
-        ConnectorError::new(hermod_sdk::ErrorKind::Auth, message)
+        ConnectorError::new(hermod_sdk::ErrorKind::ACTION_REQUIRED, message)
     };
     let response = response.ok_or_else(not_modified)?;
     let page = records::parse_page(config, &response.body)?;
@@ -44,7 +44,7 @@ pub(crate) async fn check(
     let (poller, response, mut page) = match first_page(config).await {
         Ok(opened) => opened,
         // An unreachable service is an error, not a finding.
-        Err(error) if error.kind() != hermod_sdk::ErrorKind::Auth => return Err(error),
+        Err(error) if error.kind() != hermod_sdk::ErrorKind::ACTION_REQUIRED => return Err(error),
         Err(error) => return Ok(vec![finding(FindingSeverity::Fault, &error)]),
     };
     let note = |text: String| PreflightFinding::new(FindingSeverity::Note, text);

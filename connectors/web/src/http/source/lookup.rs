@@ -178,7 +178,7 @@ impl HttpLookup {
     /// Parses a response body.
     fn parse_response(&self, body: &[u8]) -> Result<LookupResult, ConnectorError> {
         let fail = |message: String, hint: &str| {
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
+            Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint))
         };
         let Ok(document) = parse_json(body) else {
             return fail(
@@ -246,7 +246,7 @@ impl Lookup for HttpLookup {
         let results = results.try_collect().await;
         if results
             .as_ref()
-            .is_err_and(|error: &ConnectorError| error.kind() == ErrorKind::Auth)
+            .is_err_and(|error: &ConnectorError| error.kind() == ErrorKind::ACTION_REQUIRED)
         {
             *self
                 .connection

@@ -92,10 +92,12 @@ impl<'a> HttpPaginator<'a> {
                 self.requested.len(),
                 display_url(&request.url)
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
-                "check `pages`: the service must return a different cursor or URL for each \
+            return Err(
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
+                    "check `pages`: the service must return a different cursor or URL for each \
                  page, and none on the last",
-            ));
+                ),
+            );
         }
         Ok(next)
     }
@@ -209,7 +211,7 @@ fn repeated_page_error(parameter: &str) -> ConnectorError {
     let message = format!(
         "the second page has the same records as the first; the service appears to ignore `{parameter}`"
     );
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         .with_remedy("set `pages` to a strategy that the service supports, or remove it if there is only one page")
 }
 
@@ -265,7 +267,7 @@ fn follow(request: &PageRequest, link_url: &str) -> Result<PageRequest, Connecto
              `{}` are never sent to another origin",
             display_url(&request.url)
         );
-        ConnectorError::new(ErrorKind::Auth, message)
+        ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
     };
     let url = request.url.join(link_url);
     let mut url = url.map_err(|_| origin_error("an invalid URL"))?;
@@ -347,7 +349,7 @@ mod tests {
         ] {
             assert_eq!(
                 follow_link(link_url).unwrap_err().kind(),
-                ErrorKind::Auth,
+                ErrorKind::ACTION_REQUIRED,
                 "{link_url}"
             );
         }

@@ -179,7 +179,7 @@ impl HttpPoller {
                     if last_expired_at.replace(position) == Some(position) {
                         let message = "the service rejected the request for the next page twice, even after \
                          the poll was restarted";
-                        let error = ConnectorError::new(ErrorKind::Auth, message);
+                        let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
                         return Err(error.with_remedy("check `pages`"));
                     }
                     continue;
@@ -305,7 +305,7 @@ impl HttpPoller {
             let result = self.client.send(request, None).await.and_then(|response| {
                 let not_modified =
                     "the service returned 304 Not Modified for an unconditional request";
-                let not_modified = || ConnectorError::new(ErrorKind::Auth, not_modified);
+                let not_modified = || ConnectorError::new(ErrorKind::ACTION_REQUIRED, not_modified);
                 let response = response.ok_or_else(not_modified)?;
                 let page = records::parse_page(&self.config, &response.body)?;
                 Ok((response, page))
@@ -353,7 +353,7 @@ impl HttpPoller {
             return Ok(());
         };
         Err(
-            ConnectorError::new(ErrorKind::Auth, message).with_remedy(format!(
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(format!(
                 "narrow the request with `parameters` or `changes`, or raise `{key}`"
             )),
         )
@@ -468,7 +468,7 @@ impl HttpPollState {
                     "records are out of order: the one with the value `{}` came after newer ones",
                     watermark.text
                 );
-                return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
+                return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
                     "have the service sort by the `changes.field` field, or remove `changes.ascending`",
                 ));
             }

@@ -110,10 +110,12 @@ fn record_array<'a>(
             };
             let message =
                 format!("expected an array at `{path}`, but the value {problem}; {found}");
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
-                "set `data_path` to the array of records, or set `data_optional: true` if the \
+            Err(
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
+                    "set `data_path` to the array of records, or set `data_optional: true` if the \
                  service omits empty arrays",
-            ))
+                ),
+            )
         }
     }
 }
@@ -152,7 +154,7 @@ fn parse_record(
     let missing = |path: &str, expected: &str| {
         let message =
             format!("a record has no {expected} at `{path}`, which is required to identify it");
-        ConnectorError::new(ErrorKind::Auth, message)
+        ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
     };
     let id = match &config.id {
         None => None,
@@ -216,7 +218,7 @@ fn isolate_unparsable(
 fn invalid_json_error(body: &[u8], error: &serde_json::Error) -> ConnectorError {
     if body.trim_ascii().starts_with(b"<") {
         let message = "expected JSON, but the response is HTML or XML";
-        return ConnectorError::new(ErrorKind::Auth, message)
+        return ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
             .with_remedy("set `url` to the API endpoint, and check the credentials");
     }
     let (line, column) = (error.line(), error.column());
@@ -225,7 +227,7 @@ fn invalid_json_error(body: &[u8], error: &serde_json::Error) -> ConnectorError 
         return ConnectorError::new(ErrorKind::Unavailable, message);
     }
     let message = format!("the response is not valid JSON (line {line}, column {column})");
-    ConnectorError::new(ErrorKind::Auth, message)
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         .with_remedy("set `format` to the format that the service returns")
 }
 
@@ -311,11 +313,11 @@ mod tests {
     #[test]
     fn distinguishes_invalid_json_from_truncated_json() {
         let html = page(&json!({}), "\n<!doctype html><title>Log in</title>").unwrap_err();
-        assert_eq!(html.kind(), ErrorKind::Auth);
+        assert_eq!(html.kind(), ErrorKind::ACTION_REQUIRED);
         assert!(html.to_string().contains("HTML or XML"));
         let truncated = page(&json!({}), r#"[{"id":1},{"#).unwrap_err();
         assert_eq!(truncated.kind(), ErrorKind::Unavailable);
         let text = page(&json!({}), "id,name").unwrap_err();
-        assert_eq!(text.kind(), ErrorKind::Auth);
+        assert_eq!(text.kind(), ErrorKind::ACTION_REQUIRED);
     }
 }

@@ -210,7 +210,7 @@ impl PageClient {
                 display_url(&page_request.url),
                 self.body_bytes_max
             );
-            let error = ConnectorError::new(ErrorKind::Auth, message)
+            let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("request smaller pages, or raise `body_bytes_max`");
             return Err(error.into());
         }

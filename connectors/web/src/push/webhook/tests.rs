@@ -225,7 +225,7 @@ fn unauthenticated_webhook_warns_and_empty_secret_fails_to_open() {
     let config: WebhookConfig = serde_json::from_value(config).unwrap();
     assert_eq!(WebhookSource::warning(&config), None);
     let error = WebhookSource::open(config).err().unwrap();
-    assert_eq!(error.kind(), ErrorKind::Auth);
+    assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
 }
 
 #[test]

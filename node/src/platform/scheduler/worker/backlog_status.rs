@@ -56,13 +56,13 @@ impl BacklogStatus {
     /// Waits until all backlogs that precede a workflow's `stream` have been delivered (I4).
     pub(super) async fn wait_for_older(
         &self,
-        core: &PlatformContext,
+        context: &PlatformContext,
         workflow: &str,
         stream: &str,
     ) {
-        let (_guard, since_ms) = (WaitGuard(self, workflow), core.store().now_ms());
+        let (_guard, since_ms) = (WaitGuard(self, workflow), context.store().now_ms());
         loop {
-            match handover::older_backlog(core, workflow, stream).await {
+            match handover::older_backlog(context, workflow, stream).await {
                 Ok(None) => return,
                 Ok(Some(older)) => {
                     let wait = (older.node_name.clone(), since_ms);
@@ -122,12 +122,12 @@ impl BacklogStatus {
     /// Keeps the counts up to date until `stop` is cancelled.
     pub(super) async fn follow(
         self: Arc<Self>,
-        core: Arc<PlatformContext>,
+        context: Arc<PlatformContext>,
         stop: CancellationToken,
     ) {
         let follow = async {
             loop {
-                if let Some(counts) = count_stranded(&core).await {
+                if let Some(counts) = count_stranded(&context).await {
                     self.set_stranded(counts);
                 }
                 sleep(COUNT_INTERVAL).await;
@@ -153,16 +153,16 @@ impl BacklogStatus {
 
 /// Counts the orphaned messages of active workflows that have not been declared lost. A workflow
 /// that runs on this node is listed even if it has none. Returns `None` if the store cannot be read.
-async fn count_stranded(core: &PlatformContext) -> Option<HashMap<String, StrandedCounts>> {
-    let running = core.engine.workflows().into_iter();
+async fn count_stranded(context: &PlatformContext) -> Option<HashMap<String, StrandedCounts>> {
+    let running = context.engine.workflows().into_iter();
     let running = running.map(|workflow| (workflow.id().to_string(), StrandedCounts::new()));
     let mut stranded: HashMap<_, _> = running.collect();
-    for backlog in backlogs::all(core).await.ok()? {
+    for backlog in backlogs::all(context).await.ok()? {
         let messages = backlog.messages.unwrap_or(0);
         if !backlog.stranded || backlog.barred || messages == 0 {
             continue;
         }
-        let workflow = core
+        let workflow = context
             .registry()
             .find(ObjectKind::Workflow, &backlog.workflow);
         if matches!(workflow.await, Ok(Some(workflow)) if workflow.is("active")) {

@@ -68,11 +68,11 @@ impl WorkerIdClaim {
     ///
     /// # Errors
     /// Fails if another live node uses the ID.
-    pub(crate) async fn acquire(core: &PlatformContext) -> Result<Self, CommandError> {
+    pub(crate) async fn acquire(context: &PlatformContext) -> Result<Self, CommandError> {
         let mut first_observed: Option<WorkerIdHolder> = None;
         loop {
-            match find_holder(core).await {
-                Ok(None) => match core.leases.acquire(&worker_lease(&core.guid)).await {
+            match find_holder(context).await {
+                Ok(None) => match context.leases.acquire(&worker_lease(&context.guid)).await {
                     Ok(Some(lease)) => {
                         return Ok(Self {
                             lease,
@@ -85,7 +85,7 @@ impl WorkerIdClaim {
                 },
                 Ok(Some(holder)) => {
                     let first_observed = first_observed.get_or_insert_with(|| {
-                        let (worker, node) = (&core.guid, &holder.name);
+                        let (worker, node) = (&context.guid, &holder.name);
                         tracing::info!(
                             worker,
                             node,
@@ -95,7 +95,7 @@ impl WorkerIdClaim {
                         holder.clone()
                     });
                     if holder.has_advanced_since(first_observed) {
-                        return Err(id_in_use_error(core, &holder));
+                        return Err(id_in_use_error(context, &holder));
                     }
                 }
                 Err(registry::RegistryError::Store(error)) => ignore_unavailable(error)?,
@@ -107,11 +107,11 @@ impl WorkerIdClaim {
 
     /// Returns whether this process still holds the ID. Reacquires it if it was lost while the
     /// store was unreachable.
-    pub(super) async fn is_held(&mut self, core: &PlatformContext) -> Result<bool, StoreError> {
+    pub(super) async fn is_held(&mut self, context: &PlatformContext) -> Result<bool, StoreError> {
         if !self.lease.lost.is_cancelled() {
             return Ok(true);
         }
-        match core.leases.acquire(&worker_lease(&core.guid)).await? {
+        match context.leases.acquire(&worker_lease(&context.guid)).await? {
             Some(lease) => {
                 *self = Self {
                     lease,
@@ -122,7 +122,7 @@ impl WorkerIdClaim {
             None => {
                 self.is_lost = true;
                 tracing::error!(
-                    worker = core.guid,
+                    worker = context.guid,
                     "another node is using this worker ID, so this node runs no workflows until \
                      it stops; {HINT}"
                 );
@@ -133,32 +133,35 @@ impl WorkerIdClaim {
     }
 
     /// Releases the ID, so that another node can claim it immediately.
-    pub(super) async fn release(&self, core: &PlatformContext) {
-        core.leases.release(&worker_lease(&core.guid)).await;
+    pub(super) async fn release(&self, context: &PlatformContext) {
+        context.leases.release(&worker_lease(&context.guid)).await;
     }
 }
 
 /// Returns another node that may be alive and using this worker ID.
 async fn find_holder(
-    core: &PlatformContext,
+    context: &PlatformContext,
 ) -> Result<Option<WorkerIdHolder>, registry::RegistryError> {
-    let now_ms = core.store().now_ms();
-    let name = worker_lease(&core.guid);
-    let lease = core.store().lease(&name, ReadConsistency::Latest).await?;
+    let now_ms = context.store().now_ms();
+    let name = worker_lease(&context.guid);
+    let lease = context
+        .store()
+        .lease(&name, ReadConsistency::Latest)
+        .await?;
     let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
-    let owner = owner.filter(|owner| owner.node != core.owner.node);
+    let owner = owner.filter(|owner| owner.node != context.owner.node);
     let until_ms = lease.as_ref().filter(|_| owner.is_some());
     let until_ms = until_ms.map_or(0, |lease| lease.until_ms);
     // Older versions take no lease on the ID, and only send heartbeats.
-    let worker = core
+    let worker = context
         .registry()
-        .latest(ObjectKind::Worker, &core.guid)
+        .latest(ObjectKind::Worker, &context.guid)
         .await?;
     let number = |name: &str| worker.as_ref()?.document.get(name).and_then(Value::as_u64);
     let other = worker.as_ref().and_then(|worker| worker.text("node"));
-    let is_other = other.is_some_and(|node| node != core.node_hex());
+    let is_other = other.is_some_and(|node| node != context.node_hex());
     let seen_ms =
-        number(LAST_SEEN).filter(|seen| is_other && now_ms < seen + core.ttl.as_millis() as u64);
+        number(LAST_SEEN).filter(|seen| is_other && now_ms < seen + context.ttl.as_millis() as u64);
     if owner.is_none() && seen_ms.is_none() {
         return Ok(None);
     }
@@ -170,14 +173,14 @@ async fn find_holder(
     }))
 }
 
-fn id_in_use_error(core: &PlatformContext, holder: &WorkerIdHolder) -> CommandError {
+fn id_in_use_error(context: &PlatformContext, holder: &WorkerIdHolder) -> CommandError {
     let uptime = holder
         .since_ms
-        .map(|since_ms| CoarseDuration::between(since_ms, core.store().now_ms()));
+        .map(|since_ms| CoarseDuration::between(since_ms, context.store().now_ms()));
     let uptime = uptime.map_or_else(String::new, |duration| format!(" for {duration}"));
     let message = format!(
         "worker ID `{}` is in use: node `{}` is alive and has been using it{uptime}",
-        core.guid, holder.name
+        context.guid, holder.name
     );
     CommandError::new(ErrorCode::Configuration, message).with_hint(HINT)
 }

@@ -118,17 +118,17 @@ struct LiveWorkers {
 }
 
 impl LiveWorkers {
-    fn new(workers: Vec<WorkerRecord>, core: &PlatformContext, now_ms: u64) -> Self {
+    fn new(workers: Vec<WorkerRecord>, context: &PlatformContext, now_ms: u64) -> Self {
         let mut live = Self {
             ids: Vec::new(),
             settled: HashSet::new(),
             by_node: HashMap::new(),
         };
         for worker in workers {
-            if !worker_record::is_live(&worker, now_ms, core.ttl) {
+            if !worker_record::is_live(&worker, now_ms, context.ttl) {
                 continue;
             }
-            if worker_record::is_settled(&worker, now_ms, core.ttl) {
+            if worker_record::is_settled(&worker, now_ms, context.ttl) {
                 live.settled.insert(worker.id.clone());
             }
             if let Some(node) = worker.node {
@@ -136,8 +136,8 @@ impl LiveWorkers {
             }
             live.ids.push(worker.id);
         }
-        if !live.ids.contains(&core.guid) {
-            live.ids.push(core.guid.clone());
+        if !live.ids.contains(&context.guid) {
+            live.ids.push(context.guid.clone());
         }
         live
     }
@@ -164,7 +164,7 @@ struct ClusterView {
 
 /// Reads the desired state from the store, caching parsed objects.
 pub(super) struct DesiredStateReader {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     paths: Arc<EndpointDirectory>,
     workflows: HashMap<String, CachedWorkflowObject>,
     dependencies: HashMap<ObjectKey, CachedDependency>,
@@ -179,9 +179,9 @@ pub(super) struct DesiredStateReader {
 }
 
 impl DesiredStateReader {
-    pub(super) fn new(core: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
+    pub(super) fn new(context: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
         Self {
-            core,
+            context,
             paths,
             workflows: HashMap::new(),
             dependencies: HashMap::new(),
@@ -222,17 +222,17 @@ impl DesiredStateReader {
         self.read_workflows().await?;
         self.read_dependencies().await?;
         self.read_completed().await?;
-        let now_ms = self.core.store().now_ms();
-        let workers = self.core.registry().workers().await?;
+        let now_ms = self.context.store().now_ms();
+        let workers = self.context.registry().workers().await?;
         let draining = workers
             .iter()
-            .any(|(_, worker)| worker.id == self.core.guid && worker.draining);
+            .any(|(_, worker)| worker.id == self.context.guid && worker.draining);
         if draining || self.waits_for_move().await? {
             return Ok(HashMap::new());
         }
         let workers = workers.into_iter().map(|(_, worker)| worker);
-        let live = LiveWorkers::new(workers.collect(), &self.core, now_ms);
-        let leases = self.core.store().leases(ReadConsistency::Local).await?;
+        let live = LiveWorkers::new(workers.collect(), &self.context, now_ms);
+        let leases = self.context.store().leases(ReadConsistency::Local).await?;
         let leases: HashMap<_, _> = leases
             .into_iter()
             .map(|lease| (lease.name.to_string(), lease))
@@ -241,7 +241,7 @@ impl DesiredStateReader {
         let view = ClusterView {
             live,
             resumable,
-            buffers: BufferChooser::read(&self.core).await?,
+            buffers: BufferChooser::read(&self.context).await?,
             now_ms,
         };
         let mut desired = HashMap::new();
@@ -264,7 +264,7 @@ impl DesiredStateReader {
         if self.has_started {
             return Ok(false);
         }
-        let is_held = registry::is_held(&**self.core.store()).await?;
+        let is_held = registry::is_held(&**self.context.store()).await?;
         self.has_started = !is_held;
         if is_held && !std::mem::replace(&mut self.has_warned, true) {
             tracing::warn!(
@@ -288,9 +288,9 @@ impl DesiredStateReader {
         for (id, cached) in workflows.filter(|(_, cached)| cached.active && cached.has_local_state)
         {
             let is_unowned = leases.get(&workflow_lease_name(id)).is_some_and(|lease| {
-                lease.node != self.core.owner.node && lease.live_owner(now_ms).is_none()
+                lease.node != self.context.owner.node && lease.live_owner(now_ms).is_none()
             });
-            if is_unowned && has_saved_state(&self.core, id, &cached.document).await {
+            if is_unowned && has_saved_state(&self.context, id, &cached.document).await {
                 resumable.insert(id.clone());
             }
         }
@@ -363,32 +363,32 @@ impl DesiredStateReader {
             is_pinned: pin.is_some(),
             is_new_push_workflow: !has_run && self.has_push_source(cached),
         });
-        let has_raft_store = self.core.metadata.has_raft_store();
+        let has_raft_store = self.context.metadata.has_raft_store();
         let unsupported = placement::unsupported_reason(has_raft_store, pin.is_some());
         if let Some(reason) = unsupported.filter(|_| is_replicated) {
             // The worker that would otherwise run it reports the problem.
             (problem, is_replicated) = (Some(reason.to_owned()), false);
         }
-        let buffer = &self.core.cluster_buffer;
+        let buffer = &self.context.cluster_buffer;
         let group = is_replicated.then(|| {
             buffer.require_group(id);
             buffer.led_group(id)
         });
         let is_movable = pin.is_none()
-            && self.core.sharding == ShardingStrategy::Live
+            && self.context.sharding == ShardingStrategy::Live
             && !cached.has_local_state;
         let is_assigned_here = match (&group, pin) {
             (Some(group), _) => group.is_some(),
-            (None, Some(worker)) => worker == self.core.guid,
-            (None, None) => match (self.core.sharding, lease) {
+            (None, Some(worker)) => worker == self.context.guid,
+            (None, None) => match (self.context.sharding, lease) {
                 // The last owner has the operator state, so the workflow stays there unless the
                 // store has a copy.
                 (_, Some(lease)) if cached.has_local_state && !view.resumable.contains(id) => {
-                    lease.node == self.core.owner.node
+                    lease.node == self.context.owner.node
                 }
                 (ShardingStrategy::Static(shard), _) => shard.contains(id),
                 (ShardingStrategy::Live, _) => {
-                    view.live.assign(id, owner) == Some(self.core.guid.as_str())
+                    view.live.assign(id, owner) == Some(self.context.guid.as_str())
                 }
             },
         };
@@ -406,7 +406,7 @@ impl DesiredStateReader {
     }
 
     async fn read_workflows(&mut self) -> Result<(), registry::RegistryError> {
-        let objects = self.core.registry().all(ObjectKind::Workflow).await?;
+        let objects = self.context.registry().all(ObjectKind::Workflow).await?;
         let ids: HashSet<&str> = objects.iter().map(|object| &*object.key.id).collect();
         self.workflows.retain(|id, _| ids.contains(id.as_str()));
         self.completed.retain(|id, _| ids.contains(id.as_str()));
@@ -445,7 +445,7 @@ impl DesiredStateReader {
     async fn read_dependencies(&mut self) -> Result<(), registry::RegistryError> {
         let mut seen = HashSet::new();
         for kind in [ObjectKind::Source, ObjectKind::Sink, ObjectKind::Schema] {
-            for object in self.core.registry().all(kind).await? {
+            for object in self.context.registry().all(kind).await? {
                 let cached = self.dependencies.get(&object.key);
                 if cached.is_none_or(|dependency| dependency.revision != object.version) {
                     let document = strip_presentation(read_document(&object));
@@ -467,7 +467,7 @@ impl DesiredStateReader {
 
     /// Reads which workflows have completed, on any node.
     async fn read_completed(&mut self) -> Result<(), registry::RegistryError> {
-        for object in self.core.registry().all(ObjectKind::Status).await? {
+        for object in self.context.registry().all(ObjectKind::Status).await? {
             let cached = self.statuses.get(&*object.key.id);
             if cached.is_none_or(|(revision, _)| *revision != object.version) {
                 let completed = completed_revision(&read_document(&object));

@@ -58,7 +58,7 @@ struct OrphanDrain {
 
 /// Drains this node's orphaned backlogs.
 pub(super) struct OrphanDrainer {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     last_check: Option<Instant>,
     drains: HashMap<String, OrphanDrain>,
     retry_at: HashMap<String, Instant>,
@@ -71,9 +71,9 @@ fn drain_lease(stream: &str) -> String {
 }
 
 impl OrphanDrainer {
-    pub(super) fn new(core: Arc<PlatformContext>) -> Self {
+    pub(super) fn new(context: Arc<PlatformContext>) -> Self {
         Self {
-            core,
+            context,
             last_check: None,
             drains: HashMap::new(),
             retry_at: HashMap::new(),
@@ -96,13 +96,13 @@ impl OrphanDrainer {
         }
         // Every step queries the store. While it is unreachable, they would time out one after
         // another.
-        if !self.core.store().health().writable {
+        if !self.context.store().health().writable {
             return;
         }
         self.last_check = Some(now);
         self.retry_at.retain(|_, deadline| now < *deadline);
         let (orphaned, in_use): (Vec<_>, Vec<_>) = self
-            .core
+            .context
             .engine
             .backlogs()
             .into_iter()
@@ -113,7 +113,7 @@ impl OrphanDrainer {
         self.orphan_superseded(idle.collect(), now + CHECK_TIME_MAX)
             .await;
         self.refresh_drains().await;
-        let Ok(awaited) = handover::release_delivered(&self.core, active).await else {
+        let Ok(awaited) = handover::release_delivered(&self.context, active).await else {
             return;
         };
         for backlog in orphaned {
@@ -128,16 +128,19 @@ impl OrphanDrainer {
 
     /// Applies changes to the running drains, so that fixing or resuming a sink unblocks them too.
     async fn refresh_drains(&self) {
-        let (core, registry) = (&self.core, self.core.registry());
+        let (context, registry) = (&self.context, self.context.registry());
         for drain in self.drains.values() {
-            core.engine.sync_paused_sinks(&drain.workflow);
+            context.engine.sync_paused_sinks(&drain.workflow);
             let id = drain.workflow.id();
             let Ok(Some(entity)) = registry.find(ObjectKind::Workflow, id).await else {
                 continue;
             };
             let bundle = registry.bundle_of(&entity.document).await;
             let lost_marker = lost_marker_key(id, &drain.stream);
-            let lost_marker = core.store().get(&lost_marker, ReadConsistency::Local).await;
+            let lost_marker = context
+                .store()
+                .get(&lost_marker, ReadConsistency::Local)
+                .await;
             if bundle.is_ok_and(|bundle| bundle["sinks"] != drain.bundle["sinks"])
                 || matches!(lost_marker, Ok(Some(_)))
             {
@@ -153,13 +156,13 @@ impl OrphanDrainer {
             .map(|id| workflow_lease_name(id).into())
             .collect();
         let leases = self
-            .core
+            .context
             .store()
             .leases_named(&names, ReadConsistency::Local)
             .await;
         let mut superseded = leases.unwrap_or_default();
-        superseded.retain(|lease| lease.node != self.core.owner.node);
-        let store = self.core.metadata.id();
+        superseded.retain(|lease| lease.node != self.context.owner.node);
+        let store = self.context.metadata.id();
         for leases in superseded.chunks(ORPHAN_BATCH_LEN) {
             if Instant::now() > deadline {
                 return;
@@ -167,7 +170,7 @@ impl OrphanDrainer {
             let result = leases.iter().filter_map(|lease| {
                 let workflow = workflow_id_from_lease(&lease.name)?;
                 let result = self
-                    .core
+                    .context
                     .engine
                     .retire_if_fenced(workflow, &store, lease.since);
                 Some(async move { (workflow, result.await) })
@@ -187,7 +190,8 @@ impl OrphanDrainer {
             return;
         }
         // I4: backlogs are delivered in the order in which they were written.
-        let older = handover::older_backlog(&self.core, &backlog.workflow, &backlog.stream).await;
+        let older =
+            handover::older_backlog(&self.context, &backlog.workflow, &backlog.stream).await;
         if !matches!(older, Ok(None)) {
             return;
         }
@@ -204,15 +208,15 @@ impl OrphanDrainer {
     }
 
     async fn start_drain(&mut self, backlog: &BufferBacklog) -> Result<(), String> {
-        let core = &self.core;
+        let context = &self.context;
         let key = lost_marker_key(&backlog.workflow, &backlog.stream);
-        let lost_marker = core.store().get(&key, ReadConsistency::Latest).await;
+        let lost_marker = context.store().get(&key, ReadConsistency::Latest).await;
         if lost_marker.map_err(|error| error.to_string())?.is_some() {
             return Err(
                 "it was declared lost, and is kept until it is discarded or released".to_owned(),
             );
         }
-        let lookup = core
+        let lookup = context
             .registry()
             .find(ObjectKind::Workflow, &backlog.workflow)
             .await;
@@ -222,25 +226,25 @@ impl OrphanDrainer {
         if !RegistryEntity::is(&entity, "active") {
             return Err("its workflow is stopped".to_owned());
         }
-        let bundle = core.registry().bundle_of(&entity.document).await;
+        let bundle = context.registry().bundle_of(&entity.document).await;
         let bundle = bundle.map_err(|error| error.to_string())?;
-        let validated = catalog::check(&core.decrypt_bundle(bundle.clone())?)
+        let validated = catalog::check(&context.decrypt_bundle(bundle.clone())?)
             .map_err(|_| "its workflow is invalid".to_owned())?;
         let lease = drain_lease(&backlog.stream);
-        let acquired = core
+        let acquired = context
             .leases
             .acquire(&lease)
             .await
             .map_err(|error| error.to_string())?;
         let acquired = acquired.ok_or("another process is draining it")?;
-        let drain = core
+        let drain = context
             .engine
             .drain_orphaned(validated.plan, &backlog.scope, acquired.grant.epoch)
             .await;
         let workflow = match drain {
             Ok(workflow) => workflow,
             Err(error) => {
-                core.leases.release(&lease).await;
+                context.leases.release(&lease).await;
                 return Err(error.to_string());
             }
         };
@@ -280,15 +284,15 @@ impl OrphanDrainer {
             Err(error) => return tracing::error!(%error, "backlog drain task failed"),
         };
         self.drains.remove(&scope);
-        self.core.engine.forget(&scope);
+        self.context.engine.forget(&scope);
         let backlog = self
-            .core
+            .context
             .engine
             .backlogs()
             .into_iter()
             .find(|backlog| backlog.scope == scope);
         if let (WorkflowOutcome::Completed, Some(backlog)) = (&ended, &backlog) {
-            match self.core.engine.discard_drained(&scope).await {
+            match self.context.engine.discard_drained(&scope).await {
                 Ok(true) => tracing::info!(
                     workflow = backlog.workflow,
                     stream = backlog.stream,
@@ -304,7 +308,7 @@ impl OrphanDrainer {
                 .insert(scope.clone(), Instant::now() + RETRY_DELAY);
         }
         if let Some(backlog) = backlog {
-            self.core
+            self.context
                 .leases
                 .release(&drain_lease(&backlog.stream))
                 .await;
@@ -315,11 +319,11 @@ impl OrphanDrainer {
     /// drains. Remaining messages are kept for the next start.
     pub(super) async fn stop(&mut self, deadline: Instant) {
         let idle = HashSet::new();
-        if !self.drains.is_empty() || rotation::has_other_workers(&self.core).await {
+        if !self.drains.is_empty() || rotation::has_other_workers(&self.context).await {
             let mut last_drain = Instant::now();
             while Instant::now() + STOP_TIMEOUT < deadline
                 && last_drain.elapsed() < STOP_IDLE_TIMEOUT
-                && let Ok(awaited) = handover::release_delivered(&self.core, &idle).await
+                && let Ok(awaited) = handover::release_delivered(&self.context, &idle).await
                 && !awaited.is_empty()
             {
                 self.tick(&idle).await;
@@ -341,7 +345,7 @@ impl OrphanDrainer {
         while let Some(outcome) = self.tasks.join_next().await {
             self.on_drain_ended(outcome).await;
         }
-        if let Err(error) = handover::release_delivered(&self.core, &idle).await {
+        if let Err(error) = handover::release_delivered(&self.context, &idle).await {
             tracing::warn!(%error, "cannot record which backlogs were delivered");
         }
     }

@@ -123,7 +123,7 @@ pub(super) struct StoreReplica {
     pub(super) source: SourceOpener,
     /// The operator state that the workflow resumes from.
     pub(super) operator_state: Option<Bytes>,
-    pub(super) core: Arc<PlatformContext>,
+    pub(super) context: Arc<PlatformContext>,
     pub(super) workflow: String,
     pub(super) backlogs: Arc<BacklogStatus>,
 }
@@ -132,7 +132,7 @@ impl StoreReplica {
     fn checkpoint(&self, position: &Position) -> StoredSourceCheckpoint {
         let encode = |position: &Position| Some(BASE64.encode(position.to_bytes()));
         let legacy = match &self.source {
-            SourceOpener::Pull(source) if !self.core.compatibility.all_support(CONNECTORS) => {
+            SourceOpener::Pull(source) if !self.context.compatibility.all_support(CONNECTORS) => {
                 source.earlier(position)
             }
             SourceOpener::Pull(_) | SourceOpener::Push { .. } => None,
@@ -203,7 +203,7 @@ impl PositionReplica for StoreReplica {
     async fn wait_for_previous_owners(&self, stream: &str) {
         let backlogs = &self.backlogs;
         backlogs
-            .wait_for_older(&self.core, &self.workflow, stream)
+            .wait_for_older(&self.context, &self.workflow, stream)
             .await;
     }
 }

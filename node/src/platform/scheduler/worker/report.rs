@@ -103,7 +103,7 @@ struct RunningRevision {
 
 /// Collects the worker's reports and sends them to the store.
 pub(super) struct WorkerReporter {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     positions: Arc<PendingCheckpoints>,
     backlogs: Arc<BacklogStatus>,
     inactive: Mutex<BTreeMap<String, InactiveStatus>>,
@@ -144,9 +144,9 @@ impl LastReport {
 }
 
 impl WorkerReporter {
-    pub(super) fn new(core: Arc<PlatformContext>, backlogs: Arc<BacklogStatus>) -> Self {
+    pub(super) fn new(context: Arc<PlatformContext>, backlogs: Arc<BacklogStatus>) -> Self {
         Self {
-            core,
+            context,
             backlogs,
             positions: Arc::default(),
             inactive: Mutex::default(),
@@ -173,7 +173,7 @@ impl WorkerReporter {
             epoch,
             source: source.opener.clone(),
             operator_state,
-            core: self.core.clone(),
+            context: self.context.clone(),
             workflow: workflow.to_owned(),
             backlogs: self.backlogs.clone(),
         })
@@ -189,7 +189,7 @@ impl WorkerReporter {
     /// Records which revision of a workflow is running on this node.
     pub(super) fn set_running(&self, workflow: &str, revision: WorkflowRevision) {
         lock(&self.inactive).remove(workflow);
-        let now_ms = self.core.store().now_ms();
+        let now_ms = self.context.store().now_ms();
         let mut running = lock(&self.running);
         let same_version = running
             .get(workflow)
@@ -220,7 +220,7 @@ impl WorkerReporter {
         lock(&self.running).remove(workflow);
         let status = self.inactive_status(workflow, &inactive);
         let operation = status_operation(&status, inactive.revision);
-        let submitted = self.core.store().submit(vec![operation]);
+        let submitted = self.context.store().submit(vec![operation]);
         match tokio::time::timeout(TIMEOUT, submitted).await {
             Ok(Ok(results)) => results.iter().for_each(|result| {
                 is_rejected(result, "final workflow status");
@@ -245,7 +245,7 @@ impl WorkerReporter {
     /// Returns the current statuses of this node's workflows.
     pub(super) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
         let running = lock(&self.running).clone();
-        let workflows = self.core.engine.workflows().into_iter();
+        let workflows = self.context.engine.workflows().into_iter();
         let live = workflows.filter_map(|workflow| {
             let running = running.get(&**workflow.id())?;
             Some(self.running_status(&workflow, *running))
@@ -280,7 +280,7 @@ impl WorkerReporter {
     pub(super) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
         let running = lock(&self.running).get(workflow).copied();
         if let Some(running) = running
-            && let Some(workflow) = self.core.engine.workflow(workflow)
+            && let Some(workflow) = self.context.engine.workflow(workflow)
         {
             let mut status = self.running_status(&workflow, running);
             status::add_counts(&mut status, workflow.counts());
@@ -295,8 +295,8 @@ impl WorkerReporter {
         workflow: &Workflow,
         running: RunningRevision,
     ) -> ExtendedWorkflowStatus {
-        let now_ms = self.core.store().now_ms();
-        let mut status = status::from_engine(workflow, &self.core.name, now_ms);
+        let now_ms = self.context.store().now_ms();
+        let mut status = status::from_engine(workflow, &self.context.name, now_ms);
         status.version = Some(running.revision.version);
         status.since_ms = Some(running.since_ms);
         if let Some(warning) = lock(&self.warnings).get(&status.workflow) {
@@ -315,7 +315,7 @@ impl WorkerReporter {
     }
 
     fn inactive_status(&self, workflow: &str, inactive: &InactiveStatus) -> ExtendedWorkflowStatus {
-        let now_ms = self.core.store().now_ms();
+        let now_ms = self.context.store().now_ms();
         let mut status = match &inactive.last_status {
             Some(last_status) => ExtendedWorkflowStatus {
                 state: inactive.state,
@@ -326,7 +326,7 @@ impl WorkerReporter {
         };
         status.since_ms = None;
         status.reason.clone_from(&inactive.reason);
-        status.node = Some(self.core.name.clone());
+        status.node = Some(self.context.name.clone());
         status.epoch = Some(inactive.epoch).filter(|epoch| *epoch > 0);
         status.version = Some(inactive.revision.version);
         status
@@ -360,7 +360,7 @@ impl WorkerReporter {
             .heartbeat
             .is_none_or(|sent_at| now - sent_at >= HEARTBEAT_INTERVAL)
             || is_leaving != last_report.was_leaving)
-            && let Some(operation) = heartbeat::heartbeat_operation(&self.core, is_leaving).await
+            && let Some(operation) = heartbeat::heartbeat_operation(&self.context, is_leaving).await
         {
             heartbeat_index = Some(operations.len());
             operations.push(operation);
@@ -371,7 +371,7 @@ impl WorkerReporter {
         if operations.is_empty() {
             return;
         }
-        let submitted = self.core.store().submit(operations);
+        let submitted = self.context.store().submit(operations);
         let results = match tokio::time::timeout(TIMEOUT, submitted).await {
             Ok(Ok(results)) => results,
             Ok(Err(error)) => return last_report.log_outcome(Err(error.to_string())),
@@ -451,7 +451,7 @@ impl WorkerReporter {
         operations: &mut Vec<StoreOperation>,
     ) -> Option<Vec<ReportedBacklog>> {
         let streams: Vec<_> = self
-            .core
+            .context
             .engine
             .backlogs()
             .into_iter()
@@ -471,11 +471,11 @@ impl WorkerReporter {
             return None;
         }
         let disk = ReportedDisk {
-            name: self.core.name.clone(),
-            reported_ms: self.core.store().now_ms(),
+            name: self.context.name.clone(),
+            reported_ms: self.context.store().now_ms(),
             streams: streams.clone(),
         };
-        let key = ObjectKey::new(ObjectKind::Backlog, self.core.node_hex());
+        let key = ObjectKey::new(ObjectKind::Backlog, self.context.node_hex());
         let transaction =
             StoreTransaction::new().put(key, ObjectPrecondition::Any, json!(disk).to_string());
         operations.push(StoreOperation::Commit(transaction));

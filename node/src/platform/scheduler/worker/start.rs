@@ -42,7 +42,7 @@ const PENDING_DELAY: Duration = Duration::from_millis(100);
 
 /// The dependencies needed to start a workflow.
 pub(super) struct WorkflowStarter {
-    pub(super) core: Arc<PlatformContext>,
+    pub(super) context: Arc<PlatformContext>,
     pub(super) reporter: Arc<WorkerReporter>,
     pub(super) backend: Arc<ServerBackend>,
     pub(super) exits: mpsc::Sender<WorkflowExit>,
@@ -89,7 +89,7 @@ impl WorkflowStarter {
         match self.start(&id, &desired, &acquired, group_lease).await {
             Ok(running) => WorkerTaskOutcome::Started(id, Box::new(running)),
             Err(reason) => {
-                self.core.leases.release(&lease).await;
+                self.context.leases.release(&lease).await;
                 if desired
                     .group
                     .as_ref()
@@ -104,14 +104,14 @@ impl WorkflowStarter {
 
     /// Moves the workflow's data into or out of the cluster buffer if its buffer type has changed.
     async fn move_data(&self, id: &str, desired: &DesiredWorkflow) -> Result<(), BufferMoveError> {
-        let core = &self.core;
+        let context = &self.context;
         match &desired.group {
             Some(group) if group.log.holds(id) => Ok(()),
-            Some(group) => buffer_migration::move_in(core, id, &group.log).await,
-            None => match placement::is_placed(core.registry(), id).await {
+            Some(group) => buffer_migration::move_in(context, id, &group.log).await,
+            None => match placement::is_placed(context.registry(), id).await {
                 Ok(false) => Ok(()),
                 Ok(true) if desired.may_leave_cluster_buffer => {
-                    buffer_migration::move_out(core, id).await
+                    buffer_migration::move_out(context, id).await
                 }
                 Ok(true) | Err(_) => Err(BufferMoveError::Pending),
             },
@@ -125,12 +125,12 @@ impl WorkflowStarter {
         name: &str,
         group: Option<&LedGroup>,
     ) -> Result<Option<AcquiredLease>, StoreError> {
-        let leases = &self.core.leases;
+        let leases = &self.context.leases;
         let Some(group) = group else {
             return leases.acquire(name).await;
         };
         let current = self
-            .core
+            .context
             .store()
             .lease(name, ReadConsistency::Local)
             .await?;
@@ -145,7 +145,7 @@ impl WorkflowStarter {
             // The workflow must stop as soon as either the session or the lease ends.
             let lost = group.ended.child_token();
             let (lease_lost, either_lost) = (acquired.lost, lost.clone());
-            self.core.tasks.spawn("lease watcher", async move {
+            self.context.tasks.spawn("lease watcher", async move {
                 either_lost
                     .run_until_cancelled(lease_lost.cancelled())
                     .await;
@@ -162,10 +162,10 @@ impl WorkflowStarter {
         acquired: &AcquiredLease,
         group_lease: Option<GroupLease>,
     ) -> Result<OwnedWorkflow, String> {
-        let core = &self.core;
-        let bundle = core.registry().bundle_of(desired.document()).await;
+        let context = &self.context;
+        let bundle = context.registry().bundle_of(desired.document()).await;
         let encrypted = bundle.map_err(|error| error.to_string())?;
-        let mut bundle = core.decrypt_bundle(encrypted.clone())?;
+        let mut bundle = context.decrypt_bundle(encrypted.clone())?;
         if desired.group.is_some() && bundle["workflow"]["buffer"].is_null() {
             bundle["workflow"]["buffer"] = json!({"type": "cluster"});
         }
@@ -173,14 +173,14 @@ impl WorkflowStarter {
         let plan = validated.map_err(|problems| format_errors(&problems))?.plan;
         let epoch = acquired.grant.epoch;
         let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
-        source_resources::record(core, &plan, &encrypted, checkpoint.generation).await?;
+        source_resources::record(context, &plan, &encrypted, checkpoint.generation).await?;
         let unreadable = |reason: String| {
             let source = &plan.source.id;
             format!("cannot read the position of source `{source}`: {reason}")
         };
         let operator_state = checkpoint.operator_state().map_err(unreadable)?;
         let ownership = WorkflowOwnership {
-            store: core.metadata.id().into(),
+            store: context.metadata.id().into(),
             epoch,
             since: acquired.grant.since,
             position: checkpoint.position().map_err(unreadable)?,
@@ -195,21 +195,22 @@ impl WorkflowStarter {
         };
         let started = match &desired.group {
             Some(group) => {
-                core.engine
+                context
+                    .engine
                     .start_replicated(plan, ownership, &group.log)
                     .await
             }
-            None => core.engine.start_owned(plan, ownership).await,
+            None => context.engine.start_owned(plan, ownership).await,
         };
         let workflow = started.map_err(|error| error.to_string())?;
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
-        handover::record_start(core, &workflow, desired.document(), &acquired.lost).await?;
+        handover::record_start(context, &workflow, desired.document(), &acquired.lost).await?;
         self.backend.add(&workflow);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
         let start_record = self.start_event(id, desired, acquired).await;
-        core.history.record_start(start_record, &workflow);
+        context.history.record_start(start_record, &workflow);
         let mut running = OwnedWorkflow {
             workflow,
             desired: desired.clone(),
@@ -219,7 +220,7 @@ impl WorkflowStarter {
         };
         // A workflow that was draining before a restart resumes draining.
         if desired.should_drain {
-            running.drain(core);
+            running.drain(context);
         }
         Ok(running)
     }
@@ -231,14 +232,14 @@ impl WorkflowStarter {
         acquired: &AcquiredLease,
         group_lease: Option<GroupLease>,
     ) {
-        let (core, epoch) = (&self.core, acquired.grant.epoch);
+        let (context, epoch) = (&self.context, acquired.grant.epoch);
         let (handle, exits, workflow_id) = (
             workflow.clone(),
             self.exits.clone(),
             workflow.id().to_string(),
         );
         let lost = acquired.lost.clone();
-        core.tasks.spawn("workflow exit watcher", async move {
+        context.tasks.spawn("workflow exit watcher", async move {
             let outcome = handle.ended().await;
             drop(group_lease);
             // The receiver is only gone at shutdown.
@@ -246,7 +247,7 @@ impl WorkflowStarter {
         });
         // I5: aborting a workflow that lost its lease does not depend on the worker loop.
         let handle = workflow.clone();
-        core.tasks.spawn("lost lease", async move {
+        context.tasks.spawn("lost lease", async move {
             tokio::select! {
                 () = lost.cancelled() => handle.abort(),
                 _ = handle.ended() => {}
@@ -284,17 +285,17 @@ impl WorkflowStarter {
         desired: &DesiredWorkflow,
         acquired: &AcquiredLease,
     ) -> WorkflowStartRecord {
-        let core = &self.core;
-        let is_other = |node: &u64| *node != core.owner.node;
+        let context = &self.context;
+        let is_other = |node: &u64| *node != context.owner.node;
         let stolen_from = acquired.grant.stolen_from.filter(is_other);
         let previous_owner = stolen_from.or(desired.last_owner().filter(is_other));
         let from = match previous_owner {
-            Some(node) => Some((peers::node_name(core, node).await, stolen_from.is_none())),
+            Some(node) => Some((peers::node_name(context, node).await, stolen_from.is_none())),
             None => None,
         };
         WorkflowStartRecord {
             workflow: id.to_owned(),
-            at_ms: core.store().now_ms(),
+            at_ms: context.store().now_ms(),
             version: desired.revision.version,
             from,
         }
@@ -309,7 +310,7 @@ impl WorkflowStarter {
         epoch: u64,
     ) -> Result<StoredSourceCheckpoint, String> {
         let key = checkpoint_key(id, source);
-        let store = self.core.store();
+        let store = self.context.store();
         let object = store.get(&key, ReadConsistency::Latest).await;
         if let Some(object) = object.map_err(|error| error.to_string())? {
             return serde_json::from_slice(&object.document).map_err(|error| {
@@ -337,7 +338,7 @@ impl WorkflowStarter {
             .guard(workflow_lease_name(id), initial.epoch)
             .put(key, ObjectPrecondition::Absent, json!(initial).to_string());
         let results = self
-            .core
+            .context
             .store()
             .submit(vec![StoreOperation::Commit(transaction)])
             .await;

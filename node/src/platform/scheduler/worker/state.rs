@@ -28,7 +28,7 @@ pub(super) struct OwnedWorkflow {
 
 impl OwnedWorkflow {
     /// Stops ingesting. The workflow ends once everything is delivered.
-    pub(super) fn drain(&mut self, core: &PlatformContext) {
+    pub(super) fn drain(&mut self, context: &PlatformContext) {
         if std::mem::replace(&mut self.is_draining, true) {
             return;
         }
@@ -37,7 +37,7 @@ impl OwnedWorkflow {
             workflow = %workflow.id(),
             "draining workflow; it stops once all messages are delivered"
         );
-        core.tasks.spawn("workflow drain", async move {
+        context.tasks.spawn("workflow drain", async move {
             workflow.drain(DRAIN_TIMEOUT).await;
         });
     }
@@ -46,7 +46,7 @@ impl OwnedWorkflow {
     /// messages. Otherwise never returns.
     pub(super) async fn yield_to_successor(
         &self,
-        core: &PlatformContext,
+        context: &PlatformContext,
         delay: Duration,
     ) -> DrainOutcome {
         tokio::time::sleep(delay).await;
@@ -54,7 +54,7 @@ impl OwnedWorkflow {
         let should_yield = self.desired.is_movable
             && !self.workflow.ingresses().is_empty()
             && self.workflow.plan().acknowledge == AcknowledgmentLevel::Durable
-            && rotation::has_other_workers(core).await;
+            && rotation::has_other_workers(context).await;
         if !should_yield {
             std::future::pending::<()>().await;
         }
@@ -84,13 +84,13 @@ pub(super) enum WorkerTaskOutcome {
 
 /// Returns the final status of an ended workflow, including its backlog and blocking errors.
 pub(super) fn final_status(
-    core: &PlatformContext,
+    context: &PlatformContext,
     workflow: &Workflow,
 ) -> Box<ExtendedWorkflowStatus> {
     Box::new(status::from_engine(
         workflow,
-        &core.name,
-        core.store().now_ms(),
+        &context.name,
+        context.store().now_ms(),
     ))
 }
 

@@ -26,10 +26,10 @@ use crate::platform::{
 impl ClusterService for ApiBackend {
     fn node(&self) -> NodeInfo {
         NodeInfo {
-            name: self.core.name.clone(),
+            name: self.context.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            mode: self.core.mode.as_str().to_owned(),
-            runs_workflows: self.core.mode.has_worker(),
+            mode: self.context.mode.as_str().to_owned(),
+            runs_workflows: self.context.mode.has_worker(),
         }
     }
 
@@ -53,22 +53,22 @@ impl ClusterService for ApiBackend {
         &self,
         target: &StoreConnectionSettings,
     ) -> Result<DatabaseChange, PlatformError> {
-        self.database.test(&self.core.metadata, target).await
+        self.database.test(&self.context.metadata, target).await
     }
 
     async fn save_database(
         &self,
         target: &StoreConnectionSettings,
     ) -> Result<DatabaseChange, PlatformError> {
-        self.database.save(&self.core.metadata, target).await
+        self.database.save(&self.context.metadata, target).await
     }
 
     async fn overview(&self) -> Result<ClusterOverview, PlatformError> {
-        Ok(members::cluster(&self.core).await)
+        Ok(members::cluster(&self.context).await)
     }
 
     async fn buffer_groups(&self) -> Result<Vec<BufferGroupStatus>, PlatformError> {
-        buffer_groups::all(&self.core).await
+        buffer_groups::all(&self.context).await
     }
 
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError> {
@@ -86,7 +86,7 @@ impl ClusterService for ApiBackend {
     }
 
     async fn backlogs(&self) -> Result<Vec<StreamBacklog>, PlatformError> {
-        backlogs::all(&self.core).await
+        backlogs::all(&self.context).await
     }
 
     async fn declare_lost(
@@ -95,15 +95,15 @@ impl ClusterService for ApiBackend {
         stream: &str,
         entry: AuditEntryDraft,
     ) -> Result<(), PlatformError> {
-        backlogs::declare_lost(&self.core, workflow, stream, entry).await
+        backlogs::declare_lost(&self.context, workflow, stream, entry).await
     }
 
     fn setting_blocker(&self, name: &str, value: &Value) -> Option<String> {
-        self.core.compatibility.check_setting(name, value)
+        self.context.compatibility.check_setting(name, value)
     }
 
     fn schemas_blocker(&self) -> Option<String> {
-        self.core.compatibility.check_schemas()
+        self.context.compatibility.check_schemas()
     }
 
     async fn metrics_history(
@@ -120,7 +120,7 @@ impl ClusterService for ApiBackend {
 
 impl ApiBackend {
     fn raft(&self) -> Result<&Arc<RaftStore>, PlatformError> {
-        self.core.metadata.raft.as_ref().ok_or_else(|| {
+        self.context.metadata.raft.as_ref().ok_or_else(|| {
             let message =
                 "nodes that share a database have no cluster membership to manage; start or stop them instead";
             PlatformError::new(PlatformErrorKind::Conflict, message)

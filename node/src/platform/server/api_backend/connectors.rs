@@ -22,7 +22,7 @@ use crate::{
 #[async_trait]
 impl ConnectorService for ApiBackend {
     fn connectors(&self) -> &[ConnectorDescriptor] {
-        if self.core.compatibility.all_support(CONNECTORS) {
+        if self.context.compatibility.all_support(CONNECTORS) {
             catalog::connectors()
         } else {
             catalog::compatible_connectors()
@@ -39,11 +39,11 @@ impl ConnectorService for ApiBackend {
             ConnectorDirection::Sink => ObjectKind::Sink,
         };
         let owner = ObjectKey::new(kind, document["id"].as_str().unwrap_or_default());
-        let decrypted = self.core.decrypt_document(&owner, document.clone());
+        let decrypted = self.context.decrypt_document(&owner, document.clone());
         let decrypted = decrypted.as_ref().unwrap_or(document);
         let mut problems = catalog::validate_connection(direction, decrypted);
         problems.extend(
-            self.core
+            self.context
                 .compatibility
                 .check_connection(direction, document),
         );
@@ -62,7 +62,7 @@ impl ConnectorService for ApiBackend {
         direction: ConnectorDirection,
         document: Value,
     ) -> extended::ExtendedConnectionTestResult {
-        match self.core.member_documents(direction, &document).await {
+        match self.context.member_documents(direction, &document).await {
             Ok(members) => probe::probe(direction, &document, &members).await,
             Err(problem) => probe::invalid_config(problem),
         }
@@ -74,7 +74,7 @@ impl ConnectorService for ApiBackend {
         document: Value,
         sample: Option<DatasetSampleRequest>,
     ) -> Result<DiscoveryResponse, String> {
-        let members = self.core.member_documents(direction, &document).await?;
+        let members = self.context.member_documents(direction, &document).await?;
         let target = match catalog::configure(direction, &document, &members)? {
             ProbeTarget::Source(source) => DiscoveryTarget::Source(source),
             ProbeTarget::Sink(sink) => DiscoveryTarget::Sink(sink),

@@ -10,7 +10,7 @@ use super::ApiBackend;
 
 impl SecretService for ApiBackend {
     fn encrypt(&self, owner: &ObjectKey, plaintext: &Value) -> Result<Value, PlatformError> {
-        let key = self.core.key.get().ok_or_else(no_key)?;
+        let key = self.context.key.get().ok_or_else(no_key)?;
         let ciphertext = key
             .encrypt(&owner.to_string(), plaintext.to_string().as_bytes())
             .map_err(|error| {
@@ -20,7 +20,7 @@ impl SecretService for ApiBackend {
     }
 
     fn decrypt(&self, owner: &ObjectKey, encrypted: &Value) -> Result<Value, PlatformError> {
-        let key = self.core.key.get().ok_or_else(no_key)?;
+        let key = self.context.key.get().ok_or_else(no_key)?;
         let mut value = encrypted.clone();
         key.decrypt_all(&mut value, &owner.to_string())
             .map_err(|error| {

@@ -31,11 +31,11 @@ use crate::platform::{
 impl WorkflowService for ApiBackend {
     fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
         // Validate encrypted values too, so that anything that can be saved can also run.
-        let decrypted = self.core.decrypt_bundle(bundle.clone());
+        let decrypted = self.context.decrypt_bundle(bundle.clone());
         let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
-        problems.extend(self.core.check_cluster_support(bundle));
+        problems.extend(self.context.check_cluster_support(bundle));
         problems.extend(grpc_sources::warning(&self.server, bundle));
-        problems.extend(ordering::warnings(&self.core, bundle));
+        problems.extend(ordering::warnings(&self.context, bundle));
         problems
     }
 
@@ -43,7 +43,10 @@ impl WorkflowService for ApiBackend {
         &self,
         bundle: &Value,
     ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
-        self.core.paths.claim(self.core.registry(), bundle).await
+        self.context
+            .paths
+            .claim(self.context.registry(), bundle)
+            .await
     }
 
     fn trace(
@@ -69,23 +72,23 @@ impl WorkflowService for ApiBackend {
         if let Some(status) = self.handler.status(workflow) {
             return Ok(Some(status));
         }
-        if let WorkflowOwner::Peer(peer) = cluster_status::owner(&self.core, workflow).await {
+        if let WorkflowOwner::Peer(peer) = cluster_status::owner(&self.context, workflow).await {
             let request = NodeRuntimeRequest::Status {
                 workflow: workflow.to_owned(),
             };
-            let result = rpc::call_peer(&self.core, &peer, request).await;
+            let result = rpc::call_peer(&self.context, &peer, request).await;
             if let Ok(Some(status)) = result {
                 return Ok(Some(status));
             }
         }
         let workflow_ids = Some(&[workflow][..]);
-        let mut statuses = cluster_status::reported(&self.core, workflow_ids).await;
-        cluster_status::explain_unassigned(&self.core, &mut statuses, workflow_ids).await;
+        let mut statuses = cluster_status::reported(&self.context, workflow_ids).await;
+        cluster_status::explain_unassigned(&self.context, &mut statuses, workflow_ids).await;
         Ok(statuses.remove(workflow).map(|reported| reported.status))
     }
 
     async fn buffer_group(&self, workflow: &str) -> Option<u32> {
-        let is_placed = placement::is_placed(self.core.registry(), workflow).await;
+        let is_placed = placement::is_placed(self.context.registry(), workflow).await;
         (is_placed.ok()?).then(|| cluster_buffer::group_of(workflow) as u32)
     }
 
@@ -94,17 +97,17 @@ impl WorkflowService for ApiBackend {
         workflow: &str,
         query: &TapQuery,
     ) -> Result<TapPollResponse, PlatformError> {
-        match cluster_status::owner(&self.core, workflow).await {
+        match cluster_status::owner(&self.context, workflow).await {
             WorkflowOwner::Peer(peer) => {
                 let request = NodeRuntimeRequest::Tap {
                     workflow: workflow.to_owned(),
                     query: query.clone(),
                 };
-                rpc::call_peer(&self.core, &peer, request).await
+                rpc::call_peer(&self.context, &peer, request).await
             }
             // The local handler reports that the workflow is not running.
             WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                self.handler.taps.poll(&self.core, workflow, query)
+                self.handler.taps.poll(&self.context, workflow, query)
             }
         }
     }
@@ -115,17 +118,17 @@ impl WorkflowService for ApiBackend {
         sink: &str,
         command: &SinkControlCommand,
     ) -> Result<(), PlatformError> {
-        match cluster_status::owner(&self.core, workflow).await {
+        match cluster_status::owner(&self.context, workflow).await {
             WorkflowOwner::Peer(peer) => {
                 let request = NodeRuntimeRequest::Sink {
                     workflow: workflow.to_owned(),
                     sink: sink.to_owned(),
                     command: command.clone(),
                 };
-                rpc::call_peer(&self.core, &peer, request).await
+                rpc::call_peer(&self.context, &peer, request).await
             }
             WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                sink_controls::apply_command(&self.core, workflow, sink, command)
+                sink_controls::apply_command(&self.context, workflow, sink, command)
             }
         }
     }
@@ -135,16 +138,16 @@ impl WorkflowService for ApiBackend {
         workflow: &str,
         command: SourceCommand,
     ) -> Result<(), PlatformError> {
-        match cluster_status::owner(&self.core, workflow).await {
+        match cluster_status::owner(&self.context, workflow).await {
             WorkflowOwner::Peer(peer) => {
                 let request = NodeRuntimeRequest::Source {
                     workflow: workflow.to_owned(),
                     command,
                 };
-                rpc::call_peer(&self.core, &peer, request).await
+                rpc::call_peer(&self.context, &peer, request).await
             }
             WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                send_source_command(&self.core, workflow, command).await
+                send_source_command(&self.context, workflow, command).await
             }
         }
     }
@@ -162,16 +165,16 @@ impl WorkflowService for ApiBackend {
         workflow: &str,
         selection: &ResendMessagesRequest,
     ) -> Result<ResendMessagesResponse, PlatformError> {
-        match cluster_status::owner(&self.core, workflow).await {
+        match cluster_status::owner(&self.context, workflow).await {
             WorkflowOwner::Peer(peer) => {
                 let request = NodeRuntimeRequest::SendAgain {
                     workflow: workflow.to_owned(),
                     selection: selection.clone(),
                 };
-                rpc::call_peer(&self.core, &peer, request).await
+                rpc::call_peer(&self.context, &peer, request).await
             }
             WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                retained::resend(&self.core, workflow, selection).await
+                retained::resend(&self.context, workflow, selection).await
             }
         }
     }
@@ -187,8 +190,8 @@ impl ApiBackend {
         &self,
         workflow_ids: Option<&[&str]>,
     ) -> Vec<extended::ExtendedWorkflowStatus> {
-        let mut statuses = cluster_status::reported(&self.core, workflow_ids).await;
-        cluster_status::explain_unassigned(&self.core, &mut statuses, workflow_ids).await;
+        let mut statuses = cluster_status::reported(&self.context, workflow_ids).await;
+        cluster_status::explain_unassigned(&self.context, &mut statuses, workflow_ids).await;
         // For workflows that run or have failed here, the local status is the most accurate.
         let local = match (&self.handler.worker, workflow_ids) {
             (None, _) => Vec::new(),

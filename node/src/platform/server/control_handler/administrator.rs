@@ -39,7 +39,7 @@ impl PlatformControlHandler {
         let password = password.resolve();
         let password =
             &password.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
-        let registry = self.core.registry();
+        let registry = self.context.registry();
         match hermod_api::create_first_administrator(registry, user, password).await {
             Ok(()) => return Ok(json!({"user": user})),
             Err(FirstAdministratorError::Registry(registry::RegistryError::SetUp)) if recover => {}
@@ -69,7 +69,7 @@ impl PlatformControlHandler {
             return;
         }
         let key = loop {
-            match self.core.key.get() {
+            match self.context.key.get() {
                 Some(key) => break key,
                 None => sleep(KEY_POLL).await,
             }
@@ -112,7 +112,7 @@ impl PlatformControlHandler {
         pending: &PendingRecovery,
         audit: &registry::AuditAction,
     ) -> Result<AdministratorRecovery, registry::RegistryError> {
-        let registry = self.core.registry();
+        let registry = self.context.registry();
         let current = registry.latest(ObjectKind::User, &pending.user).await?;
         let changed_ms =
             current.and_then(|user| user.document.get("password_changed_ms")?.as_u64());

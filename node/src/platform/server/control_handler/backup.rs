@@ -86,8 +86,8 @@ impl PlatformControlHandler {
         object: AuditObject<'_>,
         details: Value,
     ) -> Result<(), CommandError> {
-        let can_defer = self.core.metadata.raft.is_some();
-        if self.core.store().health().writable || !can_defer {
+        let can_defer = self.context.metadata.raft.is_some();
+        if self.context.store().health().writable || !can_defer {
             let recorded = audit_log.record(action, object, details.clone()).await;
             if recorded.is_ok() || !can_defer {
                 return recorded;
@@ -105,9 +105,9 @@ impl PlatformControlHandler {
         self.record_or_defer(audit_log, "backup", AuditObject::node(""), Value::Null)
             .await?;
         // The log comes first, so that a workflow that moves to the cluster buffer is in either.
-        let snapshot = self.core.log.snapshot();
+        let snapshot = self.context.log.snapshot();
         let files = list_files(&snapshot);
-        let pinned = self.core.cluster_buffer.hold_replicas().await;
+        let pinned = self.context.cluster_buffer.hold_replicas().await;
         let (replicas, listing) = pinned.map_err(store_error)?;
         let replicas =
             replicas.map_or(ReplicaHold::RaftLog { _files: None }, ReplicaHold::Segments);
@@ -121,8 +121,8 @@ impl PlatformControlHandler {
             CommandError::new(ErrorCode::Control, message)
         })?;
         let expiry = expire(self.holds.clone(), hold);
-        let stop = self.core.tasks.cancelled().clone();
-        self.core.tasks.spawn("backup", async move {
+        let stop = self.context.tasks.cancelled().clone();
+        self.context.tasks.spawn("backup", async move {
             stop.run_until_cancelled(expiry).await;
         });
         Ok(json!({"hold": hold, "files": files, "cluster_buffer": listing}))

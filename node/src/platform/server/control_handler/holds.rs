@@ -1,12 +1,12 @@
-//! Holds that pin data while it is copied. Each copy has its own hold, and learns on release
-//! whether the hold lasted.
+//! Keeps log files pinned while a backup copies them. Each backup has its own pin (a *hold*), and
+//! releasing it reports whether it had already expired.
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-/// Maximum number of concurrent copies (I9).
+/// Maximum number of concurrent backups (I9).
 const HOLDS_MAX: usize = 4;
 
 /// The active holds, keyed by random IDs so that they never match those of another process.

@@ -15,22 +15,22 @@ impl PlatformControlHandler {
         &self,
         audit_log: &LocalAuditLog<'_>,
     ) -> Result<Value, CommandError> {
-        let core = &self.core;
+        let context = &self.context;
         let reject = |reason: &str| {
             let message = format!("cannot rotate the key while the node is running: {reason}");
             Err(CommandError::new(ErrorCode::Store, message))
         };
-        let Some(raft) = &core.metadata.raft else {
+        let Some(raft) = &context.metadata.raft else {
             return reject("the store is in a database; stop all nodes that use it first");
         };
-        let Some(key) = core.key.get() else {
+        let Some(key) = context.key.get() else {
             return reject("it has not joined a quorum yet");
         };
-        if !core.compatibility.all_support(CLUSTER_BUFFER) {
+        if !context.compatibility.all_support(CLUSTER_BUFFER) {
             return reject("a member runs an older version; upgrade it first");
         }
-        let now_ms = core.store().now_ms();
-        for (_, worker) in core.registry().workers().await.map_err(store_error)? {
+        let now_ms = context.store().now_ms();
+        for (_, worker) in context.registry().workers().await.map_err(store_error)? {
             if worker_record::is_remote(&worker) && worker.is_alive(now_ms) {
                 return reject(&format!(
                     "remote worker `{}` receives the key only when it starts; stop it first",
@@ -41,7 +41,7 @@ impl PlatformControlHandler {
         audit_log
             .record("store.rekey", AuditObject::STORE, Value::Null)
             .await?;
-        let secrets = metadata::rotate_key(raft, core.registry(), key).await?;
+        let secrets = metadata::rotate_key(raft, context.registry(), key).await?;
         Ok(json!({"secrets": secrets}))
     }
 }

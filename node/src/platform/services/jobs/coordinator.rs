@@ -104,7 +104,7 @@ impl JobCoordinator {
                 JobState::Interrupted
             }
         };
-        self.job.ended_ms = Some(self.jobs.core.store().now_ms());
+        self.job.ended_ms = Some(self.jobs.context.store().now_ms());
         tracing::info!(
             job = self.job.id,
             workflow = self.job.workflow,
@@ -116,7 +116,7 @@ impl JobCoordinator {
         let entry = final_audit_entry(&self.job);
         for _ in 0..FINAL_SAVE_ATTEMPTS {
             if self.save(Some(entry.clone())).await
-                || self.jobs.core.tasks.cancelled().is_cancelled()
+                || self.jobs.context.tasks.cancelled().is_cancelled()
             {
                 return;
             }
@@ -230,7 +230,7 @@ impl JobCoordinator {
     }
 
     fn check_stop(&self) -> Result<(), JobStopReason> {
-        if self.jobs.core.tasks.cancelled().is_cancelled() {
+        if self.jobs.context.tasks.cancelled().is_cancelled() {
             Err(JobStopReason::Interrupted)
         } else if self.cancel.is_cancelled() {
             Err(JobStopReason::Cancelled)
@@ -306,7 +306,7 @@ impl JobCoordinator {
         };
         let interval = Duration::from_secs(1).mul_f64(changed as f64 / f64::from(rate.max(1)));
         self.next_change_at = self.next_change_at.max(Instant::now()) + interval;
-        let stopped = self.jobs.core.tasks.cancelled();
+        let stopped = self.jobs.context.tasks.cancelled();
         tokio::select! {
             () = tokio::time::sleep_until(self.next_change_at) => {}
             () = self.cancel.cancelled() => {}
@@ -328,7 +328,7 @@ impl JobCoordinator {
         let record = self.job.record();
         let saved = self
             .jobs
-            .core
+            .context
             .registry()
             .save_job(&record.id, &record, entry);
         match tokio::time::timeout(SAVE_TIMEOUT, saved).await {

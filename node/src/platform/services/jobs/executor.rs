@@ -1,4 +1,4 @@
-//! Executes job slices on this node's disk. Requests are idempotent: repeating one returns the same
+//! Runs slices (bounded batches) of dead-letter jobs against this node's dead letters. Requests are idempotent: repeating one returns the same
 //! result, so a lost response never causes work to be done or counted twice.
 
 use std::{
@@ -32,14 +32,14 @@ struct CachedSlice {
 
 /// Runs slices, and caches the latest one of each job.
 pub(super) struct SliceExecutor {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     latest: Mutex<HashMap<String, CachedSlice>>,
 }
 
 impl SliceExecutor {
-    pub(super) fn new(core: Arc<PlatformContext>) -> Self {
+    pub(super) fn new(context: Arc<PlatformContext>) -> Self {
         Self {
-            core,
+            context,
             latest: Mutex::default(),
         }
     }
@@ -55,7 +55,7 @@ impl SliceExecutor {
         let ready = outcome.wait_for(Option::is_some);
         match tokio::time::timeout(WAIT, ready).await {
             Ok(Ok(outcome)) => outcome.clone().transpose(),
-            // The node is shutting down.
+            // The node is shutting down, or the slice is still running after `WAIT`.
             Ok(Err(_)) | Err(_) => Ok(None),
         }
     }
@@ -86,11 +86,11 @@ impl SliceExecutor {
             last_polled: Instant::now(),
         };
         slices.insert(slice.job.clone(), entry);
-        let (core, shutdown) = (self.core.clone(), self.core.tasks.cancelled().clone());
+        let (context, shutdown) = (self.context.clone(), self.context.tasks.cancelled().clone());
         // Runs in its own task, so that the slice completes even if the requester goes away.
-        self.core.tasks.spawn("job slice", async move {
+        self.context.tasks.spawn("job slice", async move {
             tokio::select! {
-                result = run_slice(&core, &slice, &options) => drop(result_sender.send(Some(result))),
+                result = run_slice(&context, &slice, &options) => drop(result_sender.send(Some(result))),
                 () = shutdown.cancelled() => {}
             }
         });
@@ -103,7 +103,7 @@ impl SliceExecutor {
 }
 
 async fn run_slice(
-    core: &PlatformContext,
+    context: &PlatformContext,
     slice: &JobSliceRequest,
     options: &DeadLetterJobOptions,
 ) -> Result<SliceOutcome, PlatformError> {
@@ -111,8 +111,8 @@ async fn run_slice(
         JobAction::Replay => DeadLetterChange::Replay,
         JobAction::Discard => DeadLetterChange::Discard,
     });
-    let is_owned_elsewhere = core.runs_elsewhere(&slice.workflow).await;
-    let queue = core
+    let is_owned_elsewhere = context.runs_elsewhere(&slice.workflow).await;
+    let queue = context
         .dead_letters
         .queue_for_update(&slice.workflow, is_owned_elsewhere);
     process_slice(queue, &slice.selection, change, options, slice.bounds).await

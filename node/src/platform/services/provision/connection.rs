@@ -24,7 +24,7 @@ pub(super) struct ProvisionedConnection {
 /// Reads a bundle's sources and sinks, and rewrites the workflow's references to their IDs in the
 /// store.
 pub(super) async fn read(
-    core: &PlatformContext,
+    context: &PlatformContext,
     bundle: &Value,
     workflow: &mut Map<String, Value>,
     previous: Option<&Map<String, Value>>,
@@ -41,7 +41,7 @@ pub(super) async fn read(
             let mut document = object(Some(declared));
             let id = text(&document, "id").to_owned();
             let scoped_id =
-                scoped_id_if_needed(core, kind, direction, workflow, &document, &referenced)
+                scoped_id_if_needed(context, kind, direction, workflow, &document, &referenced)
                     .await?;
             if let Some(scoped_id) = &scoped_id {
                 rename(workflow, kind, &id, scoped_id);
@@ -52,9 +52,9 @@ pub(super) async fn read(
             }
             let part = format!("{section}/{id}");
             let key = ObjectKey::new(kind, scoped_id.unwrap_or(id));
-            let existing = core.registry().latest(kind, &key.id).await?;
+            let existing = context.registry().latest(kind, &key.id).await?;
             let existing = existing.as_ref().map(|existing| &existing.document);
-            core.complete_new(direction, &mut document, existing);
+            context.complete_new(direction, &mut document, existing);
             connections.push(ProvisionedConnection {
                 part,
                 declared: declared.clone(),
@@ -79,7 +79,7 @@ pub(super) async fn read(
 /// another workflow uses the ID for a different source or sink, returns the ID prefixed with this
 /// workflow's.
 async fn scoped_id_if_needed(
-    core: &PlatformContext,
+    context: &PlatformContext,
     kind: ObjectKind,
     direction: ConnectorDirection,
     workflow: &Map<String, Value>,
@@ -92,13 +92,13 @@ async fn scoped_id_if_needed(
         // Once assigned, the ID never changes, because cursors are keyed by it.
         return Ok(Some(scoped_id));
     }
-    let Some((_, existing)) = read_stored(core, &key).await? else {
+    let Some((_, existing)) = read_stored(context, &key).await? else {
         return Ok(None);
     };
-    let others = core.registry().users_of(&key).await?;
+    let others = context.registry().users_of(&key).await?;
     let is_taken = others.iter().any(|other| other != workflow);
     let mut document = document.clone();
-    core.complete_new(direction, &mut document, existing.as_object());
+    context.complete_new(direction, &mut document, existing.as_object());
     Ok(
         (is_taken && !referenced.names(&key) && existing != Value::Object(document))
             .then_some(scoped_id),
@@ -141,13 +141,13 @@ fn rename(workflow: &mut Map<String, Value>, kind: ObjectKind, from: &str, to: &
 
 /// Returns a stored source or sink, with secrets decrypted.
 pub(super) async fn read_stored(
-    core: &PlatformContext,
+    context: &PlatformContext,
     key: &ObjectKey,
 ) -> Result<Option<(Revision, Value)>, ProvisionError> {
-    let Some(existing) = core.registry().latest(key.kind, &key.id).await? else {
+    let Some(existing) = context.registry().latest(key.kind, &key.id).await? else {
         return Ok(None);
     };
-    let decrypted = core.decrypt_document(key, Value::Object(existing.document));
+    let decrypted = context.decrypt_document(key, Value::Object(existing.document));
     Ok(Some((
         existing.version,
         decrypted.map_err(ProvisionError::Secret)?,
@@ -159,9 +159,9 @@ impl ProvisionedConnection {
     /// unchanged.
     pub(super) fn encrypted(
         &self,
-        core: &PlatformContext,
+        context: &PlatformContext,
     ) -> Result<Map<String, Value>, ProvisionError> {
-        let key = core.key.get().ok_or(ProvisionError::NoKey)?;
+        let key = context.key.get().ok_or(ProvisionError::NoKey)?;
         let mut document = self.document.clone();
         if let Some(config) = document.get_mut("config") {
             let secrets = self.secrets(config);

@@ -14,19 +14,19 @@ use crate::{
 /// Reloads the directory into the store on every SIGHUP, following the same rules as at startup. A
 /// failed reload leaves the workflows unchanged.
 pub(crate) async fn follow_reloads(
-    core: &PlatformContext,
+    context: &PlatformContext,
     mut reloads: ReloadReceiver,
 ) -> Infallible {
     loop {
         let config = reloads.next().await;
-        if !core.mode.has_worker() || config.workflows.is_none() {
+        if !context.mode.has_worker() || config.workflows.is_none() {
             continue;
         }
         let reloaded = async {
             let read = tokio::task::spawn_blocking(move || WorkflowDirectory::read(&config)).await;
             let directory =
                 read.map_err(|error| CommandError::new(ErrorCode::Document, error))??;
-            provision(core, &directory).await
+            provision(context, &directory).await
         };
         match reloaded.await {
             Ok(ids) => tracing::info!(workflows = ids.len(), "workflows directory reloaded"),

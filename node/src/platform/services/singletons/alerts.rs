@@ -40,9 +40,9 @@ async fn evaluate(
     singleton: &SingletonLease,
     evaluator: &mut AlertEvaluator,
 ) -> Result<(), registry::RegistryError> {
-    let core = &singleton.core;
-    let rules = rules(core.registry()).await?;
-    let objects = core.registry().below(
+    let context = &singleton.context;
+    let rules = rules(context.registry()).await?;
+    let objects = context.registry().below(
         ObjectKind::Setting,
         ALERT_KEY_PREFIX,
         ReadConsistency::Latest,
@@ -54,14 +54,17 @@ async fn evaluate(
             alerts.insert(alert.id.clone(), alert);
         }
     }
-    let snapshot = snapshot::take(core).await?;
-    let buffers = snapshot::buffers(core).await;
+    let snapshot = snapshot::take(context).await?;
+    let buffers = snapshot::buffers(context).await;
     let update = evaluator.update_with_buffers(&alerts, &snapshot, &buffers, &rules);
     for line in &update.told {
         tracing::warn!(alert = line.alert, what = ?line.what, "alert: {}", line.text);
     }
-    let notification =
-        AlertNotification::new(snapshot.now_ms, update.told.clone(), &channels(core).await?);
+    let notification = AlertNotification::new(
+        snapshot.now_ms,
+        update.told.clone(),
+        &channels(context).await?,
+    );
     save(singleton, &update, notification, &versions).await
 }
 
@@ -76,15 +79,15 @@ async fn rules(registry: &MetadataRegistry) -> Result<AlertRules, registry::Regi
 
 /// Loads the notification settings, with secrets decrypted.
 pub(super) async fn notification_settings(
-    core: &PlatformContext,
+    context: &PlatformContext,
 ) -> Result<NotificationSettings, registry::RegistryError> {
-    let setting = core
+    let setting = context
         .registry()
         .find(ObjectKind::Setting, NOTIFICATION_SETTING)
         .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
     let key = ObjectKey::new(ObjectKind::Setting, NOTIFICATION_SETTING);
-    let decrypted = core.decrypt_document(&key, value.unwrap_or(Value::Null));
+    let decrypted = context.decrypt_document(&key, value.unwrap_or(Value::Null));
     Ok(NotificationSettings::new(decrypted.unwrap_or_else(
         |reason| {
             tracing::error!(reason, "cannot decrypt the notification settings");
@@ -94,9 +97,9 @@ pub(super) async fn notification_settings(
 }
 
 async fn channels(
-    core: &PlatformContext,
+    context: &PlatformContext,
 ) -> Result<Vec<NotificationChannel>, registry::RegistryError> {
-    Ok(notification_settings(core).await?.channels())
+    Ok(notification_settings(context).await?.channels())
 }
 
 /// Saves the changed alerts. The notification goes in the first transaction: a duplicate is better
@@ -151,7 +154,7 @@ async fn save(
     }
     for transaction in transactions {
         if !transaction.changes.is_empty() {
-            singleton.core.registry().commit(transaction).await?;
+            singleton.context.registry().commit(transaction).await?;
         }
     }
     Ok(())

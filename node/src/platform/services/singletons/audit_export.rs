@@ -46,7 +46,7 @@ pub(super) async fn run(singleton: &SingletonLease) {
 /// Returns the ID of the configured export sink.
 async fn configured_sink(singleton: &SingletonLease) -> Result<Option<String>, String> {
     let setting = singleton
-        .core
+        .context
         .registry()
         .find(ObjectKind::Setting, AUDIT_SINK)
         .await;
@@ -60,7 +60,7 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
     let Some(id) = configured_sink(singleton).await? else {
         return Ok(());
     };
-    let registry = singleton.core.registry();
+    let registry = singleton.context.registry();
     let entity = registry.find(ObjectKind::Sink, &id).await;
     let entity = entity.map_err(|error| error.to_string())?;
     let entity = entity
@@ -102,9 +102,9 @@ async fn open(
     id: &str,
     document: Value,
 ) -> Result<Box<dyn Sink>, String> {
-    let core = &singleton.core;
-    let document = core.decrypt_document(&ObjectKey::new(ObjectKind::Sink, id), document)?;
-    let members = core
+    let context = &singleton.context;
+    let document = context.decrypt_document(&ObjectKey::new(ObjectKind::Sink, id), document)?;
+    let members = context
         .member_documents(ConnectorDirection::Sink, &document)
         .await?;
     let ProbeTarget::Sink(factory) =
@@ -112,25 +112,25 @@ async fn open(
     else {
         return Err(format!("`{id}` is not a sink"));
     };
-    let context = SinkContext {
+    let sink_context = SinkContext {
         workflow: Text::from_static("journal"),
         sink: id.into(),
         stream: stream(singleton),
         epoch: singleton.epoch,
         tenure: SinkOwnership::Owner,
     };
-    let opened = factory.open_in(context, core.engine.host()).await;
+    let opened = factory.open_in(sink_context, context.engine.host()).await;
     opened.map_err(|error| error.report())
 }
 
 /// Returns the stream name that scopes the entries' sequence numbers, derived from the store ID.
 fn stream(singleton: &SingletonLease) -> Text {
-    format!("journal of {}", singleton.core.metadata.id()).into()
+    format!("journal of {}", singleton.context.metadata.id()).into()
 }
 
 /// Returns a batch of entries from sequence number `next` onward, in order.
 async fn read_entries(singleton: &SingletonLease, next: u64) -> Result<Vec<AuditEntry>, String> {
-    let registry = singleton.core.registry();
+    let registry = singleton.context.registry();
     let read = async |before: u64, limit: usize| {
         let query = AuditQuery {
             before,

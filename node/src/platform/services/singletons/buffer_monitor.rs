@@ -14,7 +14,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Monitors the cluster buffer from this node.
 pub(super) struct BufferMonitor {
-    core: Arc<PlatformContext>,
+    context: Arc<PlatformContext>,
     groups: IntGauge,
     unavailable: IntGauge,
     under_replicated: IntGauge,
@@ -40,8 +40,8 @@ fn to_gauge(value: impl TryInto<i64>) -> i64 {
 
 impl BufferMonitor {
     /// Registers the metrics.
-    pub(super) fn new(core: Arc<PlatformContext>) -> prometheus::Result<Self> {
-        let registry = &core.engine.metrics().registry().clone();
+    pub(super) fn new(context: Arc<PlatformContext>) -> prometheus::Result<Self> {
+        let registry = &context.engine.metrics().registry().clone();
         let labeled = |name: &str, help: &str, labels: &[&str]| {
             let gauges = IntGaugeVec::new(Opts::new(name, help), labels)?;
             registry.register(Box::new(gauges.clone()))?;
@@ -50,7 +50,7 @@ impl BufferMonitor {
         let by_group = |name, help| labeled(name, help, &["group"]);
         let by_replica = |name, help| labeled(name, help, &["group", "node"]);
         Ok(Self {
-            core,
+            context,
             groups: gauge(registry, "hermod_cluster_buffer_groups", "Buffer groups")?,
             unavailable: gauge(
                 registry,
@@ -102,9 +102,9 @@ impl BufferMonitor {
 
     /// Runs until the future is dropped. `has_quota` tells whether `data_quota` is set.
     pub(super) async fn run(self, has_quota: bool) {
-        let (buffer, mut should_warn) = (&self.core.cluster_buffer, has_quota);
+        let (buffer, mut should_warn) = (&self.context.cluster_buffer, has_quota);
         loop {
-            if let Ok(groups) = buffer_groups::all(&self.core).await {
+            if let Ok(groups) = buffer_groups::all(&self.context).await {
                 if !groups.is_empty() && std::mem::take(&mut should_warn) {
                     tracing::warn!(
                         "`data_quota` does not limit the cluster buffer; set `buffer.bytes` in the \
@@ -130,7 +130,7 @@ impl BufferMonitor {
         self.under_replicated
             .set(to_gauge(under_replicated.count()));
         // Series are removed one by one, so that a scrape never finds the others missing.
-        for previous in self.core.cluster_buffer.observed() {
+        for previous in self.context.cluster_buffer.observed() {
             let current = groups.iter().find(|group| group.group == previous.group);
             let number = previous.group.to_string();
             for replica in &previous.replicas {
@@ -153,7 +153,7 @@ impl BufferMonitor {
     fn record_group(&self, group: &BufferGroupStatus) {
         let number = group.group.to_string();
         let set = |gauges: &IntGaugeVec, value| gauges.with_label_values(&[&*number]).set(value);
-        let is_leader = group.leader.as_ref() == Some(&self.core.name);
+        let is_leader = group.leader.as_ref() == Some(&self.context.name);
         set(&self.quorum, group.quorum.into());
         set(&self.leader, is_leader.into());
         if let Some(term) = group.term {
@@ -171,7 +171,7 @@ impl BufferMonitor {
     }
 
     fn record_logs(&self) {
-        let logs = self.core.engine.cluster_logs();
+        let logs = self.context.engine.cluster_logs();
         let full = logs
             .iter()
             .filter(|log| matches!(log.log().state(), LogWriteState::Full { .. }));

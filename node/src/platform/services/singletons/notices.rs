@@ -68,8 +68,8 @@ impl NotificationDispatcher<'_> {
     }
 
     async fn send_due(&self, channel: NotificationChannel) -> Result<(), registry::RegistryError> {
-        let core = &self.singleton.core;
-        let objects = core.registry().below(
+        let context = &self.singleton.context;
+        let objects = context.registry().below(
             ObjectKind::Setting,
             NOTICE_KEY_PREFIX,
             ReadConsistency::Local,
@@ -79,10 +79,13 @@ impl NotificationDispatcher<'_> {
             else {
                 continue;
             };
-            if !notification.due(core.store().now_ms()).contains(&channel) {
+            if !notification
+                .due(context.store().now_ms())
+                .contains(&channel)
+            {
                 continue;
             }
-            let settings = notification_settings(core).await?;
+            let settings = notification_settings(context).await?;
             let sent = self.sender.send(channel, &notification, &settings).await;
             if let Err(error) = &sent {
                 tracing::warn!(?channel, error, "cannot deliver notification; retrying");
@@ -101,7 +104,7 @@ impl NotificationDispatcher<'_> {
         outcome: Result<(), String>,
     ) -> Result<(), registry::RegistryError> {
         let _writing = self.write_lock.lock().await;
-        let store = self.singleton.core.store();
+        let store = self.singleton.context.store();
         let Some(object) = store.get(&key, ReadConsistency::Local).await? else {
             return Ok(());
         };
@@ -119,7 +122,7 @@ impl NotificationDispatcher<'_> {
     }
 
     async fn delete_oldest(&self) -> Result<(), registry::RegistryError> {
-        let registry = self.singleton.core.registry();
+        let registry = self.singleton.context.registry();
         let objects = registry
             .below(
                 ObjectKind::Setting,
@@ -137,7 +140,7 @@ impl NotificationDispatcher<'_> {
 
     async fn commit(&self, transaction: StoreTransaction) -> Result<(), registry::RegistryError> {
         let (lease, epoch) = self.singleton.lease();
-        let registry = self.singleton.core.registry();
+        let registry = self.singleton.context.registry();
         registry.commit(transaction.guard(lease, epoch)).await?;
         Ok(())
     }

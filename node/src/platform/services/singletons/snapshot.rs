@@ -26,23 +26,23 @@ const UNRESPONSIVE_AFTER_MS: u64 = 10_000;
 
 /// Takes a snapshot of all workflows and nodes.
 pub(super) async fn take(
-    core: &PlatformContext,
+    context: &PlatformContext,
 ) -> Result<PlatformSnapshot, registry::RegistryError> {
-    let mut statuses = cluster_status::reported(core, None).await;
-    cluster_status::explain_unassigned(core, &mut statuses, None).await;
+    let mut statuses = cluster_status::reported(context, None).await;
+    cluster_status::explain_unassigned(context, &mut statuses, None).await;
     let workflows = statuses.into_values();
     let workflows = workflows.map(|reported| workflow_snapshot(reported.status));
     Ok(PlatformSnapshot {
-        now_ms: core.store().now_ms(),
+        now_ms: context.store().now_ms(),
         workflows: workflows.collect(),
-        nodes: nodes(core).await?,
+        nodes: nodes(context).await?,
     })
 }
 
 /// Describes the problems of the buffer groups, and the orphaned backlogs of active workflows.
-pub(super) async fn buffers(core: &PlatformContext) -> BufferObservation {
+pub(super) async fn buffers(context: &PlatformContext) -> BufferObservation {
     let mut observation = BufferObservation::default();
-    for group in core.cluster_buffer.observed() {
+    for group in context.cluster_buffer.observed() {
         if !group.is_available() {
             observation.unavailable.push(group.to_string());
         } else if group.state == BufferGroupState::UnderReplicated {
@@ -50,16 +50,16 @@ pub(super) async fn buffers(core: &PlatformContext) -> BufferObservation {
         }
     }
     // An older member cannot read this kind of alert.
-    if !core.compatibility.all_support(CLUSTER_BUFFER) {
+    if !context.compatibility.all_support(CLUSTER_BUFFER) {
         return observation;
     }
-    for backlog in backlogs::all(core).await.unwrap_or_default() {
+    for backlog in backlogs::all(context).await.unwrap_or_default() {
         let messages = backlog.messages.unwrap_or(0);
         if !backlog.stranded || backlog.barred || messages == 0 {
             continue;
         }
         // A stopped workflow keeps its backlog for its next start.
-        let workflow = (core.registry()).find(ObjectKind::Workflow, &backlog.workflow);
+        let workflow = (context.registry()).find(ObjectKind::Workflow, &backlog.workflow);
         if matches!(workflow.await, Ok(Some(workflow)) if workflow.is("active")) {
             let nodes = observation.orphaned.entry(backlog.workflow).or_default();
             *nodes.entry(backlog.node).or_default() += messages;
@@ -128,28 +128,28 @@ fn slots(source: &ExtendedSourceState) -> Vec<SlotRetention> {
     retained.collect()
 }
 
-async fn nodes(core: &PlatformContext) -> Result<Vec<NodeObservation>, registry::RegistryError> {
-    let now_ms = core.store().now_ms();
+async fn nodes(context: &PlatformContext) -> Result<Vec<NodeObservation>, registry::RegistryError> {
+    let now_ms = context.store().now_ms();
     let mut nodes: BTreeMap<String, NodeObservation> = BTreeMap::new();
     let mut record_heartbeat = |name: &str, at_ms: u64| {
         let node = nodes.entry(name.to_owned()).or_default();
         name.clone_into(&mut node.name);
         node.silent_since_ms = Some(at_ms).filter(|_| now_ms >= at_ms + UNRESPONSIVE_AFTER_MS);
     };
-    for (_, worker) in core.registry().workers().await? {
+    for (_, worker) in context.registry().workers().await? {
         // A worker that shut down cleanly is not reported as missing.
         if let Some(seen_ms) = worker.seen_ms {
             record_heartbeat(&worker.name, seen_ms);
         }
     }
-    if core.metadata.raft.is_some() {
-        for member in members::cluster(core).await.members {
+    if context.metadata.raft.is_some() {
+        for member in members::cluster(context).await.members {
             if let (true, Some(ago)) = (member.voter, member.heard_ms_ago) {
                 record_heartbeat(&member.name, now_ms.saturating_sub(ago));
             }
         }
     }
-    let vitals = core
+    let vitals = context
         .registry()
         .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
     for object in vitals.await? {

@@ -50,16 +50,16 @@ impl VitalsReporter {
         self.quota.is_some()
     }
 
-    fn measure(&self, core: &PlatformContext) -> VitalsReport {
-        let space = core.log.space().ok();
+    fn measure(&self, context: &PlatformContext) -> VitalsReport {
+        let space = context.log.space().ok();
         let disk_percent = space.and_then(|space| {
             let used = space.total_bytes.saturating_sub(space.available_bytes);
             (used * 100).checked_div(space.total_bytes)
         });
-        let used_bytes = core.log.stats().disk_bytes;
+        let used_bytes = context.log.stats().disk_bytes;
         let quota = self.quota.filter(|quota| *quota > 0);
         VitalsReport {
-            name: core.name.clone(),
+            name: context.name.clone(),
             disk_percent,
             quota_percent: quota.map(|quota| used_bytes.saturating_mul(100) / quota),
             certificate_ends_ms: self.tls.as_ref().map(|tls| tls.expires_at() * 1_000),
@@ -67,11 +67,14 @@ impl VitalsReporter {
     }
 
     /// Publishes the report whenever it changes, until `stop` is cancelled.
-    pub(super) async fn run(self, core: Arc<PlatformContext>, stop: CancellationToken) {
-        let key = ObjectKey::new(ObjectKind::Setting, format!("{PREFIX}{}", core.node_hex()));
+    pub(super) async fn run(self, context: Arc<PlatformContext>, stop: CancellationToken) {
+        let key = ObjectKey::new(
+            ObjectKind::Setting,
+            format!("{PREFIX}{}", context.node_hex()),
+        );
         let mut last_published: Option<(VitalsReport, u64)> = None;
         loop {
-            let (report, now_ms) = (self.measure(&core), core.store().now_ms());
+            let (report, now_ms) = (self.measure(&context), context.store().now_ms());
             let is_current = |(previous, published_ms): &(VitalsReport, u64)| {
                 *previous == report && now_ms < published_ms + REFRESH_MS
             };
@@ -79,7 +82,7 @@ impl VitalsReporter {
                 let document = json!(report).to_string();
                 let transaction =
                     StoreTransaction::new().put(key.clone(), ObjectPrecondition::Any, document);
-                if core.registry().commit(transaction).await.is_ok() {
+                if context.registry().commit(transaction).await.is_ok() {
                     last_published = Some((report, now_ms));
                 }
             }

@@ -7,13 +7,13 @@ use std::{
 };
 
 use hermod_connectors_kit::disk;
-use hermod_formats::records::manner::{Compression, DetectedFormat};
+use hermod_formats::records::detected::{Compression, DetectedFormat};
 use hermod_sdk::{ConnectorError, Text};
 
 use super::{
     super::{
         ReadMode,
-        checkpoints::{FileCheckpoint, ReadExtent},
+        checkpoints::{FileCheckpoint, ReadPrefix},
         detect::detect_file_format,
         identity::{SourceFileIdentity, now_ns},
         open_file::OpenSourceFile,
@@ -31,7 +31,7 @@ impl FileFollower {
         match self.saved.clone() {
             SavedProgress::Checkpoint(checkpoint) => self.open_at_checkpoint(context, &checkpoint),
             SavedProgress::Extent(extent) => self.open_after_extent(context, extent),
-            SavedProgress::Unread => match self.file_under_name(context)? {
+            SavedProgress::Unread => match self.file_at_own_path(context)? {
                 Some(_) => self.open(context, &context.directory.path(&self.name)),
                 None => Ok(false),
             },
@@ -89,10 +89,10 @@ impl FileFollower {
     fn open_after_extent(
         &mut self,
         context: &FileReadContext,
-        extent: ReadExtent,
+        extent: ReadPrefix,
     ) -> Result<bool, ConnectorError> {
         let original_path = context.directory.path(&self.name);
-        if !self.is_nameless
+        if !self.is_detached_from_path
             && let Some(checkpoint) =
                 checkpoint_from_extent(&self.name, &original_path, extent, context)?
         {
@@ -107,7 +107,7 @@ impl FileFollower {
                 }
             }
         }
-        if self.is_nameless || !self.open(context, &original_path)? {
+        if self.is_detached_from_path || !self.open(context, &original_path)? {
             return Ok(false);
         }
         log_truncated(&original_path, extent.bytes);
@@ -126,7 +126,7 @@ impl FileFollower {
         checkpoint: &FileCheckpoint,
     ) -> Result<Option<PathBuf>, ConnectorError> {
         let position = &checkpoint.position;
-        let identity = self.file_under_name(context)?;
+        let identity = self.file_at_own_path(context)?;
         // If the file was truncated in place, its earlier copies have newer creation times but were
         // already read.
         let was_truncated = identity.is_some_and(|identity| identity.matches_position(position));
@@ -151,11 +151,11 @@ impl FileFollower {
     }
 
     /// Returns the file currently under this name, unless another follower tracks it.
-    pub(super) fn file_under_name(
+    pub(super) fn file_at_own_path(
         &self,
         context: &FileReadContext,
     ) -> Result<Option<SourceFileIdentity>, ConnectorError> {
-        if self.is_nameless {
+        if self.is_detached_from_path {
             return Ok(None);
         }
         context.directory.identity(&self.name)
@@ -171,7 +171,7 @@ impl FileFollower {
         let wait_ns = i128::from(context.config.rotate_wait_ms) * 1_000_000;
         let is_recent = |identity: SourceFileIdentity| now_ns() - identity.modified_ns < wait_ns;
         let should_wait = context.config.mode == ReadMode::Follow
-            && self.file_under_name(context)?.is_some_and(is_recent);
+            && self.file_at_own_path(context)?.is_some_and(is_recent);
         Ok(should_wait
             && context
                 .directory
@@ -185,7 +185,7 @@ impl FileFollower {
         context: &FileReadContext,
         checkpoint: &FileCheckpoint,
     ) -> Result<Option<PathBuf>, ConnectorError> {
-        if self.is_nameless
+        if self.is_detached_from_path
             || checkpoint.position.offset == 0
             || !context
                 .directory
@@ -243,11 +243,11 @@ impl FileFollower {
     }
 }
 
-/// Returns the checkpoint after `extent`, if the file at `path` contains those bytes.
+/// Returns a checkpoint at the end of the prefix already read, if the file at `path` still starts with that prefix.
 pub(super) fn checkpoint_from_extent(
     name: &Text,
     path: &Path,
-    extent: ReadExtent,
+    extent: ReadPrefix,
     context: &FileReadContext,
 ) -> Result<Option<FileCheckpoint>, ConnectorError> {
     let read_error = |source| disk::error("read", path, source);
@@ -264,5 +264,5 @@ pub(super) fn checkpoint_from_extent(
     if extent.format.is_none() && format.compression != Compression::None {
         return Ok(None);
     }
-    FileCheckpoint::from_extent(name, &file, extent, format).map_err(read_error)
+    FileCheckpoint::from_read_prefix(name, &file, extent, format).map_err(read_error)
 }

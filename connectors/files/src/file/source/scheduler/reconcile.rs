@@ -10,7 +10,7 @@ use hermod_sdk::{ConnectorError, Text};
 
 use super::{
     super::{
-        checkpoints::ReadExtent,
+        checkpoints::ReadPrefix,
         compressed::uncompressed_name,
         discovery::{origins, read_order_key},
         follower::{FileFollower, FileReadContext},
@@ -143,9 +143,9 @@ impl FileScheduler {
         identity: &SourceFileIdentity,
     ) -> Result<Option<FileFollower>, ConnectorError> {
         let already_read = || {
-            Some(FileFollower::from_extent(
+            Some(FileFollower::from_read_prefix(
                 name.clone(),
-                ReadExtent {
+                ReadPrefix {
                     bytes: identity.bytes,
                     checksum: None,
                     stamp: identity.stamp(),

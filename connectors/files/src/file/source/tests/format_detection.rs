@@ -2,7 +2,7 @@
 
 use encoding_rs::{UTF_8, WINDOWS_1252};
 use hermod_formats::records::{
-    manner::{Compression, JsonLayout},
+    detected::{Compression, JsonLayout},
     record::UTF8_BOM,
 };
 use proptest::{prelude::*, sample::select};

@@ -2,8 +2,8 @@ use bytes::Bytes;
 
 use super::*;
 
-fn response(status: u16, body: &'static str) -> HttpSinkResponse {
-    HttpSinkResponse {
+fn response(status: u16, body: &'static str) -> HttpResponseSummary {
+    HttpResponseSummary {
         status: StatusCode::from_u16(status).unwrap(),
         retry_after: None,
         location: None,

@@ -6,7 +6,7 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{csv::CsvDialect, encoding, told::RecordOptions};
+use super::{csv::CsvDialect, encoding, options::RecordOptions};
 #[doc(hidden)]
 pub use crate::compat::records_manner::*;
 

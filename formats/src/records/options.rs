@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     csv,
+    detected::{JsonLayout, LineEnd, Quote},
     encoding::is_readable,
-    manner::{JsonLayout, LineEnd, Quote},
 };
 #[doc(hidden)]
 pub use crate::compat::records_told::*;
