@@ -73,6 +73,8 @@ pub(crate) struct ReplicaFiles {
     /// Number of backups in progress. While there are any, no segment is deleted and the Raft log is
     /// not purged.
     backups: AtomicUsize,
+    /// Number of chunks that other replicas have received from this one.
+    pub(crate) chunks_sent: AtomicU64,
 }
 
 /// The state that changes with every entry.
@@ -110,6 +112,7 @@ impl ReplicaFiles {
             bytes_since_checkpoint: AtomicU64::new(0),
             damage: DamageReports::default(),
             backups: AtomicUsize::new(0),
+            chunks_sent: AtomicU64::new(0),
         })
     }
 

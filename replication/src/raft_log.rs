@@ -134,6 +134,11 @@ impl GroupRaftLog {
         self.register("purged")
     }
 
+    /// Returns the size of the stored entries.
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        self.wal.stream_bytes(self.stream).unwrap_or(0)
+    }
+
     /// Returns the indexes of the stored entries.
     fn stored_range(&self) -> Range<u64> {
         let bounds = self.wal.bounds(self.stream);

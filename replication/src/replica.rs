@@ -38,6 +38,9 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(250);
 /// A checkpoint is written after one segment of data, or after this time.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(5);
 
+/// How large the Raft log may grow during a snapshot transfer, in segments (I9).
+const MAX_TRANSFER_LOG_SEGMENTS: u64 = 4;
+
 /// How far a forced reconfiguration advances the term, so that it exceeds any term that the lost
 /// replicas reached on their own.
 const RECOVERY_TERM_STEP: u64 = 1 << 20;
@@ -167,6 +170,7 @@ impl Replica {
     /// Writes checkpoints, purges the Raft log and deletes obsolete segments, until that fails.
     pub(crate) async fn maintain(&self) -> io::Result<std::convert::Infallible> {
         let (mut last_checkpoint, mut last_checkpoint_at) = (None, Instant::now());
+        let mut chunks_sent = 0;
         loop {
             sleep(MAINTENANCE_INTERVAL).await;
             let (snapshot, applied) = {
@@ -176,8 +180,15 @@ impl Replica {
             let is_new_checkpoint = snapshot != last_checkpoint;
             if is_new_checkpoint {
                 last_checkpoint_at = Instant::now();
+                // A replica that is receiving a snapshot needs the entries after it, or it would need
+                // another snapshot.
+                let sent = self.files.chunks_sent.load(Ordering::Relaxed);
+                let is_transferring = std::mem::replace(&mut chunks_sent, sent) != sent
+                    && self.log.stored_bytes()
+                        < MAX_TRANSFER_LOG_SEGMENTS * u64::from(self.segment_bytes);
                 // The entries since the previous checkpoint are kept for followers that lag.
                 if let Some(previous) = std::mem::replace(&mut last_checkpoint, snapshot)
+                    && !is_transferring
                     && !self.files.is_being_backed_up()
                 {
                     let purged = self.raft.trigger().purge_log(previous.index).await;

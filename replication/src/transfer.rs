@@ -1,6 +1,10 @@
 //! Sends a snapshot to a replica that is too far behind for the Raft log.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use hermod_wal::disk::FileAccessMode;
 use openraft::raft::SnapshotResponse;
@@ -80,6 +84,7 @@ async fn send_segment(
         };
         let sent = client.call::<()>(to, GroupMessage::Chunk(chunk), SYNC_TIMEOUT);
         sent.await.map_err(io::Error::other)?;
+        files.chunks_sent.fetch_add(1, Ordering::Relaxed);
         // Pause as long as the chunk took, which leaves half of the disk and network to ingest.
         sleep(started.elapsed().min(MAX_PAUSE)).await;
     }
