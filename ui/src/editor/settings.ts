@@ -146,7 +146,9 @@ function logBufferSchema(type: "file" | "cluster"): Schema {
     properties: {
       type: { const: type },
       bytes: { type: "integer", minimum: 67_108_864, "x-unit": "bytes" },
-      ...(type === "file" && { failover: { type: "string", enum: ["takeover", "wait"], description: text.failover } }),
+      ...(type === "file" && {
+        failover: { type: "string", enum: ["takeover", "wait"], description: text.failover },
+      }),
     },
   };
 }
@@ -190,7 +192,17 @@ const WORKFLOW: Schema = {
     prioritize_dlq: { type: "boolean", default: false, description: text.prioritizeDlq },
     max_retries: { type: "integer", description: text.retries, "x-advanced": true },
     retry_interval: { type: "string", default: "100ms", description: text.interval, "x-advanced": true },
-    idempotency: { type: "object", description: text.idempotency, "x-advanced": true, properties: { enabled: { type: "boolean", default: true }, window: { type: "string", default: "24h" }, max_keys: { type: "integer", minimum: 1, maximum: 100_000_000 }, id_field: { type: "string" } } },
+    idempotency: {
+      type: "object",
+      description: text.idempotency,
+      "x-advanced": true,
+      properties: {
+        enabled: { type: "boolean", default: true },
+        window: { type: "string", default: "24h" },
+        max_keys: { type: "integer", minimum: 1, maximum: 100_000_000 },
+        id_field: { type: "string" },
+      },
+    },
     keep: {
       type: "object",
       description: text.keep,

@@ -92,7 +92,8 @@ export const optionText = {
   interval: "Initial retry backoff. Doubles on each retry.",
   keep: "Retains delivered messages so that you can inspect and resend them. They are deleted first when disk space runs low.",
   idempotency: "A push request that repeats an earlier one's key and body is not stored again.",
-  failover: "After a crash in a cluster, whether the next owner delivers at once or waits for the crashed node's backlog.",
+  failover:
+    "After a crash in a cluster, whether the next owner delivers at once or waits for the crashed node's backlog.",
   keepFor: "Retention period.",
   keepBytes: "Maximum retained size in bytes.",
   shardKey:
