@@ -4,6 +4,7 @@ mod admission;
 pub(crate) mod guard;
 pub(crate) mod metadata;
 mod missing_table;
+pub(crate) mod operations;
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
@@ -62,7 +63,7 @@ pub(crate) struct PublicationState {
     pub(crate) backfills: Vec<AddedTable>,
     /// Configured tables that are excluded because of their replica identity.
     pub(crate) excluded: Vec<u32>,
-    /// Describes which tables are not captured, and why.
+    /// Describes which tables or operations are not captured, and why.
     pub(crate) warning: Option<String>,
 }
 
@@ -143,7 +144,10 @@ pub(crate) async fn ensure(
 ) -> Result<PublicationState, ConnectorError> {
     loop {
         // Another source may change it concurrently. Each change is atomic, so retry.
-        if let Some(state) = try_ensure(catalog, spec).await? {
+        if let Some(mut state) = try_ensure(catalog, spec).await? {
+            let omitted = operations::warning(catalog, spec.publication).await?;
+            let warnings = state.warning.take().into_iter().chain(omitted);
+            state.warning = warnings.reduce(|first, second| format!("{first}; {second}"));
             return Ok(state);
         }
     }

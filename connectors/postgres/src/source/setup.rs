@@ -85,6 +85,9 @@ pub(crate) async fn inspect(
         findings.extend(check_publication(&mut catalog, config, &user, &not_owned).await?);
     }
     findings.extend(check_identities(&mut catalog, config, &tables).await?);
+    if let Some(publication_name) = &config.publication_name {
+        findings.extend(publication::operations::check(&mut catalog, publication_name).await?);
+    }
     Ok(findings)
 }
 

@@ -527,3 +527,33 @@ async fn missing_tables_are_reported_along_with_other_findings() {
         assert_eq!(error.matches(&problem).count(), 1, "{error}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_publication_that_omits_operations_is_reported() {
+    let mut fixture = CdcFixture::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
+    let name = fixture.name.clone();
+    fixture.run(&format!(
+        "CREATE PUBLICATION {name} FOR TABLE t WITH (publish = 'insert')"
+    ));
+    let expected = "does not publish UPDATE, DELETE or TRUNCATE";
+    let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
+    let finding = findings.iter().find(|it| it.text.contains(expected));
+    let finding = finding.unwrap_or_else(|| panic!("{findings:?}"));
+    assert_eq!(finding.weight, FindingSeverity::Warning);
+    let fix = finding.mend.as_deref().unwrap();
+
+    let mut source = fixture.open_without_snapshot().await;
+    let warning = source.report().warning.unwrap();
+    assert!(
+        warning.contains(expected) && warning.contains(fix),
+        "{warning}"
+    );
+    source.close().await.unwrap();
+
+    fixture.run(fix);
+    let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
+    let is_reported = findings
+        .iter()
+        .any(|it| it.text.contains("does not publish"));
+    assert!(!is_reported, "{findings:?}");
+}
