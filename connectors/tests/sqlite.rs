@@ -33,14 +33,14 @@ fn factory(path: &Path, mut overrides: Value) -> Arc<dyn SinkFactory> {
 }
 
 /// A database file in a temporary directory.
-struct TempSqliteFile(TempDir);
+pub(super) struct TempSqliteFile(TempDir);
 
 impl TempSqliteFile {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 
-    fn path(&self) -> PathBuf {
+    pub(super) fn path(&self) -> PathBuf {
         self.0.path().join("shop.db")
     }
 
@@ -50,7 +50,7 @@ impl TempSqliteFile {
     }
 
     /// Runs SQL on the file and returns the rows on one line.
-    fn sql(&self, sql: &str) -> String {
+    pub(super) fn sql(&self, sql: &str) -> String {
         let output = Command::new("sqlite3").arg(self.path()).arg(sql).output();
         let output = output.expect("`sqlite3` can be run");
         assert!(output.status.success(), "{output:?}");

@@ -6,6 +6,7 @@
 //! - [`config`]: settings shared by the SQL sinks.
 //! - [`catalog`], [`create`], [`table`], [`mapping`]: choose the target table, look it up or create
 //!   it, and map fields to columns.
+//! - [`unmatched`]: report fields that have no column.
 //! - [`change`], [`coalesce`], [`key_normalization`]: turn messages into row changes and coalesce
 //!   them into one row per key and table.
 //! - [`history`]: tables that keep row versions.
@@ -43,6 +44,7 @@ pub mod table;
 pub mod table_sink;
 pub mod timestamp;
 mod transaction;
+mod unmatched;
 pub mod value;
 
 pub use config::{SqlDelete, SqlMapping, SqlNewColumn};

@@ -87,6 +87,8 @@ pub struct MysqlOptions {
     pub create_table: bool,
     /// How to handle a column that is missing from the target table: `add` adds the column,
     /// `ignore` drops its values, and `refuse` waits until it is added manually.
+    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning, and
+    /// `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How to handle deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its

@@ -99,6 +99,8 @@ pub struct YugabyteOptions {
     pub create_table: bool,
     /// How to handle a column that the target table lacks: `add` adds it, `ignore` drops its
     /// values, and `refuse` pauses the sink until a user adds it.
+    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning, and
+    /// `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its

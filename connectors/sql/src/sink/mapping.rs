@@ -14,6 +14,7 @@ use super::{
     config::{SqlDelete, SqlMapping, SqlNewColumn, SqlWriteSettings},
     history,
     table::{self, ColumnWritability, SqlTargetTable},
+    unmatched::{self, DroppedFieldLog},
     value::SqlRowCell,
 };
 
@@ -33,10 +34,13 @@ pub(crate) struct SqlTableMapping {
     soft_delete_column: Option<usize>,
     rejects_deletes: bool,
     insert_only: bool,
-    /// Policy for fields that a workflow added beyond the row schema. `None` if there is no row
-    /// schema.
-    extra_fields: Option<SqlNewColumn>,
+    /// Policy for fields that have no column.
+    new_column: SqlNewColumn,
+    has_row_schema: bool,
 }
+
+/// The payload fields that are not mapped fields, each with its value as JSON text.
+type ExtraFields<'a> = Vec<(Cow<'a, str>, &'a str)>;
 
 #[derive(Clone, Debug)]
 struct MappedField {
@@ -89,7 +93,8 @@ impl SqlTableMapping {
             soft_delete_column: soft_delete_column.flatten(),
             rejects_deletes: settings.rejects_deletes,
             insert_only: settings.insert_only,
-            extra_fields: row_schema.map(|_| settings.new_column),
+            new_column: settings.new_column,
+            has_row_schema: row_schema.is_some(),
             table,
         }
     }
@@ -142,6 +147,7 @@ impl SqlTableMapping {
         message: &'a Message,
         body: &'a [u8],
         missing_columns: &mut Vec<Column>,
+        dropped_fields: &mut DroppedFieldLog,
     ) -> Result<Option<SqlRowChange<'a>>, String> {
         let change = |operation, cells| {
             Ok(Some(SqlRowChange {
@@ -167,9 +173,11 @@ impl SqlTableMapping {
             None if is_delete && self.on_delete == SqlDelete::Ignore => return Ok(None),
             None => {}
         }
+        let (mut cells, unmatched) = self.cells(message, body)?;
         // Only the key matters for a delete.
-        let missing_columns = Some(missing_columns).filter(|_| !is_delete);
-        let mut cells = self.cells(message, body, missing_columns)?;
+        if !is_delete {
+            self.check_fields(body, &cells, &unmatched, missing_columns, dropped_fields)?;
+        }
         let is_changed = is_delete
             || (message.operation == Operation::Update && !self.insert_only)
             || self.table.versions.is_some();
@@ -197,13 +205,68 @@ impl SqlTableMapping {
         change(operation, cells)
     }
 
-    /// Extracts the value of each column from a message.
+    /// Rejects a row that fills no column, and applies the policy for fields that have no column.
+    fn check_fields(
+        &self,
+        body: &[u8],
+        cells: &[SqlRowCell<'_>],
+        unmatched: &ExtraFields<'_>,
+        missing_columns: &mut Vec<Column>,
+        dropped_fields: &mut DroppedFieldLog,
+    ) -> Result<(), String> {
+        if self.has_row_schema {
+            // A workflow added these fields beyond the row schema.
+            for (name, text) in unmatched {
+                if self.table.column_index(name).is_none() {
+                    missing_columns.push(Column::new(name.to_string(), infer_kind(text)));
+                }
+            }
+        }
+        // I13: a row without columns makes an invalid statement, which would block the sink.
+        if cells.iter().all(|cell| *cell == SqlRowCell::Absent) {
+            return Err(unmatched::no_match_reason(&self.table, body));
+        }
+        if self.has_row_schema || unmatched.is_empty() {
+            return Ok(());
+        }
+        // I12: no field is dropped silently. Without a row schema the sender chooses the names, so
+        // they neither alter the table nor pause the sink.
+        let names = unmatched.iter().map(|(name, _)| &**name);
+        if self.new_column == SqlNewColumn::Refuse {
+            return Err(unmatched::refusal_reason(&self.table, names));
+        }
+        for name in names {
+            dropped_fields.warn_once(&self.table, name);
+        }
+        Ok(())
+    }
+
+    /// Writes an extra field to the column with its name, ignoring case, unless another field has
+    /// filled it. Returns whether the field is accounted for.
+    fn place_extra_field<'a>(
+        &self,
+        name: &str,
+        text: &'a str,
+        cells: &mut [SqlRowCell<'a>],
+    ) -> bool {
+        let Some(index) = self.table.column_index(name) else {
+            return false;
+        };
+        let is_free = cells[index] == SqlRowCell::Absent;
+        if is_free && self.table.columns[index].writability != ColumnWritability::Never {
+            cells[index] = cell(text, ColumnKind::Other);
+        }
+        is_free
+    }
+
+    /// Extracts the value of each column from a message. Also returns the values that have no
+    /// column, unless they are null or the policy is to ignore them.
     fn cells<'a>(
         &self,
         message: &'a Message,
         body: &'a [u8],
-        missing_columns: Option<&mut Vec<Column>>,
-    ) -> Result<Vec<SqlRowCell<'a>>, String> {
+    ) -> Result<(Vec<SqlRowCell<'a>>, ExtraFields<'a>), String> {
+        let mut extra_fields = ExtraFields::new();
         let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
         if self.kind == SqlMapping::Document {
             for (index, column) in self.table.columns.iter().enumerate() {
@@ -214,7 +277,12 @@ impl SqlTableMapping {
                 };
             }
         } else {
-            self.fill(body, &mut cells, missing_columns)?;
+            self.fill(body, &mut cells, &mut extra_fields)?;
+            extra_fields.retain(|(name, text)| {
+                !self.place_extra_field(name, text, &mut cells)
+                    && self.new_column != SqlNewColumn::Ignore
+                    && *text != "null"
+            });
             let row = message.row();
             for index in row.map_or(&[][..], |row| row.json_nulls()) {
                 let field = self.fields.get(usize::from(*index));
@@ -226,7 +294,7 @@ impl SqlTableMapping {
                 }
             }
         }
-        Ok(cells)
+        Ok((cells, extra_fields))
     }
 
     /// Sets the validity columns of a history table.
@@ -267,13 +335,13 @@ impl SqlTableMapping {
         &self,
         body: &'a [u8],
         cells: &mut [SqlRowCell<'a>],
-        missing_columns: Option<&mut Vec<Column>>,
+        extra_fields: &mut ExtraFields<'a>,
     ) -> Result<(), String> {
         let mut reader = serde_json::Deserializer::from_slice(body);
         let visitor = RowCellsVisitor {
             mapping: self,
             cells,
-            missing_columns,
+            extra_fields,
         };
         let result = visitor.deserialize(&mut reader).and_then(|()| reader.end());
         result.map_err(|error| {
@@ -294,27 +362,7 @@ impl SqlTableMapping {
 struct RowCellsVisitor<'m, 'a> {
     mapping: &'m SqlTableMapping,
     cells: &'m mut [SqlRowCell<'a>],
-    missing_columns: Option<&'m mut Vec<Column>>,
-}
-
-impl<'a> RowCellsVisitor<'_, 'a> {
-    /// Handles a field that a workflow added to the row. It is not in the row schema, but the table
-    /// may have a column for it.
-    fn visit_extra_field(&mut self, name: &str, text: &'a str) {
-        let (table, policy) = (&self.mapping.table, self.mapping.extra_fields);
-        let Some(policy) = policy else { return };
-        if let Some(index) = table.column_index(name) {
-            let is_free = self.cells[index] == SqlRowCell::Absent;
-            if is_free && table.columns[index].writability != ColumnWritability::Never {
-                self.cells[index] = cell(text, ColumnKind::Other);
-            }
-        } else if let Some(missing_columns) = &mut self.missing_columns
-            && policy != SqlNewColumn::Ignore
-            && text != "null"
-        {
-            missing_columns.push(Column::new(name.to_owned(), infer_kind(text)));
-        }
-    }
+    extra_fields: &'m mut ExtraFields<'a>,
 }
 
 fn cell(text: &str, kind: ColumnKind) -> SqlRowCell<'_> {
@@ -352,7 +400,7 @@ impl<'a> Visitor<'a> for RowCellsVisitor<'_, 'a> {
         f.write_str("a JSON object")
     }
 
-    fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<(), A::Error> {
+    fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<(), A::Error> {
         // Fields usually arrive in row schema order.
         let mut next = 0;
         let fields = &self.mapping.fields[..];
@@ -365,7 +413,7 @@ impl<'a> Visitor<'a> for RowCellsVisitor<'_, 'a> {
                         self.cells[column] = cell(value.get(), fields[index].kind);
                     }
                 }
-                FieldLookupResult::Extra(name) => self.visit_extra_field(&name, value.get()),
+                FieldLookupResult::Extra(name) => self.extra_fields.push((name, value.get())),
             }
         }
         Ok(())

@@ -108,9 +108,15 @@ impl SqlTargetTable {
         if let Some((index, _)) = columns().find(|(_, column)| column.spec.name == name) {
             return Some(index);
         }
-        let name = name.to_lowercase();
-        let mut candidates =
-            columns().filter(|(_, column)| column.spec.name.to_lowercase() == name);
+        // This runs for every field that has no column, so avoid allocating in the common case.
+        let is_equal = |other: &str| {
+            if name.is_ascii() && other.is_ascii() {
+                name.eq_ignore_ascii_case(other)
+            } else {
+                name.to_lowercase() == other.to_lowercase()
+            }
+        };
+        let mut candidates = columns().filter(|(_, column)| is_equal(&column.spec.name));
         match (candidates.next(), candidates.next()) {
             (Some((index, _)), None) => Some(index),
             _ => None,

@@ -27,6 +27,7 @@ use super::{
     store::{SqlSinkConnection, SqlSinkDatabase},
     table::SqlTargetTable,
     transaction::OpenBatchTransaction,
+    unmatched::DroppedFieldLog,
 };
 
 /// Idle time after which a connection is pinged before use. Servers close connections that stay
@@ -90,6 +91,7 @@ struct SqlSinkState {
     fault_attribution: FaultAttribution,
     batch_limit: AdaptiveBatchLimit,
     origins: TableOriginSet,
+    dropped_fields: DroppedFieldLog,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -396,6 +398,7 @@ impl SqlBatchWrite<'_> {
             unwritten_mappings,
             &bodies,
             &mut self.missing_columns,
+            &mut self.state.dropped_fields,
         );
         if !self.missing_columns.is_empty() {
             // Not every database can alter a table inside a transaction.
@@ -463,13 +466,19 @@ fn decode_changes<'a>(
     mappings: &'a [Result<ResolvedTableMapping, String>],
     bodies: &'a [Bytes],
     missing_columns: &mut Vec<(Arc<SqlTargetTable>, Vec<Column>)>,
+    dropped_fields: &mut DroppedFieldLog,
 ) -> (Vec<Option<SqlRowChange<'a>>>, Option<RejectedSqlRecord>) {
     let mut changes = Vec::with_capacity(unwritten.len());
     for (index, record) in unwritten.iter().enumerate() {
         let change = match &mappings[index] {
             Ok(Some(mapping)) => {
                 let mut columns = Vec::new();
-                let change = mapping.decode_change(&record.message, &bodies[index], &mut columns);
+                let change = mapping.decode_change(
+                    &record.message,
+                    &bodies[index],
+                    &mut columns,
+                    dropped_fields,
+                );
                 record_missing_columns(missing_columns, &mapping.table, columns);
                 change
             }

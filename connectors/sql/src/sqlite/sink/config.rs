@@ -46,6 +46,8 @@ pub struct SqliteSinkOptions {
     pub create_table: bool,
     /// What to do when a row has a column that its table lacks: `add` adds the column, `ignore`
     /// discards its values, and `refuse` pauses the sink until the column is added manually.
+    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning, and
+    /// `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How deletes are applied: `delete`, `ignore`, or `mark`, which sets the row's `_deleted`
