@@ -18,6 +18,7 @@ mod keys;
 mod lanes;
 mod lookup_source;
 mod notes;
+mod pitfalls;
 mod preview;
 mod retention;
 mod schema;

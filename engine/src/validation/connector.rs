@@ -3,7 +3,7 @@
 use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, nearest};
 use serde_json::{Map, Value};
 
-use super::{delivery::delivery, keys, lanes};
+use super::{delivery::delivery, keys, lanes, pitfalls};
 use crate::{
     graph::{DECODE, ENCODE},
     plan::{
@@ -87,7 +87,7 @@ pub(super) fn sources(
         }
         let config = Value::Object(fields.config);
         let opener = entry.and_then(|entry| {
-            report_config_problems(entry.configure(&config), section.pointer(), report)
+            report_config_problems(entry.configure(&config), &config, &section, report)
         });
         if let Some(SourceOpener::Push {
             warning: Some(warning),
@@ -177,7 +177,7 @@ pub(super) fn sinks(
             warn_of_embedded_references(&fields.config, &section.pointer_to("config"), report);
             let config = Value::Object(fields.config);
             let factory =
-                report_config_problems(entry.configure(&config), section.pointer(), report);
+                report_config_problems(entry.configure(&config), &config, &section, report);
             factory.filter(|_| is_valid)
         });
         let plan = entry.zip(factory).map(|(entry, factory)| SinkPlan {
@@ -305,15 +305,18 @@ fn add_connector<T>(
 
 fn report_config_problems<T>(
     result: Result<T, ConfigProblems>,
-    pointer: &str,
+    config: &Value,
+    section: &DocumentSection<'_>,
     report: &mut ValidationReport,
 ) -> Option<T> {
+    let pointer = section.pointer_to("config");
     match result {
-        Ok(configured) => Some(configured),
+        Ok(configured) => {
+            pitfalls::warn_of_shell_syntax(config, &pointer, report);
+            Some(configured)
+        }
         Err(problems) => {
-            report
-                .problems
-                .add_below(&format!("{pointer}/config"), problems);
+            report.problems.add_below(&pointer, problems);
             None
         }
     }

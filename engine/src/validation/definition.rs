@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{
     connector::{self, DeclaredConnector},
     graph::DraftGraph,
-    group, lookup_source, schema,
+    group, lookup_source, pitfalls, schema,
     workflow::{self, WorkflowSettings},
 };
 use crate::{
@@ -88,6 +88,7 @@ fn build_plan(
     let sources = connector::sources(&mut root, catalog, report);
     let sinks = connector::sinks(&mut root, catalog, &defaults, report);
     root.check_unread_keys(&UnparsedKeys::NONE, report);
+    pitfalls::warn_of_unwritable_deletes(bundle, report);
     assemble(settings?, &sources, sinks, report)
 }
 

@@ -21,6 +21,7 @@ mod golden;
 mod groups;
 mod lanes;
 mod lookups;
+mod pitfalls;
 mod schemas;
 mod workflow_tests;
 

@@ -1,0 +1,96 @@
+//! Warns about valid connector settings that are unlikely to do what their author expects.
+
+use serde_json::Value;
+
+use crate::plan::{ValidationReport, escape};
+
+/// Options that hold a local path, in addition to those named `…_file` or `…_dir`.
+const PATH_OPTIONS: [&str; 4] = ["filename", "local_path", "path", "sslrootcert"];
+
+/// Source types whose deletes have no payload.
+const CDC_SOURCES: [&str; 2] = ["postgres_cdc", "mysql_cdc"];
+
+/// Warns about `${NAME}` and `~/`, which a shell would expand. The warning omits the string because
+/// it may be a secret (I10).
+pub(super) fn warn_of_shell_syntax(value: &Value, pointer: &str, report: &mut ValidationReport) {
+    match value {
+        Value::Object(options) => {
+            for (key, value) in options {
+                warn_of_shell_syntax(value, &format!("{pointer}/{}", escape(key)), report);
+            }
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                warn_of_shell_syntax(item, &format!("{pointer}/{index}"), report);
+            }
+        }
+        Value::String(text) if has_shell_variable(text) => {
+            let message = "`${NAME}` is not expanded, so this string is used literally; in a \
+                           secret, use `${env:NAME}` as the entire value, and in any other option, \
+                           write the value out";
+            report.warn(pointer, message);
+        }
+        Value::String(text) if text.starts_with("~/") && is_path_option(pointer) => {
+            let message = "`~` is not expanded, so this path is in a directory named `~`; write \
+                           the path out";
+            report.warn(pointer, message);
+        }
+        _ => {}
+    }
+}
+
+fn is_path_option(pointer: &str) -> bool {
+    let key = pointer.rsplit('/').next().unwrap_or_default();
+    PATH_OPTIONS.contains(&key) || key.ends_with("_file") || key.ends_with("_dir")
+}
+
+/// Returns whether the text contains `${NAME}`, `${NAME:-default}` or `${NAME:?error}`.
+fn has_shell_variable(text: &str) -> bool {
+    text.split("${").skip(1).any(|rest| {
+        let after_name = rest.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+        rest.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+            && ["}", ":-", ":?"]
+                .iter()
+                .any(|end| after_name.starts_with(end))
+    })
+}
+
+/// Warns about a `file` sink that is fed directly by a CDC source and writes only payloads. With a
+/// step in between, deletes may be filtered out or given a payload.
+pub(super) fn warn_of_unwritable_deletes(bundle: &Value, report: &mut ValidationReport) {
+    let workflow = &bundle["workflow"];
+    let refers_to = |step_id: &Value, role: &str, connector: &Value| {
+        let id = connector.get("id").unwrap_or(&connector["name"]);
+        items(&workflow["nodes"])
+            .any(|step| step["id"] == *step_id && step["type"] == role && step["ref_id"] == *id)
+    };
+    let is_fed_by_cdc = |sink: &Value| {
+        let sources = items(&bundle["sources"]);
+        let mut sources =
+            sources.filter(|source| CDC_SOURCES.iter().any(|kind| source["type"] == *kind));
+        sources.any(|source| {
+            items(&workflow["edges"]).any(|edge| {
+                refers_to(&edge["source_id"], "source", source)
+                    && refers_to(&edge["target_id"], "sink", sink)
+            })
+        })
+    };
+    for (index, sink) in items(&bundle["sinks"]).enumerate() {
+        let outcome = match sink["config"]["format"].as_str() {
+            None | Some("payload") => "an empty line",
+            Some("csv") => "a dead letter",
+            Some(_) => continue,
+        };
+        if sink["type"] == "file" && sink["encode"].is_null() && is_fed_by_cdc(sink) {
+            let message = format!(
+                "a delete from the CDC source has no payload, so it becomes {outcome}; set \
+                 `format: json`, or filter on `@operation`"
+            );
+            report.warn(format!("/sinks/{index}/config"), message);
+        }
+    }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}

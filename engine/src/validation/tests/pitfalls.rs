@@ -1,0 +1,45 @@
+//! Warnings about settings that are valid but misleading.
+
+use super::*;
+use crate::validation::pitfalls::warn_of_unwritable_deletes;
+
+#[test]
+fn warns_about_shell_syntax_without_showing_the_value() {
+    for (path, expected) in [
+        ("${OUT}/hidden", Some("`${NAME}` is not expanded")),
+        ("${OUT:-hidden}", Some("`${NAME}` is not expanded")),
+        ("~/hidden", Some("`~` is not expanded")),
+        ("${env:OUT}", None),
+        ("a~/${1}${}$OUT{table}", None),
+    ] {
+        for list in ["sources", "sinks"] {
+            let mut bundle = bundle("fake");
+            bundle[list][0]["config"]["path"] = json!(path);
+            let warnings = check(&bundle, &CATALOG).ok().unwrap().warnings;
+            assert_eq!(warnings.len(), usize::from(expected.is_some()), "{path}");
+            for (warning, expected) in warnings.iter().zip(expected) {
+                assert_eq!(warning.pointer, format!("/{list}/0/config/path"));
+                assert!(warning.message.starts_with(expected), "{path}");
+                assert!(!warning.message.contains("hidden"), "{path}");
+            }
+        }
+    }
+}
+
+#[test]
+fn warns_about_cdc_deletes_that_a_file_cannot_show() {
+    for (source, config, from, count) in [
+        ("postgres_cdc", json!({}), "n1", 1),
+        ("mysql_cdc", json!({"format": "csv"}), "n1", 1),
+        ("postgres_cdc", json!({"format": "json"}), "n1", 0),
+        ("postgres_cdc", json!({}), "filter", 0),
+        ("webhook", json!({}), "n1", 0),
+    ] {
+        let mut bundle = bundle(source);
+        bundle["sinks"][0] = json!({"id": "out", "type": "file", "config": config});
+        bundle["workflow"]["edges"][0]["source_id"] = json!(from);
+        let mut report = ValidationReport::default();
+        warn_of_unwritable_deletes(&bundle, &mut report);
+        assert_eq!(report.warnings.len(), count, "{bundle}");
+    }
+}
