@@ -188,6 +188,12 @@ pub trait Node: Send + Sync + 'static {
         async { self.leases() }
     }
 
+    /// Returns whether the node is still loading its workflows directory, so that the paths of
+    /// those workflows may be unknown.
+    fn is_starting(&self) -> bool {
+        false
+    }
+
     /// Returns whether the node is shutting down: it drains buffered messages and accepts no new
     /// ones.
     fn is_stopping(&self) -> bool {

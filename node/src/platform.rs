@@ -146,21 +146,14 @@ async fn run(
     let raft_id = metadata.raft.as_ref().map(|raft| raft.id());
     let owner = identity::register_start(directory.path(), raft_id)?;
     let metrics = EngineMetrics::new();
-    let (registry, data_dir) = (metrics.registry(), directory.path());
-    log_metrics::register(registry, &log, data_dir, config.data_quota);
-    let guid = config.worker_guid();
-    logging::register_metrics(metrics.registry()).map_err(startup_error)?;
-    let worker_metrics =
-        WorkerMetrics::register(metrics.registry(), &guid).map_err(startup_error)?;
-    let leases = leases::LeaseKeeper::new(
-        metadata.store.clone(),
-        owner.clone(),
-        config.lease_ttl,
-        &guid,
-        metrics.registry(),
-    );
+    let (registry, guid) = (metrics.registry(), config.worker_guid());
+    log_metrics::register(registry, &log, directory.path(), config.data_quota);
+    logging::register_metrics(registry).map_err(startup_error)?;
+    let worker_metrics = WorkerMetrics::register(registry, &guid).map_err(startup_error)?;
+    let (store, ttl) = (metadata.store.clone(), config.lease_ttl);
+    let leases = leases::LeaseKeeper::new(store, owner.clone(), ttl, &guid, registry);
     let engine = node::engine(config, &log, metrics, &guid);
-    let (has_worker, ttl) = (mode.has_worker(), config.lease_ttl);
+    let has_worker = mode.has_worker();
     let buffer = ClusterBuffer::new(&metadata, engine.clone(), directory.path(), has_worker, ttl);
     let context = Arc::new(PlatformContext {
         cluster_buffer: Arc::new(buffer),
@@ -169,7 +162,7 @@ async fn run(
         history: NodeHistoryService::new(directory.path()),
         leases: Arc::new(leases.map_err(startup_error)?),
         key: OnceLock::new(),
-        ttl: config.lease_ttl,
+        ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
         tasks: tasks.clone(),
         name,
@@ -246,12 +239,8 @@ impl PlatformNode {
         let context = &self.context;
         telemetry::start(config, context.engine.metrics(), &self.tasks)?;
         let worker = context.mode.has_worker().then(|| {
-            WorkflowWorker::new(
-                context.clone(),
-                self.backend.clone(),
-                context.paths.clone(),
-                worker_metrics,
-            )
+            let (backend, paths) = (self.backend.clone(), context.paths.clone());
+            WorkflowWorker::new(context.clone(), backend, paths, worker_metrics)
         });
         let handler = Arc::new(NodeRequestHandler {
             context: context.clone(),
@@ -261,16 +250,12 @@ impl PlatformNode {
         });
         self.register_peer_handlers(&handler);
         let has_ui = frontend.ui.is_built();
+        self.backend.set_starting(!declared.plans().is_empty());
         let endpoints = self.listen(config, handler.clone(), frontend).await?;
         self.spawn_lease_tasks();
-        let stop = self.tasks.cancelled().clone();
-        self.tasks.spawn(
-            "paths",
-            context
-                .paths
-                .clone()
-                .follow(context.registry().clone(), stop),
-        );
+        let (paths, stop) = (context.paths.clone(), self.tasks.cancelled().clone());
+        self.tasks
+            .spawn("paths", paths.follow(context.registry().clone(), stop));
         let startup = async {
             self.ready(config).await?;
             self.start_cluster_buffer().await;
@@ -307,6 +292,7 @@ impl PlatformNode {
                 return Ok(());
             }
         }
+        self.backend.set_starting(false);
         banner.print(&endpoints, self.directory.path());
         startup::offer_setup(context, self.directory.path(), &endpoints, has_ui).await;
         tracing::info!(address = %endpoints.address, node = context.name, mode = context.mode.as_str(), store = context.metadata.id(), "ready");

@@ -133,14 +133,14 @@ async fn readyz<N: Node>(State(state): State<ProbeRouterState<N>>) -> Response<B
 
     let started = Instant::now();
     let engines = state.node.engines();
-    let is_stopping = state.node.is_stopping();
+    let (is_starting, is_stopping) = (state.node.is_starting(), state.node.is_stopping());
     let fields = json!({
         "engines_running": engines.running,
         "engines_probing": engines.probing,
         "engines_failed": engines.failed,
         "draining": is_stopping,
     });
-    let registry_ok = engines.failed == 0 && !is_stopping;
+    let registry_ok = engines.failed == 0 && !is_starting && !is_stopping;
     let registry = state
         .metrics
         .entry("registry", registry_ok, started.elapsed(), fields);
@@ -166,8 +166,8 @@ async fn readyz<N: Node>(State(state): State<ProbeRouterState<N>>) -> Response<B
             .entry("leases", leases.renewed, started.elapsed(), fields);
     }
     // In v1, readiness depends on the log, the store and, if configured, the leases. A node that is
-    // shutting down is not ready.
-    let ok = db_ok && leases_ok && !is_stopping;
+    // loading its workflows or shutting down is not ready.
+    let ok = db_ok && leases_ok && !is_starting && !is_stopping;
     let body = json!({
         "version": "v1",
         "status": if ok { "ok" } else { "error" },

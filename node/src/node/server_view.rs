@@ -4,7 +4,7 @@ use std::{
     collections::HashMap,
     sync::{
         OnceLock, PoisonError, RwLock,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -70,6 +70,7 @@ pub(crate) struct ServerBackend {
     failed_starts: AtomicUsize,
     /// Set once the node is shutting down: when it gives up on the requests that it holds.
     holds_until: OnceLock<Instant>,
+    is_starting: AtomicBool,
     grpc_ingress: OnceLock<GrpcIngress>,
     cluster: Option<Box<dyn ClusterContext>>,
 }
@@ -84,6 +85,7 @@ impl ServerBackend {
             sources: RwLock::default(),
             failed_starts: AtomicUsize::new(0),
             holds_until: OnceLock::new(),
+            is_starting: AtomicBool::new(false),
             grpc_ingress: OnceLock::new(),
             cluster,
         }
@@ -111,6 +113,11 @@ impl ServerBackend {
                 sources.remove(path);
             }
         }
+    }
+
+    /// Records whether the node is still loading its workflows directory, and so is not ready.
+    pub(crate) fn set_starting(&self, is_starting: bool) {
+        self.is_starting.store(is_starting, Ordering::Release);
     }
 
     /// Marks the node as shutting down, so that no new traffic is routed to it.
@@ -234,6 +241,10 @@ impl hermod_api::Node for ServerBackend {
             Some(cluster) => cluster.with_remote_metrics(local).await,
             None => local,
         }
+    }
+
+    fn is_starting(&self) -> bool {
+        self.is_starting.load(Ordering::Acquire)
     }
 
     fn is_stopping(&self) -> bool {

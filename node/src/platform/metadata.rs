@@ -92,6 +92,26 @@ enum SharedStoreBackend {
 }
 
 impl SharedStoreBackend {
+    /// Opens the database that `db_type` names.
+    async fn open(
+        config: &NodeConfig,
+        db_type: &str,
+        data_dir: &Path,
+    ) -> Result<Self, CommandError> {
+        if db_type == "sqlite" {
+            let store = sqlite::open(config, data_dir).await?;
+            return Ok(Self::Sqlite(Arc::new(store)));
+        }
+        let Some(dialect) = server::dialect(db_type) else {
+            let message = format!(
+                "`db_type` = `{db_type}`: expected `raft`, `sqlite`, `postgres` or `mysql`"
+            );
+            return Err(CommandError::new(ErrorCode::Configuration, message));
+        };
+        let store = server::open(config, dialect, data_dir).await?;
+        Ok(Self::Server(Arc::new(store)))
+    }
+
     fn store(&self) -> Arc<dyn Store> {
         match self {
             Self::Sqlite(store) => store.clone(),
@@ -189,19 +209,7 @@ impl NodeMetadata {
                 (raft.clone(), Some(raft), None)
             }
             db_type => {
-                let database = if db_type == "sqlite" {
-                    SharedStoreBackend::Sqlite(Arc::new(
-                        sqlite::open(config, directory.path()).await?,
-                    ))
-                } else if let Some(dialect) = server::dialect(db_type) {
-                    let store = server::open(config, dialect, directory.path()).await?;
-                    SharedStoreBackend::Server(Arc::new(store))
-                } else {
-                    let message = format!(
-                        "`db_type` = `{db_type}`: expected `raft`, `sqlite`, `postgres` or `mysql`"
-                    );
-                    return Err(CommandError::new(ErrorCode::Configuration, message));
-                };
+                let database = SharedStoreBackend::open(config, db_type, directory.path()).await?;
                 router.admit_by(Arc::new(shared::SharedDatabaseGate::new(database.id())));
                 (database.store(), None, Some(database))
             }

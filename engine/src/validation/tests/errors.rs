@@ -10,7 +10,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/buffer",
             json!({"type": "disk"}),
             "/workflow/buffer/type",
-            "`disk` is not one of `file`, `ring`",
+            "`disk` is not one of `file`, `cluster`, `ring`",
         ),
         (
             "/workflow/buffer",
