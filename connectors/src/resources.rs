@@ -89,7 +89,7 @@ impl<'a> ResourceFinder<'a> {
         }
         if let (Some(directory), Some(pattern)) = (self.text("/local_path"), self.text("/pattern"))
         {
-            let files = hermod_connectors_files::file::files_to_vet(directory.as_ref(), pattern)
+            let files = hermod_connectors_files::file::files_to_check(directory.as_ref(), pattern)
                 .into_iter();
             self.add(
                 "/pattern",

@@ -194,7 +194,7 @@ impl SinkDelivery {
         if let Some(position) = token
             .position
             .as_mut()
-            .filter(|position| !position.is_whole())
+            .filter(|position| !position.is_unpartitioned())
         {
             let mut merged = self.partition_positions().clone();
             source_position::merge(&mut merged, position);
@@ -244,7 +244,7 @@ impl SinkDelivery {
     fn merge_committed_partitions(&self, sink: &dyn Sink) {
         let offsets = sink.committed().iter();
         for position in offsets.filter_map(|offset| offset.position.as_ref()) {
-            if !position.is_whole() {
+            if !position.is_unpartitioned() {
                 source_position::merge(&mut self.partition_positions(), position);
             }
         }
@@ -368,7 +368,7 @@ impl SinkDelivery {
                     if let Some(position) = mark
                         .position
                         .as_ref()
-                        .filter(|candidate| !candidate.is_whole())
+                        .filter(|candidate| !candidate.is_unpartitioned())
                     {
                         source_position::merge(&mut self.partition_positions(), position);
                     }

@@ -133,7 +133,7 @@ fn position_at(index: u64) -> Position {
 }
 
 fn partition_position(part: &'static str, index: u64) -> Position {
-    Position::of_part(1, part, &IndexPosition(index)).unwrap()
+    Position::for_part(1, part, &IndexPosition(index)).unwrap()
 }
 
 fn source_batch(messages: Vec<Message>, position: Position) -> SourceBatch {
@@ -190,7 +190,7 @@ async fn each_partition_resumes_from_its_own_position() {
     let source = ScriptedSource::new([
         source_batch(messages, partition_position("a/0", 2)),
         source_batch(numbered_messages(1), partition_position("gone", 9)),
-        source_batch(Vec::new(), Position::end_of_part(1, "gone")),
+        source_batch(Vec::new(), Position::part_tombstone(1, "gone")),
     ]);
     let plan = scripted_plan(&source, &sink);
     let first = engine(Some(&log)).start(plan.clone()).await.unwrap();

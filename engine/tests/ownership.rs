@@ -352,7 +352,7 @@ async fn checkpoint_keeps_positions_of_partitions_idle_since_restart() {
     let (_dir, log) = temp_log();
     let (store, sink) = (MemoryCheckpointStore::default(), MemorySink::new());
     for (epoch, part) in [(100, "a"), (200, "b")] {
-        let position = Position::of_part(1, part, &IndexPosition(epoch)).unwrap();
+        let position = Position::for_part(1, part, &IndexPosition(epoch)).unwrap();
         let mut message = Message::new(part, "{}");
         message.position = Some(position.clone());
         let source = ScriptedSource::new([SourceBatch {

@@ -116,7 +116,7 @@ impl Decoder for CloudEventsDecoding {
                 Err(reason) => {
                     let mut broken = message.clone();
                     broken.payload = original.into();
-                    out.push_broken(broken, reason)?;
+                    out.push_malformed(broken, reason)?;
                 }
             }
         }

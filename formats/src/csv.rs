@@ -183,12 +183,12 @@ impl Decoder for CsvDecoding {
             let line = row.line;
             if row.is_open {
                 let reason = format!("line {line}: unclosed quote");
-                out.push_broken(decoded, reason)?;
+                out.push_malformed(decoded, reason)?;
             } else if row.made.is_damaged {
                 let reason = format!(
                     "line {line}: a field is not valid UTF-8; set `encoding` if the text uses another encoding"
                 );
-                out.push_broken(decoded, reason)?;
+                out.push_malformed(decoded, reason)?;
             } else if let Some(FieldCountMismatch { expected, found }) = row.made.mismatch {
                 let metadata = &mut decoded.metadata;
                 metadata.set("csv_fields_expected", expected.to_string());
@@ -199,7 +199,7 @@ impl Decoder for CsvDecoding {
                         let reason = format!(
                             "line {line}: the row has {found} fields, but there are {expected} columns"
                         );
-                        out.push_broken(decoded, reason)?;
+                        out.push_malformed(decoded, reason)?;
                     }
                 }
             } else {

@@ -213,7 +213,7 @@ fn build_codec<T: ?Sized>(
             (Ok(codec), Ok(Some(compression))) => Ok(wrap(codec, compression)),
             (Ok(_), Err(problems)) | (Err(problems), Ok(_)) => Err(problems),
             (Err(mut problems), Err(compression_problems)) => {
-                problems.add_below("", compression_problems);
+                problems.add_nested("", compression_problems);
                 Err(problems)
             }
         };
@@ -278,7 +278,11 @@ impl DecoderOutput {
     ///
     /// # Errors
     /// See [`DecoderOutput::push`].
-    pub fn push_broken(&mut self, message: Message, reason: String) -> Result<(), TransformError> {
+    pub fn push_malformed(
+        &mut self,
+        message: Message,
+        reason: String,
+    ) -> Result<(), TransformError> {
         self.add(DecodedPart {
             message,
             broken: Some(reason),

@@ -83,14 +83,14 @@ impl Decoder for JsonLinesDecoding {
                         "line {line}: a string is not valid UTF-8; set `encoding` if the text \
                          uses another encoding"
                     );
-                    out.push_broken(decoded, reason)?;
+                    out.push_malformed(decoded, reason)?;
                 }
                 None => out.push(decoded)?,
                 Some(error) => {
                     let line = value.line + error.line().saturating_sub(1);
                     let cause = error.to_string();
                     let cause = cause.split(" at line ").next().unwrap_or_default();
-                    out.push_broken(decoded, format!("line {line}: invalid JSON: {cause}"))?;
+                    out.push_malformed(decoded, format!("line {line}: invalid JSON: {cause}"))?;
                 }
             }
         }

@@ -138,7 +138,7 @@ impl Decoder for SyslogDecoder {
                 let mut broken = message.clone();
                 broken.payload = frame.to_owned().into();
                 let reason = "invalid syslog message: it starts with neither a priority such as `<13>` nor a timestamp";
-                out.push_broken(broken, reason.to_owned())?;
+                out.push_malformed(broken, reason.to_owned())?;
                 continue;
             };
             let mut decoded = with_document(message, document);

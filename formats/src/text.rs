@@ -87,7 +87,7 @@ impl Decoder for TextDecoding {
                     let reason = format!(
                         "line {line}: invalid UTF-8; set `encoding` if the text uses a different encoding"
                     );
-                    out.push_broken(decoded, reason)?;
+                    out.push_malformed(decoded, reason)?;
                     continue;
                 }
             };

@@ -133,7 +133,7 @@ impl HistoryStore {
 
     /// Records a heartbeat. Without it, the next process would count the node as down since its
     /// last write.
-    pub async fn lives(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
+    pub async fn record_heartbeat(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
         let heartbeat = sqlx::query("UPDATE node SET alive_ms = ?1, stopped = 0");
         let heartbeat = heartbeat
             .bind(now_ms.cast_signed())

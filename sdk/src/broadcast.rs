@@ -108,7 +108,7 @@ impl BroadcastRegistry {
     /// Returns a stream that a sink is currently publishing.
     pub fn find(&self, name: &str) -> Option<BroadcastSubscription> {
         self.find_last(name)
-            .filter(BroadcastSubscription::is_offered)
+            .filter(BroadcastSubscription::is_published)
     }
 
     /// Returns a stream even if its sink is closed. The sink may reopen it, and retained events
@@ -188,7 +188,7 @@ pub struct BroadcastSubscription(Arc<BroadcastChannel>);
 
 impl BroadcastSubscription {
     /// Returns whether a sink is currently publishing the stream.
-    pub fn is_offered(&self) -> bool {
+    pub fn is_published(&self) -> bool {
         self.0.has_publisher()
     }
 
@@ -198,8 +198,8 @@ impl BroadcastSubscription {
     }
 
     /// Returns whether an origin is allowed by CORS.
-    pub fn is_open_to(&self, origin: &str) -> bool {
-        self.0.is_open_to(origin)
+    pub fn allows_origin(&self, origin: &str) -> bool {
+        self.0.allows_origin(origin)
     }
 
     /// Waits for events after the given event ID and returns one chunk of them. Without an ID,

@@ -65,7 +65,7 @@ impl ConfigProblems {
     }
 
     /// Adds all problems of the subdocument at `prefix`.
-    pub fn add_below(&mut self, prefix: &str, problems: ConfigProblems) {
+    pub fn add_nested(&mut self, prefix: &str, problems: ConfigProblems) {
         for problem in problems.0 {
             self.add(format!("{prefix}{}", problem.pointer), problem.message);
         }

@@ -266,14 +266,14 @@ impl Message {
     }
 
     /// Sets the step output where the message resumes. With `None`, it starts at the source.
-    pub fn set_outlet(&mut self, resume_point: Option<StepOutput>) {
-        if resume_point.is_some() || self.outlet().is_some() {
+    pub fn set_resume_point(&mut self, resume_point: Option<StepOutput>) {
+        if resume_point.is_some() || self.resume_point().is_some() {
             self.update_detail(|detail| detail.resume_point = resume_point);
         }
     }
 
     /// Returns the step output where the message resumes, or `None` if it starts at the source.
-    pub fn outlet(&self) -> Option<&StepOutput> {
+    pub fn resume_point(&self) -> Option<&StepOutput> {
         self.metadata.detail.as_ref()?.resume_point.as_ref()
     }
 

@@ -40,7 +40,7 @@ pub trait TypedPosition: Serialize + DeserializeOwned + Send + Sync + 'static {
 /// from different generations are never compared.
 ///
 /// A source that reads several inputs independently, such as the partitions of a topic, gives each
-/// message the position of its *part* ([`Position::of_part`]). The engine merges them and opens the
+/// message the position of its *part* ([`Position::for_part`]). The engine merges them and opens the
 /// source with the latest position of each part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {

@@ -53,7 +53,7 @@ fn collect_keys(schema: &Value, prefix: &str, keys: &mut Vec<ReferenceKey>) {
                 path: format!("{path}.{name}"),
                 kind: format!("one of `{}`", variants.join("`, `")),
                 default: "required".to_owned(),
-                what: "Which of these options to use; it determines the other keys.".to_owned(),
+                what: "The type, which determines the other keys that apply.".to_owned(),
             });
         }
         for variant in union_variants(field) {

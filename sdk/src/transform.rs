@@ -43,7 +43,7 @@ impl TransformOutputs {
 
     /// Returns the size of all messages except the first, which is what a step added by fanning out
     /// its input.
-    pub fn multiplied_bytes(&self) -> usize {
+    pub fn fan_out_bytes(&self) -> usize {
         let added = self.items.iter().skip(1);
         added.map(|(_, message)| message.size()).sum()
     }

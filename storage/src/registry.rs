@@ -208,14 +208,14 @@ impl MetadataRegistry {
 
     /// Returns all objects of a kind from the local replica, ordered by ID.
     pub async fn all(&self, kind: ObjectKind) -> Result<Vec<StoreObject>, RegistryError> {
-        self.below(kind, "", ReadConsistency::Local).await
+        self.list_by_prefix(kind, "", ReadConsistency::Local).await
     }
 
     /// Returns the objects of a kind whose ID starts with a prefix.
     ///
     /// # Errors
     /// [`RegistryError::TooMany`] if there are more than [`OBJECTS_MAX`] (I9).
-    pub async fn below(
+    pub async fn list_by_prefix(
         &self,
         kind: ObjectKind,
         prefix: &str,

@@ -102,7 +102,7 @@ impl SourceCanary {
 
     /// Runs one more round and returns the harm seen since the last call. For tests that cause harm
     /// on purpose.
-    pub fn take_harm(&self) -> Vec<String> {
+    pub fn take_violations(&self) -> Vec<String> {
         let (reply, response) = channel();
         if let Some(requests) = &self.requests {
             requests.send(reply).ok();
@@ -138,7 +138,7 @@ fn run_rounds(round: &impl Fn() -> CanaryObservations, receiver: &Receiver<Sende
 
 impl Drop for SourceCanary {
     fn drop(&mut self) {
-        let harm = self.take_harm();
+        let harm = self.take_violations();
         self.requests = None;
         if let Some(thread) = self.thread.take() {
             thread.join().ok();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::{
     BindError, ListenerOptions, Node, Options, RestApi, Server, ServerLimits, Tls, Ui,
-    platform::{ClusterOverview, DiscoveredDataset, MessageView},
+    platform::{ClusterOverview, DeadLetterJob, DiscoveredDataset, MessageView},
 };
 
 #[doc(hidden)]
@@ -17,7 +17,7 @@ impl Tls {
 #[doc(hidden)]
 impl ClusterOverview {
     pub fn hears_majority(&self) -> bool {
-        self.sees_majority()
+        self.has_responsive_quorum()
     }
 
     pub fn outlook(&self) -> String {
@@ -56,5 +56,13 @@ impl<N: Node> Server<N> {
 impl Ui {
     pub fn is_there(&self) -> bool {
         self.is_built()
+    }
+}
+
+#[doc(hidden)]
+impl<Part> DeadLetterJob<Part> {
+    #[must_use]
+    pub fn seen(self, updated_ms: u64, now_ms: u64) -> Self {
+        self.as_of(updated_ms, now_ms)
     }
 }

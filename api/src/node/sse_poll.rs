@@ -90,12 +90,12 @@ pub async fn poll_local_stream(
     request: &SsePollRequest,
 ) -> SsePollResponse {
     let origin = request.origin.as_deref();
-    let may_read = origin.is_some_and(|origin| subscription.is_open_to(origin));
+    let may_read = origin.is_some_and(|origin| subscription.allows_origin(origin));
     if !subscription.admits(request.token.as_deref()) {
         return SsePollResponse::Refused { may_read };
     }
     let mut wait = Duration::from_millis(request.wait_ms);
-    if !subscription.is_offered() {
+    if !subscription.is_published() {
         wait = wait.min(CLOSED_WAIT);
     }
     let after = request.after.as_deref();

@@ -30,14 +30,14 @@ impl ClusterOverview {
     pub const HEARD_MAX: Duration = Duration::from_millis(1_500);
 
     /// Returns whether a majority of the voters has responded recently.
-    pub fn sees_majority(&self) -> bool {
+    pub fn has_responsive_quorum(&self) -> bool {
         self.reachable_voters() > self.voters() / 2
     }
 
     /// Returns whether the store is a Raft group that rejects writes because too few voters are
     /// reachable.
     pub fn is_quorum_lost(&self) -> bool {
-        self.term.is_some() && !self.writable && !self.sees_majority()
+        self.term.is_some() && !self.writable && !self.has_responsive_quorum()
     }
 
     /// Describes the cluster's fault tolerance, or its loss of quorum.

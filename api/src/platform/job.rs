@@ -200,7 +200,7 @@ impl<Part> DeadLetterJob<Part> {
     /// Returns the job as it is reported: a running job that its node has stopped updating becomes
     /// interrupted.
     #[must_use]
-    pub fn seen(mut self, updated_ms: u64, now_ms: u64) -> Self {
+    pub fn as_of(mut self, updated_ms: u64, now_ms: u64) -> Self {
         if self.state == JobState::Running && updated_ms + ABANDONED_AFTER_MS < now_ms {
             self.state = JobState::Interrupted;
             self.ended_ms = Some(updated_ms);
@@ -252,15 +252,15 @@ mod tests {
         };
         let mut job = DeadLetterJob::new("j".to_owned(), "w", request, "ann", "n1", 1000);
         job.changed = 7;
-        let fresh = job.clone().seen(1000, 1000 + ABANDONED_AFTER_MS);
+        let fresh = job.clone().as_of(1000, 1000 + ABANDONED_AFTER_MS);
         assert_eq!(fresh, job);
-        let interrupted = job.clone().seen(1000, 1001 + ABANDONED_AFTER_MS);
+        let interrupted = job.clone().as_of(1000, 1001 + ABANDONED_AFTER_MS);
         assert_eq!(
             (interrupted.state, interrupted.changed),
             (JobState::Interrupted, 7)
         );
         assert_eq!(interrupted.ended_ms, Some(1000));
         job.state = JobState::Done;
-        assert_eq!(job.clone().seen(0, u64::MAX).state, JobState::Done);
+        assert_eq!(job.clone().as_of(0, u64::MAX).state, JobState::Done);
     }
 }

@@ -45,9 +45,10 @@ async fn load_all<T: DeserializeOwned>(
     context: &ApiContext,
     prefix: &str,
 ) -> Result<Vec<T>, HttpProblem> {
-    let objects = context
-        .registry
-        .below(ObjectKind::Setting, prefix, ReadConsistency::Local);
+    let objects =
+        context
+            .registry
+            .list_by_prefix(ObjectKind::Setting, prefix, ReadConsistency::Local);
     let objects = objects.await?.into_iter();
     Ok(objects
         .filter_map(|object| serde_json::from_slice(&object.document).ok())

@@ -191,7 +191,7 @@ async fn alerts(
     workflow: Option<&str>,
     (from_ms, until_ms): (u64, u64),
 ) -> Result<Vec<Alert>, HttpProblem> {
-    let stored = context.registry.below(
+    let stored = context.registry.list_by_prefix(
         ObjectKind::Setting,
         ALERT_KEY_PREFIX,
         ReadConsistency::Local,

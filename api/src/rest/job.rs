@@ -27,7 +27,7 @@ use crate::{
 fn decode(context: &ApiContext, object: &StoreObject) -> Option<ExtendedDeadLetterJob> {
     let now_ms = context.registry.store().now_ms();
     let job: ExtendedDeadLetterJob = serde_json::from_slice(&object.document).ok()?;
-    Some(job.seen(object.changed_ms, now_ms))
+    Some(job.as_of(object.changed_ms, now_ms))
 }
 
 async fn load(

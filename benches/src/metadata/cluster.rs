@@ -40,7 +40,7 @@ pub(super) async fn start(dir: &Path) -> anyhow::Result<RaftBenchCluster> {
         };
         let node = RaftStore::open(options).await?;
         router.route(RpcTopic::STORE, Arc::clone(&node) as _);
-        router.admit_by(Arc::clone(&node) as _);
+        router.set_authorizer(Arc::clone(&node) as _);
         nodes.push(node);
     }
     for node in &nodes {

@@ -8,7 +8,7 @@ pub use hermod_formats::records::{
     detected::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
 };
 pub use sink::{FileAppender, FileFormat, FileSinkSettings};
-pub use source::files_to_vet;
+pub use source::files_to_check;
 pub use source::{
     FileCheckpoints, FilePosition, LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy,
     ReadMode,

@@ -134,7 +134,7 @@ impl GroupMemberState {
             }
             // The next attempt reopens the sink, which also rereads its secrets.
             Err(error) if error.kind() == hermod_sdk::ErrorKind::ACTION_REQUIRED => {
-                self.sink = None
+                self.sink = None;
             }
             Err(_) => {}
         }

@@ -191,8 +191,8 @@ async fn enforces_auth_token_and_validates_allowed_origins() {
             .iter()
             .any(|token| subscription.admits(*token))
     );
-    assert!(subscription.is_open_to("http://localhost:3000"));
-    assert!(!subscription.is_open_to("https://b.example"));
+    assert!(subscription.allows_origin("http://localhost:3000"));
+    assert!(!subscription.allows_origin("https://b.example"));
 
     let entry = hermod_connectors::sink("sse").unwrap();
     for origin in ["a.example", "https://a.example/", "https://*.example"] {

@@ -327,7 +327,7 @@ impl CompiledGraph {
 
     /// Returns where a message enters: at its source step, or on a branch of another step.
     pub(super) fn entry_point(&self, message: &Message) -> Option<(usize, Option<&'static str>)> {
-        let Some(outlet) = message.outlet() else {
+        let Some(outlet) = message.resume_point() else {
             return Some((self.sources[0], None));
         };
         let index = self
@@ -485,7 +485,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
     ) -> Result<StepProgress, TransformError> {
         if self.expanded_bytes <= EXPANSION_BYTES_MAX {
             step.apply(message, outputs)?;
-            self.expanded_bytes += outputs.multiplied_bytes();
+            self.expanded_bytes += outputs.fan_out_bytes();
         }
         if self.expanded_bytes > EXPANSION_BYTES_MAX {
             let mib = EXPANSION_BYTES_MAX >> 20;
@@ -559,7 +559,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
         );
         let sinks = sinks.intersection(self.only);
         if !sinks.is_empty() {
-            message.set_outlet(Some(StepOutput::new(id.clone(), TransformOutputs::DEFAULT)));
+            message.set_resume_point(Some(StepOutput::new(id.clone(), TransformOutputs::DEFAULT)));
             self.out.failures.push(StepFailure {
                 step: id.clone(),
                 reason: prompt.to_owned(),
@@ -627,7 +627,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
                 self.observer.on_input(step, &message);
                 if stateful.distinguishes_inputs {
                     let from = self.graph.step_infos[from].id.clone();
-                    message.set_outlet(Some(StepOutput::new(from, "")));
+                    message.set_resume_point(Some(StepOutput::new(from, "")));
                 }
                 self.send_to_operator(step, message);
             }

@@ -53,7 +53,7 @@ impl CompiledGraph {
             .as_ref()
             .filter(|_| self.schema_gate.is_none())?;
         if !only.contains(passthrough.sink)
-            || message.outlet().is_some()
+            || message.resume_point().is_some()
             || message.unreadable().is_some()
         {
             return None;

@@ -376,7 +376,7 @@ fn format<T: ?Sized>(
         Err(problems) => {
             report
                 .problems
-                .add_below(&section.pointer_to(key), problems);
+                .add_nested(&section.pointer_to(key), problems);
             (None, normalized)
         }
     }

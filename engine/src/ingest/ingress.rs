@@ -328,7 +328,7 @@ impl Ingress {
         let admission = self.shared.gate.enter()?;
         if let Some(source_step) = &self.shared.source_step {
             for message in &mut messages {
-                message.set_outlet(Some(StepOutput::new(source_step.clone(), "")));
+                message.set_resume_point(Some(StepOutput::new(source_step.clone(), "")));
             }
         }
         let file = match &self.shared.buffer {

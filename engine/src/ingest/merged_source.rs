@@ -54,8 +54,8 @@ impl MergedSourceFactory {
 
     /// Returns a member's position. The first member's may date from when it was the only source.
     fn position_of(&self, index: usize, position: &Position) -> Option<Position> {
-        let member_position = position.below(&self.members[index].id);
-        member_position.or_else(|| position.unnamed().filter(|_| index == 0))
+        let member_position = position.for_member(&self.members[index].id);
+        member_position.or_else(|| position.without_members().filter(|_| index == 0))
     }
 
     /// Compares positions member by member.
@@ -296,7 +296,7 @@ impl MergedMemberReader {
         let id = &self.member.id;
         for message in &mut messages {
             message.position = message.position.as_ref().map(|position| position.under(id));
-            message.set_outlet(Some(StepOutput::new(self.member.source_step.clone(), "")));
+            message.set_resume_point(Some(StepOutput::new(self.member.source_step.clone(), "")));
         }
         SourceBatch {
             messages,
@@ -392,7 +392,7 @@ impl Source for MergedSource {
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
         for (index, member) in self.members.iter_mut().enumerate() {
-            let member_position = position.below(&member.member.id);
+            let member_position = position.for_member(&member.member.id);
             if let (Some(member_position), MemberReaderState::Open(source)) =
                 (member_position, &mut member.state)
                 && let Err(error) = source.acknowledge(&member_position).await

@@ -653,7 +653,10 @@ fn thin_positions(messages: &mut [Message]) {
         return;
     }
     for (index, message) in leading.iter_mut().enumerate() {
-        let is_whole = message.position.as_ref().is_none_or(Position::is_whole);
+        let is_whole = message
+            .position
+            .as_ref()
+            .is_none_or(Position::is_unpartitioned);
         // Keep partial positions: the last one of each part is needed, and another part's position
         // cannot replace it.
         if is_whole && !(index + 1).is_multiple_of(POSITION_STRIDE) {

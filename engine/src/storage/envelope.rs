@@ -101,7 +101,7 @@ pub(crate) fn encode(
     let first_ms = replay_of.and_then(|origin| origin.first_ms);
     let detail_flags = detail::flags(message, schema_encoding);
     let replay_target = replay.map(|replay| &replay.target);
-    let outlet = message.outlet();
+    let outlet = message.resume_point();
     out.push(match (replay_of, first_ms) {
         _ if outlet.is_some() => FORMAT,
         _ if detail_flags != 0 => FORMAT_TYPED_PARTS,
@@ -309,7 +309,7 @@ pub(crate) fn decode(
         detail::decode(&mut fields, message, resolve_schema)?
     };
     fields.end()?;
-    message.set_outlet(outlet);
+    message.set_resume_point(outlet);
     Ok(MessageEnvelope { message, replay })
 }
 

@@ -6,7 +6,7 @@ use hermod_wal::{Batch, Log};
 
 /// Adds a position to a batch. Parts that it does not mention keep their stored value.
 pub(crate) fn put(batch: &mut Batch, key: &str, position: &Position) {
-    if position.is_whole() {
+    if position.is_unpartitioned() {
         batch.set(key, &position.to_bytes());
         return;
     }
@@ -42,11 +42,11 @@ pub(crate) fn unmerge(
     source: &str,
     position: &Position,
 ) -> Option<(Option<Position>, Vec<String>)> {
-    let unnamed = position.unnamed();
-    if unnamed.as_ref() == Some(position) {
+    let own = position.without_members();
+    if own.as_ref() == Some(position) {
         return None;
     }
-    let position = position.below(source).or(unnamed);
+    let position = position.for_member(source).or(own);
     let obsolete = log.registers(&register_name(key, "/")).into_iter();
     let obsolete = obsolete.map(|(name, _)| name);
     let obsolete = obsolete.chain(log.register(key).map(|_| key.to_owned()));
@@ -58,7 +58,7 @@ pub(crate) fn unmerge(
 pub(crate) fn after_all<'a>(
     mut positions: impl DoubleEndedIterator<Item = &'a Position> + Clone,
 ) -> Option<Position> {
-    if positions.clone().all(Position::is_whole) {
+    if positions.clone().all(Position::is_unpartitioned) {
         return positions.next_back().cloned();
     }
     let mut merged: Option<Position> = None;
@@ -73,7 +73,7 @@ pub(crate) fn after_read(messages: &[Message], position: Position) -> Position {
         .iter()
         .filter_map(|message| message.position.as_ref());
     match after_all(positions) {
-        Some(mut merged) if !merged.is_whole() => {
+        Some(mut merged) if !merged.is_unpartitioned() => {
             merged.merge(&position);
             merged
         }

@@ -227,7 +227,7 @@ fn read_format(
             Ok(()) => {
                 step_settings.insert(key.to_owned(), Value::Object(settings.clone()));
             }
-            Err(problems) => report.problems.add_below(&pointer, problems),
+            Err(problems) => report.problems.add_nested(&pointer, problems),
         },
         Some(_) => report.error(pointer, "must be an object of the form `{format: …}`"),
     }
@@ -316,7 +316,7 @@ fn report_config_problems<T>(
             Some(configured)
         }
         Err(problems) => {
-            report.problems.add_below(&pointer, problems);
+            report.problems.add_nested(&pointer, problems);
             None
         }
     }

@@ -36,7 +36,7 @@ pub(super) fn lookup_sources(
             continue;
         };
         if let Err(problems) = factory.lookup(&query) {
-            report.problems.add_below(&pointer, problems);
+            report.problems.add_nested(&pointer, problems);
         }
         if plans.iter().all(|existing| *existing.id != *id) {
             plans.push(SinkPlan::for_lookup(id, plan.kind, Arc::clone(factory)));

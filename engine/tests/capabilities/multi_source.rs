@@ -41,7 +41,7 @@ impl SourceFactory for PullWithWebhookFactory {
 /// Tags messages with their source step, as a merged source does.
 fn tag_with_source(mut messages: Vec<Message>) -> Vec<Message> {
     for message in &mut messages {
-        message.set_outlet(Some(StepOutput::new("source", "")));
+        message.set_resume_point(Some(StepOutput::new("source", "")));
     }
     messages
 }

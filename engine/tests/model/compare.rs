@@ -118,7 +118,7 @@ impl ModelComparison<'_> {
     /// there.
     fn resume_point(&self, dead_letter: &DeadLetter) -> Option<(usize, &ModelMessage)> {
         let (id, text) = (&dead_letter.message.id, dead_letter.message.payload.bytes());
-        let Some(outlet) = dead_letter.message.outlet() else {
+        let Some(outlet) = dead_letter.message.resume_point() else {
             let mut messages = self.scenario.messages.iter();
             return Some((0, messages.find(|message| *message.id == **id)?));
         };
@@ -135,7 +135,7 @@ impl ModelComparison<'_> {
     /// operators have finished by then.
     pub(super) fn is_replayed(&self, dead_letter: &DeadLetter) -> bool {
         let is_sink = |id: &str| self.scenario.graph.sinks().any(|(_, sink)| sink == id);
-        let is_resumable = dead_letter.message.outlet().is_none()
+        let is_resumable = dead_letter.message.resume_point().is_none()
             || matches!(dead_letter.origin, DeadLetterOrigin::Sink(_))
             || self.resume_point(dead_letter).is_some();
         is_resumable && dead_letter.sinks.iter().all(|sink| is_sink(sink))

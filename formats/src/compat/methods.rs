@@ -2,6 +2,9 @@
 
 use std::io;
 
+use hermod_sdk::{Message, TransformError};
+
+use crate::format::DecoderOutput;
 use crate::records::{
     RecordFormat,
     columns::CsvColumns,
@@ -62,5 +65,12 @@ impl RecordOptions {
 impl StreamDecompressor {
     pub fn unpack(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
         self.decompress_chunk(compressed, text)
+    }
+}
+
+#[doc(hidden)]
+impl DecoderOutput {
+    pub fn push_broken(&mut self, message: Message, reason: String) -> Result<(), TransformError> {
+        self.push_malformed(message, reason)
     }
 }

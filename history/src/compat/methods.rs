@@ -51,6 +51,10 @@ impl MetricResolution {
 
 #[doc(hidden)]
 impl HistoryStore {
+    pub async fn lives(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
+        self.record_heartbeat(now_ms).await
+    }
+
     pub async fn keep(&self, now_ms: u64, batch: &HistoryBatch) -> Result<(), HistoryStoreError> {
         self.store(now_ms, batch).await
     }

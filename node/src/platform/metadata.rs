@@ -210,12 +210,12 @@ impl NodeMetadata {
             }
             db_type => {
                 let database = SharedStoreBackend::open(config, db_type, directory.path()).await?;
-                router.admit_by(Arc::new(shared::SharedDatabaseGate::new(database.id())));
+                router.set_authorizer(Arc::new(shared::SharedDatabaseGate::new(database.id())));
                 (database.store(), None, Some(database))
             }
         };
         let relay = Arc::new(RelayChannel::new(channel));
-        router.relay_by(relay.clone());
+        router.set_relay(relay.clone());
         Ok(Self {
             registry: MetadataRegistry::new(store.clone()),
             store,

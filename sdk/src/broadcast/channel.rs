@@ -166,7 +166,7 @@ impl BroadcastChannel {
         admits(token)
     }
 
-    pub(super) fn is_open_to(&self, origin: &str) -> bool {
+    pub(super) fn allows_origin(&self, origin: &str) -> bool {
         let state = self.lock();
         state
             .origins

@@ -1,8 +1,9 @@
 //! Former names of public methods. Each forwards to the method that replaced it.
 
 use crate::{
-    BatchToken, BroadcastEvent, BroadcastPublisher, ConnectorError, FieldPath, PreflightFinding,
-    SinkCapabilities, TableEventKind, UnflushedLimits,
+    BatchToken, BroadcastEvent, BroadcastPublisher, BroadcastSubscription, ConfigProblems,
+    ConnectorError, FieldPath, Message, Position, PreflightFinding, SinkCapabilities, StepOutput,
+    TableEventKind, Text, TypedPosition, UnflushedLimits,
 };
 
 #[doc(hidden)]
@@ -58,5 +59,65 @@ impl ConnectorError {
 impl FieldPath {
     pub fn is_many(&self) -> bool {
         self.has_wildcard()
+    }
+}
+
+#[doc(hidden)]
+impl BroadcastSubscription {
+    pub fn is_offered(&self) -> bool {
+        self.is_published()
+    }
+
+    pub fn is_open_to(&self, origin: &str) -> bool {
+        self.allows_origin(origin)
+    }
+}
+
+#[doc(hidden)]
+impl ConfigProblems {
+    pub fn add_below(&mut self, prefix: &str, problems: ConfigProblems) {
+        self.add_nested(prefix, problems);
+    }
+}
+
+#[doc(hidden)]
+impl Message {
+    pub fn outlet(&self) -> Option<&StepOutput> {
+        self.resume_point()
+    }
+
+    pub fn set_outlet(&mut self, resume_point: Option<StepOutput>) {
+        self.set_resume_point(resume_point);
+    }
+}
+
+#[doc(hidden)]
+impl Position {
+    pub fn below(&self, source: &str) -> Option<Self> {
+        self.for_member(source)
+    }
+
+    pub fn end_of_part(generation: u64, part: impl Into<Text>) -> Self {
+        Self::part_tombstone(generation, part)
+    }
+
+    pub fn is_of_parts(&self) -> bool {
+        self.is_partitioned()
+    }
+
+    pub fn is_whole(&self) -> bool {
+        self.is_unpartitioned()
+    }
+
+    pub fn of_part<T: TypedPosition>(
+        generation: u64,
+        part: impl Into<Text>,
+        position: &T,
+    ) -> Result<Self, serde_json::Error> {
+        Self::for_part(generation, part, position)
+    }
+
+    pub fn unnamed(&self) -> Option<Self> {
+        self.without_members()
     }
 }

@@ -39,7 +39,7 @@ impl Position {
     ///
     /// # Errors
     /// Fails if it cannot be serialized as JSON.
-    pub fn of_part<T: TypedPosition>(
+    pub fn for_part<T: TypedPosition>(
         generation: u64,
         part: impl Into<Text>,
         position: &T,
@@ -56,7 +56,7 @@ impl Position {
     }
 
     /// Creates a tombstone for a part. Once everything before it is delivered, the part is removed.
-    pub fn end_of_part(generation: u64, part: impl Into<Text>) -> Self {
+    pub fn part_tombstone(generation: u64, part: impl Into<Text>) -> Self {
         Self {
             generation,
             body: Bytes::new(),
@@ -65,7 +65,7 @@ impl Position {
     }
 
     /// Nests the position under a source's name, as parts of a merged source's position.
-    /// [`below`](Self::below) is the inverse.
+    /// [`for_member`](Self::for_member) is the inverse.
     #[must_use]
     pub fn under(&self, source: &str) -> Self {
         let qualify = |part: &str| {
@@ -85,7 +85,7 @@ impl Position {
     }
 
     /// Extracts the position of one member of a merged source, if it has one.
-    pub fn below(&self, source: &str) -> Option<Self> {
+    pub fn for_member(&self, source: &str) -> Option<Self> {
         let prefix = format!("{SOURCE_DELIMITER}{source}{SOURCE_DELIMITER}");
         let mut position = Self {
             generation: self.generation,
@@ -106,7 +106,7 @@ impl Position {
 
     /// Returns the portion of the position that does not belong to a named member of a merged
     /// source.
-    pub fn unnamed(&self) -> Option<Self> {
+    pub fn without_members(&self) -> Option<Self> {
         let mut position = self.clone();
         if self
             .parts
@@ -121,12 +121,12 @@ impl Position {
     }
 
     /// Returns whether the position applies to the source as a whole and has no parts.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_unpartitioned(&self) -> bool {
         self.parts.0.is_none()
     }
 
     /// Returns whether the position consists only of parts.
-    pub fn is_of_parts(&self) -> bool {
+    pub fn is_partitioned(&self) -> bool {
         self.body.is_empty() && self.parts.0.is_some()
     }
 
@@ -298,7 +298,7 @@ mod tests {
     }
 
     fn part_at(part: &str, offset: u64) -> Position {
-        Position::of_part(1, part.to_owned(), &Offset(offset)).unwrap()
+        Position::for_part(1, part.to_owned(), &Offset(offset)).unwrap()
     }
 
     fn offset(position: &Position, part: &str) -> Option<u64> {
@@ -341,7 +341,7 @@ mod tests {
     fn ended_part_is_removed() {
         let mut merged = part_at("a/0", 3);
         merged.merge(&part_at("a/1", 7));
-        merged.merge(&Position::end_of_part(1, "a/0"));
+        merged.merge(&Position::part_tombstone(1, "a/0"));
         let rows: Vec<_> = merged
             .rows()
             .map(|(name, row)| (name.to_string(), row.is_some()))
@@ -349,7 +349,7 @@ mod tests {
         assert_eq!(rows, [("a/0".to_owned(), false), ("a/1".to_owned(), true)]);
         let settled = merged.settled().unwrap();
         assert_eq!(settled.parts().count(), 1);
-        assert_eq!(Position::end_of_part(1, "a/0").settled(), None);
+        assert_eq!(Position::part_tombstone(1, "a/0").settled(), None);
     }
 
     #[test]
@@ -359,7 +359,7 @@ mod tests {
         merged.merge(&Position::encode(1, &Offset(9)));
         assert_eq!(merged.decode::<Offset>().unwrap().0, 9);
         assert_eq!(offset(&merged, "snapshot"), Some(2));
-        assert!(!merged.is_of_parts());
+        assert!(!merged.is_partitioned());
         merged.merge(&Position::encode(2, &Offset(0)));
         assert_eq!(merged, Position::encode(2, &Offset(0)));
     }

@@ -89,7 +89,7 @@ fn has_parts(messages: &[Message]) -> bool {
     let mut positions = messages
         .iter()
         .filter_map(|message| message.position.as_ref());
-    positions.any(|position| !position.is_whole())
+    positions.any(|position| !position.is_unpartitioned())
 }
 
 struct SourceHarness {

@@ -30,7 +30,7 @@ pub trait RpcRelay: Send + Sync + 'static {
 /// Dispatches calls to one handler per topic, and rejects topics that have none.
 ///
 /// The router is created before its handlers, so that an address conflict is detected before a
-/// store is opened. Until [`admit_by`](Self::admit_by) is called, it rejects every call, which
+/// store is opened. Until [`set_authorizer`](Self::set_authorizer) is called, it rejects every call, which
 /// tells the sender that the call had no effect and can be retried.
 #[derive(Default)]
 pub struct RpcRouter {
@@ -58,13 +58,13 @@ impl RpcRouter {
     }
 
     /// Sets the authorizer for all topics. Calls that it rejects never reach a handler.
-    pub fn admit_by(&self, authorizer: Arc<dyn RpcAuthorizer>) {
+    pub fn set_authorizer(&self, authorizer: Arc<dyn RpcAuthorizer>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.authorizer = Some(authorizer);
     }
 
     /// Sets the relay for nodes that are connected through this one.
-    pub fn relay_by(&self, relay: Arc<dyn RpcRelay>) {
+    pub fn set_relay(&self, relay: Arc<dyn RpcRelay>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.relay = Some(relay);
     }
@@ -176,14 +176,14 @@ mod tests {
     async fn relays_calls_only_for_members() {
         let router = RpcRouter::new();
         router.route(&[RpcTopic::Push], Arc::new(FixedResponseHandler("node")));
-        router.admit_by(Arc::new(ClusterIdAuthorizer(7)));
-        router.relay_by(Arc::new(SingleNodeRelay(2)));
+        router.set_authorizer(Arc::new(ClusterIdAuthorizer(7)));
+        router.set_relay(Arc::new(SingleNodeRelay(2)));
         assert_eq!(send(&router, 7, RpcTopic::Push).await.unwrap(), "behind");
         assert_eq!(
             send(&router, 8, RpcTopic::Push).await.unwrap_err(),
             "a stranger"
         );
-        router.relay_by(Arc::new(SingleNodeRelay(3)));
+        router.set_relay(Arc::new(SingleNodeRelay(3)));
         assert_eq!(send(&router, 7, RpcTopic::Push).await.unwrap(), "node");
     }
 
@@ -196,7 +196,7 @@ mod tests {
         );
         router.route(&[RpcTopic::Push], Arc::new(FixedResponseHandler("node")));
         send(&router, 7, RpcTopic::Submit).await.unwrap_err();
-        router.admit_by(Arc::new(ClusterIdAuthorizer(7)));
+        router.set_authorizer(Arc::new(ClusterIdAuthorizer(7)));
         assert_eq!(send(&router, 7, RpcTopic::Submit).await.unwrap(), "store");
         assert_eq!(send(&router, 7, RpcTopic::Push).await.unwrap(), "node");
         let rejection = send(&router, 8, RpcTopic::Push).await.unwrap_err();

@@ -5,8 +5,9 @@ use std::{error::Error, path::Path, sync::Arc};
 use serde_json::Value;
 
 use crate::{
-    EncryptionError, MetadataState, RaftRepairError, RaftStore, Revision, StoreError, StoreKey,
-    channel::{NodeTlsIdentity, PeerDialer, RpcConnectionPool},
+    EncryptionError, MetadataState, ObjectKind, RaftRepairError, RaftRepairReport, RaftStore,
+    ReadConsistency, Revision, StoreError, StoreKey, StoreObject,
+    channel::{NodeTlsIdentity, PeerDialer, RpcAuthorizer, RpcConnectionPool, RpcRelay, RpcRouter},
     registry::{AuditAction, MetadataRegistry, RegistryError, User, WorkerRecord},
 };
 
@@ -51,6 +52,13 @@ impl StoreError {
 
 #[doc(hidden)]
 impl RaftStore {
+    pub async fn repair_as_only(
+        from: &Path,
+        to: &Path,
+    ) -> Result<RaftRepairReport, RaftRepairError> {
+        Self::repair_as_sole_member(from, to).await
+    }
+
     pub async fn found(
         to: &Path,
         (name, node): (&str, Option<u64>),
@@ -62,6 +70,15 @@ impl RaftStore {
 
 #[doc(hidden)]
 impl MetadataRegistry {
+    pub async fn below(
+        &self,
+        kind: ObjectKind,
+        prefix: &str,
+        consistency: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, RegistryError> {
+        self.list_by_prefix(kind, prefix, consistency).await
+    }
+
     pub async fn trim_journal(
         &self,
         first: u64,
@@ -90,5 +107,16 @@ impl User {
 impl WorkerRecord {
     pub fn takes_workflows(&self, now_ms: u64, ttl_ms: u64) -> bool {
         self.accepts_workflows(now_ms, ttl_ms)
+    }
+}
+
+#[doc(hidden)]
+impl RpcRouter {
+    pub fn admit_by(&self, authorizer: Arc<dyn RpcAuthorizer>) {
+        self.set_authorizer(authorizer);
+    }
+
+    pub fn relay_by(&self, relay: Arc<dyn RpcRelay>) {
+        self.set_relay(relay);
     }
 }

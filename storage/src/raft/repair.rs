@@ -83,7 +83,7 @@ impl RaftStore {
 
     /// Like [`repair`](Self::repair), for a member whose peers are permanently lost. The copy is a
     /// single-node cluster.
-    pub async fn repair_as_only(
+    pub async fn repair_as_sole_member(
         from: &Path,
         to: &Path,
     ) -> Result<RaftRepairReport, RaftRepairError> {

@@ -339,7 +339,7 @@ impl MetadataRegistry {
         let mut other_administrators = 0;
         let mut is_administrator = false;
         for object in self
-            .below(ObjectKind::User, "", ReadConsistency::Latest)
+            .list_by_prefix(ObjectKind::User, "", ReadConsistency::Latest)
             .await?
         {
             let user: User = decode(&object)?;

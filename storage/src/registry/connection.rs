@@ -102,7 +102,7 @@ impl MetadataRegistry {
         let keys: Vec<ObjectKey> = groups.chain([key.clone()]).collect();
         let mut users = Vec::new();
         for object in self
-            .below(ObjectKind::Workflow, "", ReadConsistency::Latest)
+            .list_by_prefix(ObjectKind::Workflow, "", ReadConsistency::Latest)
             .await?
         {
             let entity = RegistryEntity::read(&object)?;

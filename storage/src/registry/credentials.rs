@@ -112,7 +112,7 @@ impl MetadataRegistry {
     ) -> Result<Vec<(Revision, User)>, RegistryError> {
         let mut users = Vec::new();
         for link in self
-            .below(
+            .list_by_prefix(
                 ObjectKind::Setting,
                 IDENTITY_PREFIX,
                 ReadConsistency::Latest,

@@ -30,7 +30,7 @@ impl MetadataRegistry {
         user: &str,
         consistency: ReadConsistency,
     ) -> Result<Vec<StoreObject>, RegistryError> {
-        self.below(ObjectKind::Draft, &format!("{user}/"), consistency)
+        self.list_by_prefix(ObjectKind::Draft, &format!("{user}/"), consistency)
             .await
     }
 

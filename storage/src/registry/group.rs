@@ -52,7 +52,7 @@ pub(super) async fn groups_referencing(
     let mut groups = Vec::new();
     if key.kind == ObjectKind::Sink {
         for object in registry
-            .below(ObjectKind::Sink, "", ReadConsistency::Latest)
+            .list_by_prefix(ObjectKind::Sink, "", ReadConsistency::Latest)
             .await?
         {
             let entity = RegistryEntity::read(&object)?;

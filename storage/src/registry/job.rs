@@ -20,7 +20,7 @@ impl MetadataRegistry {
         entry: AuditEntryDraft,
     ) -> Result<Revision, RegistryError> {
         let mut jobs = self
-            .below(ObjectKind::Job, "", ReadConsistency::Latest)
+            .list_by_prefix(ObjectKind::Job, "", ReadConsistency::Latest)
             .await?;
         jobs.sort_by_key(|object| std::cmp::Reverse(object.changed_ms));
         let mut transaction = StoreTransaction::new()

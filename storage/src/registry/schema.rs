@@ -135,7 +135,7 @@ impl MetadataRegistry {
             .record(audit.draft(&key));
         let prefix = format!("{name}/");
         for object in self
-            .below(ObjectKind::SchemaVersion, &prefix, ReadConsistency::Latest)
+            .list_by_prefix(ObjectKind::SchemaVersion, &prefix, ReadConsistency::Latest)
             .await?
         {
             transaction = transaction.delete(object.key, ObjectPrecondition::Any);
@@ -156,7 +156,7 @@ impl MetadataRegistry {
     pub async fn users_of_schema(&self, name: &str) -> Result<Vec<String>, RegistryError> {
         let mut users = Vec::new();
         for object in self
-            .below(ObjectKind::Workflow, "", ReadConsistency::Latest)
+            .list_by_prefix(ObjectKind::Workflow, "", ReadConsistency::Latest)
             .await?
         {
             let entity = RegistryEntity::read(&object)?;
@@ -176,7 +176,7 @@ impl MetadataRegistry {
     ) -> Result<Vec<RegistryEntity>, RegistryError> {
         let prefix = format!("{name}/");
         let objects = self
-            .below(ObjectKind::SchemaVersion, &prefix, consistency)
+            .list_by_prefix(ObjectKind::SchemaVersion, &prefix, consistency)
             .await?;
         objects.iter().map(RegistryEntity::read).collect()
     }

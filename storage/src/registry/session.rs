@@ -272,7 +272,7 @@ impl MetadataRegistry {
     }
 
     async fn user_sessions(&self, user: &str) -> Result<Vec<StoreObject>, RegistryError> {
-        self.below(
+        self.list_by_prefix(
             ObjectKind::Session,
             &format!("{user}/"),
             ReadConsistency::Latest,

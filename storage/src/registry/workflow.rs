@@ -350,7 +350,10 @@ impl MetadataRegistry {
             ObjectKind::Status,
             ObjectKind::Checkpoint,
         ] {
-            for object in self.below(kind, &prefix, ReadConsistency::Latest).await? {
+            for object in self
+                .list_by_prefix(kind, &prefix, ReadConsistency::Latest)
+                .await?
+            {
                 transaction = transaction.delete(object.key, ObjectPrecondition::Any);
             }
         }
@@ -364,7 +367,7 @@ impl MetadataRegistry {
     pub async fn versions(&self, id: &str) -> Result<Vec<WorkflowVersionRecord>, RegistryError> {
         let prefix = format!("{id}/");
         let objects = self
-            .below(ObjectKind::WorkflowVersion, &prefix, ReadConsistency::Local)
+            .list_by_prefix(ObjectKind::WorkflowVersion, &prefix, ReadConsistency::Local)
             .await?;
         objects.iter().rev().map(decode).collect()
     }

@@ -56,7 +56,7 @@ impl TlsNode {
         let raft = open_unlocked(&options).await.unwrap();
         router.route(RpcTopic::STORE, Arc::clone(&raft) as _);
         router.route(&[RpcTopic::Push], Arc::new(PushHandler(name)));
-        router.admit_by(Arc::clone(&raft) as _);
+        router.set_authorizer(Arc::clone(&raft) as _);
         Self {
             raft,
             counters,

@@ -157,7 +157,7 @@ impl RedisStreamSource {
         entry_position: RedisPositionKind,
     ) -> Result<Position, ConnectorError> {
         let stream = self.streams[index].clone();
-        let position = Position::of_part(
+        let position = Position::for_part(
             self.generation,
             stream,
             &RedisStreamPosition(entry_position),

@@ -42,7 +42,7 @@ mod window;
 
 pub use checkpoints::FileCheckpoints;
 pub use local_files::{LocalFilesConfig, LocalFilesSource};
-pub use pattern::files_to_vet;
+pub use pattern::files_to_check;
 pub use position::FilePosition;
 
 /// Whether the source stops at the end of its input.

@@ -51,7 +51,7 @@ impl TransactionalSources {
 
     /// Returns whether a read or pushed message belongs to a transaction.
     pub(crate) fn includes(&self, message: &Message) -> bool {
-        let step_id = message.outlet().map(|outlet| &outlet.node);
+        let step_id = message.resume_point().map(|output| &output.node);
         self.steps.iter().any(|step| step.as_ref() == step_id)
     }
 }

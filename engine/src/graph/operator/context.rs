@@ -87,7 +87,7 @@ impl OperatorContext<'_> {
     pub(crate) fn emit(&mut self, branch: &str, mut message: Message) {
         // Clear the position: it was already accounted for when the operator consumed the input.
         message.position = None;
-        message.set_outlet(Some(StepOutput::new(self.step_id.clone(), branch)));
+        message.set_resume_point(Some(StepOutput::new(self.step_id.clone(), branch)));
         self.out.push(message);
     }
 }

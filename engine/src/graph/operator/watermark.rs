@@ -60,9 +60,9 @@ impl EventTimeClock {
         let position = message
             .position
             .as_ref()
-            .filter(|candidate| !candidate.is_whole());
+            .filter(|candidate| !candidate.is_unpartitioned());
         let partition = position.and_then(|candidate| candidate.parts().next());
-        let source_step = message.outlet().map_or("", |outlet| &outlet.node);
+        let source_step = message.resume_point().map_or("", |output| &output.node);
         let key = StateEncoder::key(PARTITION)
             .text(source_step.as_bytes())
             .text(partition.map_or(&[][..], |partition| partition.as_bytes()))

@@ -411,7 +411,7 @@ mod tests {
         out.extend(simulator.finish());
         let actual: Vec<_> = out
             .iter()
-            .map(|message| (&*message.outlet().unwrap().branch, text(message)))
+            .map(|message| (&*message.resume_point().unwrap().branch, text(message)))
             .map(|(branch, text)| format!("{branch} {text}"))
             .collect();
         assert_eq!(

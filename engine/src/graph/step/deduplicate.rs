@@ -142,7 +142,7 @@ mod tests {
             ("e", 7, 61),
         ] {
             let out = simulator.process(order(id, number, at_s * 1000)).unwrap();
-            branches.push(out[0].outlet().unwrap().branch.to_string());
+            branches.push(out[0].resume_point().unwrap().branch.to_string());
         }
         assert_eq!(branches, ["", "duplicate", "", "", "duplicate"]);
     }

@@ -219,7 +219,7 @@ impl JoinOperator {
     }
 
     fn side(&self, message: &Message) -> Result<JoinSide, TransformError> {
-        let from = message.outlet().map_or("", |outlet| &outlet.node);
+        let from = message.resume_point().map_or("", |output| &output.node);
         match self.sides.iter().position(|side| *side == *from) {
             Some(0) => Ok(JoinSide::Left),
             Some(_) => Ok(JoinSide::Right),
@@ -422,7 +422,7 @@ mod tests {
         let time_ms = NOON + second * 1000;
         let payload = format!(r#"{{"id":{id},"at":{time_ms}}}"#);
         let mut message = message(&format!("{from}-{id}"), &payload);
-        message.set_outlet(Some(StepOutput::new(from, "")));
+        message.set_resume_point(Some(StepOutput::new(from, "")));
         message
     }
 

@@ -129,7 +129,7 @@ pub(super) fn parse_config<C: ConnectorConfig>(
     match validate::<C>(&schema, &Value::Object(raw.clone())) {
         Ok(config) => Some((config, raw)),
         Err(problems) => {
-            report.problems.add_below(section.pointer(), problems);
+            report.problems.add_nested(section.pointer(), problems);
             None
         }
     }

@@ -127,7 +127,7 @@ async fn read(source: &mut dyn Source, max_messages: usize) -> (Vec<String>, Opt
             break;
         };
         for message in batch.messages {
-            let node = &message.outlet().unwrap().node;
+            let node = &message.resume_point().unwrap().node;
             assert!(node.ends_with(&message.id[..1]), "{node}");
             assert_eq!(message.position.as_ref(), Some(&batch.position));
             ids.push(message.id.to_string());
@@ -156,7 +156,7 @@ async fn interleaves_members_and_resumes_each_from_its_position() {
     // A member's position carries over when it becomes the only source, and when other sources join
     // a single one.
     assert_eq!(
-        end.below("a")
+        end.for_member("a")
             .unwrap()
             .decode::<CounterPosition>()
             .unwrap()

@@ -103,7 +103,7 @@ fn format_4_matches_golden_file() {
 fn emitted() -> MessageEnvelope {
     let mut envelope = replayed_since(1_767_225_500_000);
     let outlet = StepOutput::new("totals", "late");
-    envelope.message.set_outlet(Some(outlet));
+    envelope.message.set_resume_point(Some(outlet));
     envelope
 }
 

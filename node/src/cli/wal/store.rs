@@ -53,7 +53,7 @@ pub(super) fn repair(data_dir: &Path, arguments: &WalRepairArgs) -> Result<(), C
     let (store, to) = (store_dir(data_dir), &arguments.to);
     let repaired = control::runtime()?.block_on(async {
         if arguments.alone {
-            RaftStore::repair_as_only(&store, to).await
+            RaftStore::repair_as_sole_member(&store, to).await
         } else {
             RaftStore::repair(&store, to).await
         }

@@ -17,7 +17,7 @@ pub(crate) const LEAVE_HINT: &str =
     "run `hermod workflow migrate ID --buffer file` for each of them while the cluster is running";
 
 /// Returns the records below a prefix in a copy of the store.
-pub(crate) fn below(state: &MetadataState, prefix: &str) -> Vec<StoreObject> {
+pub(crate) fn with_prefix(state: &MetadataState, prefix: &str) -> Vec<StoreObject> {
     let mut range = ObjectRange {
         prefix: prefix.into(),
         ..ObjectRange::all(ObjectKind::Setting)
@@ -35,7 +35,7 @@ pub(crate) fn below(state: &MetadataState, prefix: &str) -> Vec<StoreObject> {
 
 /// Returns the workflows in a copy of the store that have data in the cluster buffer.
 pub(crate) fn placed_workflows(state: &MetadataState) -> Vec<String> {
-    let records = below(state, WORKFLOW_PREFIX);
+    let records = with_prefix(state, WORKFLOW_PREFIX);
     let ids = records
         .iter()
         .filter_map(|record| record.key.id.strip_prefix(WORKFLOW_PREFIX));

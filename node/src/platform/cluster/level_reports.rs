@@ -108,9 +108,10 @@ async fn publish(context: &PlatformContext) -> bool {
 /// Refreshes the levels of all members. Returns whether each has reported one or is known to run an
 /// older version.
 async fn refresh(context: &PlatformContext) -> bool {
-    let reports = context
-        .registry()
-        .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
+    let reports =
+        context
+            .registry()
+            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
     let (Ok(reports), Ok(workers)) = (reports.await, context.registry().workers().await) else {
         return false;
     };

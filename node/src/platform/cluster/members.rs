@@ -47,7 +47,7 @@ pub(crate) async fn cluster(context: &PlatformContext) -> ClusterOverview {
         poll_members(context).await
     };
     // Raft notices a lost majority only after its election timeout.
-    if !cluster.sees_majority() {
+    if !cluster.has_responsive_quorum() {
         (cluster.writable, cluster.survives) = (false, 0);
     }
     cluster

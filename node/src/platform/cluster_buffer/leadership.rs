@@ -71,9 +71,9 @@ pub(super) async fn run(
         buffer
             .led
             .send_modify(|all| drop(all.insert(number, led.clone())));
-        let lead = lead(&buffer, number, &group, local);
+        let leading = lead(&buffer, number, &group, local);
         // A handover ends the session, and must then still transfer the leadership.
-        if let Some(successor) = led.ended.run_until_cancelled(lead).await {
+        if let Some(successor) = led.ended.run_until_cancelled(leading).await {
             hand_over(&buffer, number, &group, successor).await;
         }
         led.ended.cancel();

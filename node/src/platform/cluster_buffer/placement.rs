@@ -43,7 +43,7 @@ fn key(workflow: &str) -> ObjectKey {
 pub(crate) async fn placed_workflows(
     registry: &MetadataRegistry,
 ) -> Result<HashSet<String>, RegistryError> {
-    let records = registry.below(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
+    let records = registry.list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
     let records = records.await?;
     let ids = records
         .iter()

@@ -79,7 +79,7 @@ pub(crate) async fn rebuild(
         }
         return Ok(report);
     }
-    if buffer_records::below(&archive.state, GROUP_PREFIX).is_empty() {
+    if buffer_records::with_prefix(&archive.state, GROUP_PREFIX).is_empty() {
         return Ok(report);
     }
     let replicas = choose_replicas(&archive.state, sources, &mut report);
@@ -206,7 +206,7 @@ fn activate(staged: &Path, directory: &Path, data_dir: &Path) -> std::io::Result
 
 fn remove_records(archive: &mut StoreArchive, prefixes: &[&str]) {
     for prefix in prefixes {
-        for record in buffer_records::below(&archive.state, prefix) {
+        for record in buffer_records::with_prefix(&archive.state, prefix) {
             archive.remove(&record.key);
         }
     }

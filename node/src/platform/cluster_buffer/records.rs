@@ -36,7 +36,7 @@ async fn read_all<T: DeserializeOwned>(
     registry: &MetadataRegistry,
     prefix: &str,
 ) -> Result<Vec<(String, Revision, T)>, RegistryError> {
-    let objects = registry.below(ObjectKind::Setting, prefix, ReadConsistency::Local);
+    let objects = registry.list_by_prefix(ObjectKind::Setting, prefix, ReadConsistency::Local);
     let records = objects.await?.into_iter().filter_map(|object| {
         let name = object.key.id.strip_prefix(prefix)?.to_owned();
         Some((

@@ -121,5 +121,5 @@ pub(super) fn options(
 /// Admits calls from members and routes them to the Raft store.
 pub(super) fn register_routes(router: &RpcRouter, raft: &Arc<RaftStore>) {
     router.route(RpcTopic::STORE, raft.clone());
-    router.admit_by(raft.clone());
+    router.set_authorizer(raft.clone());
 }

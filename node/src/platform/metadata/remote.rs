@@ -190,7 +190,7 @@ impl RemotePlatform {
 
     /// Serves calls from the platform for as long as this node runs.
     pub(super) fn serve(&self, node: u64, router: Arc<RpcRouter>, tasks: &TaskGroup) {
-        router.admit_by(Arc::new(AllowAllGate));
+        router.set_authorizer(Arc::new(AllowAllGate));
         let handshake = HandshakeHandler {
             node,
             gateway_address: self.gateway_address.clone(),

@@ -72,7 +72,7 @@ async fn read(
 ) -> Result<Vec<(StoreObject, HandoverRecord)>, RegistryError> {
     let prefix = workflow.map_or_else(|| PREFIX.to_owned(), |id| format!("{PREFIX}{id}/"));
     let registry = context.registry();
-    let objects = registry.below(ObjectKind::Backlog, &prefix, ReadConsistency::Local);
+    let objects = registry.list_by_prefix(ObjectKind::Backlog, &prefix, ReadConsistency::Local);
     let records = objects.await?.into_iter().filter_map(|object| {
         let record = serde_json::from_slice(&object.document).ok()?;
         Some((object, record))

@@ -150,7 +150,7 @@ pub(crate) async fn run_cleanup(context: &PlatformContext, stop: CancellationTok
         }
         let records = context
             .registry()
-            .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local)
+            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local)
             .await;
         let records = records.unwrap_or_default();
         for object in &records {
@@ -160,7 +160,7 @@ pub(crate) async fn run_cleanup(context: &PlatformContext, stop: CancellationTok
             }
             let Ok(resource) = serde_json::from_slice::<SourceResourceRecord>(&object.document)
             else {
-                tracing::error!(note = %object.key, "cannot parse source resource record");
+                tracing::error!(key = %object.key, "cannot parse source resource record");
                 continue;
             };
             if is_needed(context, &resource).await {
@@ -169,7 +169,7 @@ pub(crate) async fn run_cleanup(context: &PlatformContext, stop: CancellationTok
             if is_used_by_another_workflow(&records, &resource) {
                 tracing::warn!(
                     workflow = resource.workflow,
-                    what = resource.description,
+                    resource = resource.description,
                     "keeping source resource because another workflow uses the same name"
                 );
                 delete_record(context, object, &resource).await;
@@ -188,7 +188,7 @@ pub(crate) async fn run_cleanup(context: &PlatformContext, stop: CancellationTok
                     backoffs.insert(object.key.clone(), (Instant::now() + delay, delay));
                     tracing::warn!(
                         workflow = resource.workflow,
-                        what = resource.description,
+                        resource = resource.description,
                         error,
                         "cannot remove source resource; retrying"
                     );
@@ -270,7 +270,7 @@ async fn delete_record(
     match context.registry().commit(transaction).await {
         Ok(_) => tracing::info!(
             workflow = resource.workflow,
-            what = resource.description,
+            resource = resource.description,
             "stopped tracking source resource"
         ),
         // Either the resource was re-created meanwhile, or the next pass deletes the record.

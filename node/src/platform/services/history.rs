@@ -77,7 +77,10 @@ pub(crate) async fn run(
             last_sample = Some(Instant::now());
             sampler.sample(history.take_started());
             sampler.flush(store).await;
-        } else if let Err(error) = store.lives(sampler.context.store().now_ms()).await {
+        } else if let Err(error) = store
+            .record_heartbeat(sampler.context.store().now_ms())
+            .await
+        {
             // Report only errors: a successful heartbeat does not prove that other writes work.
             sampler.log_outcome(Err(error));
         }

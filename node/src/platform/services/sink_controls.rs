@@ -28,7 +28,7 @@ fn parse_paused(object: &StoreObject) -> Option<(String, BTreeSet<String>)> {
 }
 
 async fn load_paused(context: &PlatformContext) -> Option<BTreeMap<String, BTreeSet<String>>> {
-    let objects = context.registry().below(
+    let objects = context.registry().list_by_prefix(
         ObjectKind::Setting,
         PAUSED_SINKS_KEY_PREFIX,
         ReadConsistency::Local,

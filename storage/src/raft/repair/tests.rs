@@ -150,7 +150,9 @@ async fn i5_member_with_possible_peers_is_repaired_only_as_sole_member() {
     let error = RaftStore::repair(&store, &copy).await.unwrap_err();
     assert!(matches!(error, RaftRepairError::NotAlone { .. }), "{error}");
     assert!(!copy.exists() && !dir.path().join("copy.partial").exists());
-    RaftStore::repair_as_only(&store, &copy).await.unwrap();
+    RaftStore::repair_as_sole_member(&store, &copy)
+        .await
+        .unwrap();
     let raft = open(&copy).await.unwrap();
     assert_eq!(document(&raft, "c").await.as_deref(), Some("second-c"));
     raft.close().await;

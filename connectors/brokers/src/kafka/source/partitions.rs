@@ -39,7 +39,7 @@ impl AssignedPartition {
         key: &KafkaPartitionKey,
     ) -> Result<Position, ConnectorError> {
         let offset = KafkaOffset::new(self.next, &*self.topic_id);
-        Position::of_part(generation, part_name(key), &offset).map_err(|error| {
+        Position::for_part(generation, part_name(key), &offset).map_err(|error| {
             let message = "cannot encode the source position";
             ConnectorError::new(ErrorKind::Internal, message).with_source(error)
         })
@@ -200,7 +200,7 @@ impl KafkaPartitionTracker {
         for key in changed {
             let position = match state.assigned.get(&key) {
                 Some(partition) => partition.position(generation, &key)?,
-                None => Position::end_of_part(generation, part_name(&key)),
+                None => Position::part_tombstone(generation, part_name(&key)),
             };
             match &mut merged {
                 Some(merged) => merged.merge(&position),

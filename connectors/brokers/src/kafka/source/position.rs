@@ -45,7 +45,7 @@ pub(crate) fn part_name((topic, partition): &KafkaPartitionKey) -> String {
 pub(crate) fn decode(
     position: &Position,
 ) -> Result<BTreeMap<KafkaPartitionKey, KafkaOffset>, PositionError> {
-    if !position.is_of_parts() {
+    if !position.is_partitioned() {
         // Not a Kafka position. Decode it anyway to get an error that describes what it is.
         position.decode::<KafkaOffset>()?;
     }

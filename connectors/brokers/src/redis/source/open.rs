@@ -107,7 +107,7 @@ fn stored_position(
     let Some(position) = position else {
         return Ok(None);
     };
-    if !position.is_of_parts() {
+    if !position.is_partitioned() {
         // Not a position written by this source, whatever it contains.
         position.decode::<RedisStreamPosition>()?;
         let message = "the stored position is not a Redis stream position";

@@ -26,7 +26,7 @@ const VETTED_FILES_MAX: usize = 1_000;
 
 /// Lists the current matches of a pattern for the permission check: all symbolic links and a
 /// limited number of regular files.
-pub fn files_to_vet(directory: &std::path::Path, pattern: &str) -> Vec<std::path::PathBuf> {
+pub fn files_to_check(directory: &std::path::Path, pattern: &str) -> Vec<std::path::PathBuf> {
     let pattern = FileNamePattern::new(pattern);
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let mut regular_files = 0;

@@ -206,7 +206,7 @@ impl ObjectProgressTracker {
         let Some(position) = position else {
             return Ok(progress);
         };
-        if !position.is_of_parts() {
+        if !position.is_partitioned() {
             progress.position = position.decode()?;
         }
         if let Some(current) = position.part(CURRENT_PART) {
@@ -255,7 +255,7 @@ impl ObjectProgressTracker {
         if is_read && by_name {
             self.position.read_through = Some(entry.key.clone());
         }
-        let current = Position::of_part(generation, CURRENT_PART, &self.position);
+        let current = Position::for_part(generation, CURRENT_PART, &self.position);
         let mut position = current.map_err(encode_error)?;
         if !is_read || by_name {
             return Ok(position);
@@ -266,7 +266,8 @@ impl ObjectProgressTracker {
             completed: Some(self.parts[index].clone()),
             ..ObjectSourceProgress::default()
         };
-        let part = Position::of_part(generation, index.to_string(), &part).map_err(encode_error)?;
+        let part =
+            Position::for_part(generation, index.to_string(), &part).map_err(encode_error)?;
         position.merge(&part);
         self.position.recent.push(version);
         let surplus = self.position.recent.len().saturating_sub(MAX_RECENT);

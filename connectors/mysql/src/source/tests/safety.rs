@@ -66,14 +66,14 @@ async fn canary_detects_row_locks_and_table_locks_on_mysql_8_4() {
         culprit.run(&statement).await.unwrap();
         let is_detected = || {
             canary
-                .take_harm()
+                .take_violations()
                 .iter()
                 .any(|text| text.contains(violation))
         };
         wait_until(TIMEOUT, is_detected, || statement.clone());
     }
     culprit.run("UNLOCK TABLES").await.unwrap();
-    wait_until(TIMEOUT, || canary.take_harm().is_empty(), String::new);
+    wait_until(TIMEOUT, || canary.take_violations().is_empty(), String::new);
 }
 
 /// Starts a snapshot while a transaction is in the binlog but still waiting for a semi-synchronous

@@ -153,7 +153,7 @@ async fn i11_publication_is_guarded_while_slot_creation_waits_for_transaction() 
     wait_for("SELECT count(*) FROM pg_replication_slots", "1");
     fixture.run("CREATE TABLE bare PARTITION OF t DEFAULT");
     wait_for("SELECT count(*) FROM pg_publication_rel", "1");
-    fixture.canary.take_harm();
+    fixture.canary.take_violations();
     fixture.run("DELETE FROM t");
     assert!(opening.try_join_next().is_none());
     server.psql("ROLLBACK PREPARED 'open'");
@@ -183,7 +183,7 @@ async fn i11_warns_when_table_cannot_be_removed_from_publication() {
     let published = || server.psql("SELECT count(*) FROM pg_publication_rel");
     wait_until(TIMEOUT, || published() == "1", published);
     source.close().await.unwrap();
-    fixture.canary.take_harm();
+    fixture.canary.take_violations();
     fixture.run("DELETE FROM t");
-    fixture.canary.take_harm();
+    fixture.canary.take_violations();
 }

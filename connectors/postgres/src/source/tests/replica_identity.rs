@@ -190,7 +190,7 @@ async fn compare_with_server(server: &PostgresTestServer) {
             check_unmanaged(&mut fixture, clause, &format!("{major}: {table}; {clause}")).await;
         }
         // Discards the violations caused by the test's own publications.
-        fixture.canary.take_harm();
+        fixture.canary.take_violations();
         fixture.config.tables = tables;
         fixture.config.snapshot = PostgresSnapshot::Never;
         check_managed(&fixture, major, &format!("{major}: {table}")).await;
@@ -276,7 +276,7 @@ async fn i11_new_partition_without_replica_identity_unpublishes_table_while_idle
         || published_tables(&fixture) == "u",
         || published_tables(&fixture),
     );
-    fixture.canary.take_harm();
+    fixture.canary.take_violations();
     fixture.run("DELETE FROM t");
 
     let source = reopen(&fixture, source, &position).await;
@@ -298,12 +298,12 @@ async fn i11_publication_from_earlier_release_is_repaired_even_if_open_fails() {
     fixture.run(&format!(
         "CREATE PUBLICATION {name} FOR TABLE t, bare; COMMENT ON PUBLICATION {name} IS 'made by Hermod; slots: {name}'"
     ));
-    let violations = fixture.canary.take_harm();
+    let violations = fixture.canary.take_violations();
     assert!(violations[0].contains("replica identity"), "{violations:?}");
     let error = fixture.open(None).await.err().unwrap();
     assert!(error.to_string().contains(r#""bare""#), "{error}");
     assert_eq!(published_tables(&fixture), "t");
-    fixture.canary.take_harm();
+    fixture.canary.take_violations();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -89,7 +89,7 @@ fn late_message_goes_to_connected_late_branch() {
     let late = step.process(order(3, 0, "DE", "1")).unwrap();
     assert_eq!(late.len(), 1);
     assert_eq!(
-        (&*late[0].id, &*late[0].outlet().unwrap().branch),
+        (&*late[0].id, &*late[0].resume_point().unwrap().branch),
         ("3", "late")
     );
 }

@@ -85,7 +85,7 @@ impl ProvisionRecord {
         registry: &MetadataRegistry,
     ) -> Result<BTreeMap<String, (Self, Revision)>, RegistryError> {
         let objects = registry
-            .below(ObjectKind::Setting, PREFIX, ReadConsistency::Latest)
+            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Latest)
             .await?;
         let records = objects.into_iter().filter_map(|object| {
             let workflow = object.key.id.strip_prefix(PREFIX)?.to_owned();

@@ -42,7 +42,7 @@ async fn evaluate(
 ) -> Result<(), registry::RegistryError> {
     let context = &singleton.context;
     let rules = rules(context.registry()).await?;
-    let objects = context.registry().below(
+    let objects = context.registry().list_by_prefix(
         ObjectKind::Setting,
         ALERT_KEY_PREFIX,
         ReadConsistency::Latest,

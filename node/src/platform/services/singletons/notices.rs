@@ -69,7 +69,7 @@ impl NotificationDispatcher<'_> {
 
     async fn send_due(&self, channel: NotificationChannel) -> Result<(), registry::RegistryError> {
         let context = &self.singleton.context;
-        let objects = context.registry().below(
+        let objects = context.registry().list_by_prefix(
             ObjectKind::Setting,
             NOTICE_KEY_PREFIX,
             ReadConsistency::Local,
@@ -124,7 +124,7 @@ impl NotificationDispatcher<'_> {
     async fn delete_oldest(&self) -> Result<(), registry::RegistryError> {
         let registry = self.singleton.context.registry();
         let objects = registry
-            .below(
+            .list_by_prefix(
                 ObjectKind::Setting,
                 NOTICE_KEY_PREFIX,
                 ReadConsistency::Local,

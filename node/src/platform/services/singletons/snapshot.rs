@@ -149,9 +149,10 @@ async fn nodes(context: &PlatformContext) -> Result<Vec<NodeObservation>, regist
             }
         }
     }
-    let vitals = context
-        .registry()
-        .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
+    let vitals =
+        context
+            .registry()
+            .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
     for object in vitals.await? {
         let Ok(vitals) = serde_json::from_slice::<VitalsReport>(&object.document) else {
             continue;
