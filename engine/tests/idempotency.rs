@@ -306,8 +306,9 @@ async fn i8_keys_do_not_fill_a_small_log() {
                 .find(|s| s.name.starts_with("buf/"))
         };
         wait_until("the buffer is trimmed", || buffer().unwrap().bytes == 0).await;
+        // Eviction runs in the background, and a producer that outruns it gets backpressure.
+        wait_until("keys are evicted", || key_bytes(&log) < 800_000).await;
     }
-    wait_until("keys are evicted", || key_bytes(&log) < 800_000).await;
     let status = workflow.idempotency().unwrap();
     assert!(status.effective_window < Duration::from_hours(1));
     submit_all(&ingress, 45_000..50_000).await;

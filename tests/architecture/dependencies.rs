@@ -116,7 +116,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-replication",
         directory: "replication",
-        allowed_dependencies: &["hermod-storage", "hermod-wal"],
+        allowed_dependencies: &["hermod-storage", "hermod-testkit", "hermod-wal"],
     },
     PackageRule {
         package: "hermod-storage",

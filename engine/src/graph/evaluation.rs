@@ -327,18 +327,18 @@ impl CompiledGraph {
 
     /// Returns where a message enters: at its source step, or on a branch of another step.
     pub(super) fn entry_point(&self, message: &Message) -> Option<(usize, Option<&'static str>)> {
-        let Some(outlet) = message.resume_point() else {
+        let Some(resume_point) = message.resume_point() else {
             return Some((self.sources[0], None));
         };
         let index = self
             .step_infos
             .iter()
-            .position(|info| info.id == outlet.node)?;
+            .position(|info| info.id == resume_point.node)?;
         let step = &self.steps[index];
         if let StepAction::Source(_) = step.action {
             return Some((index, None));
         }
-        Some((index, Some(step.branches.find(&outlet.branch)?)))
+        Some((index, Some(step.branches.find(&resume_point.branch)?)))
     }
 
     /// Evaluates one message from its source for the sinks in `only`. Steps that lead to none of

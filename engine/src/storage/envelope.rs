@@ -101,9 +101,9 @@ pub(crate) fn encode(
     let first_ms = replay_of.and_then(|origin| origin.first_ms);
     let detail_flags = detail::flags(message, schema_encoding);
     let replay_target = replay.map(|replay| &replay.target);
-    let outlet = message.resume_point();
+    let resume_point = message.resume_point();
     out.push(match (replay_of, first_ms) {
-        _ if outlet.is_some() => FORMAT,
+        _ if resume_point.is_some() => FORMAT,
         _ if detail_flags != 0 => FORMAT_TYPED_PARTS,
         (None, _) => FORMAT_BASIC,
         (Some(_), None) => 2,
@@ -115,7 +115,7 @@ pub(crate) fn encode(
             | flag(message.before.is_some(), HAS_BEFORE)
             | flag(message.event_time_ms.is_some(), HAS_EVENT_TIME)
             | flag(message.position.is_some(), HAS_POSITION)
-            | flag(replay.is_some() || outlet.is_some(), HAS_TARGET)
+            | flag(replay.is_some() || resume_point.is_some(), HAS_TARGET)
             | flag(replay_of.is_some(), HAS_REPLAY_OF)
             | flag(first_ms.is_some(), HAS_FIRST_FAILURE)
             | flag(detail_flags != 0, HAS_DETAIL),
@@ -145,18 +145,24 @@ pub(crate) fn encode(
     if let Some(position) = &message.position {
         put_bytes(out, &position.to_bytes());
     }
-    match (replay_target, outlet) {
+    match (replay_target, resume_point) {
         (None, None) => {}
         (Some(target), None) => {
             let (kind, sinks) = target.parts();
             put_names(kind, sinks.iter(), out);
         }
-        (None, Some(outlet)) => {
-            put_names(AFTER_STEP, [&outlet.node, &outlet.branch].into_iter(), out);
+        (None, Some(resume_point)) => {
+            put_names(
+                AFTER_STEP,
+                [&resume_point.node, &resume_point.branch].into_iter(),
+                out,
+            );
         }
-        (Some(target), Some(outlet)) => {
+        (Some(target), Some(resume_point)) => {
             let (kind, sinks) = target.parts();
-            let names = [&outlet.node, &outlet.branch].into_iter().chain(sinks);
+            let names = [&resume_point.node, &resume_point.branch]
+                .into_iter()
+                .chain(sinks);
             put_names(AFTER_STEP + kind, names, out);
         }
     }
@@ -288,7 +294,7 @@ pub(crate) fn decode(
         let position = Position::from_bytes(&fields.bytes()?);
         Some(position.map_err(|_| WireError::Short { at: offset })?)
     };
-    let (replay, outlet) = read_routing(&mut fields, format, flags)?;
+    let (replay, resume_point) = read_routing(&mut fields, format, flags)?;
     let message = Message {
         id,
         operation,
@@ -309,7 +315,7 @@ pub(crate) fn decode(
         detail::decode(&mut fields, message, resolve_schema)?
     };
     fields.end()?;
-    message.set_resume_point(outlet);
+    message.set_resume_point(resume_point);
     Ok(MessageEnvelope { message, replay })
 }
 
@@ -319,25 +325,25 @@ fn read_routing(
     format: u8,
     flags: u8,
 ) -> Result<(Option<ReplayInfo>, Option<StepOutput>), WireError> {
-    let mut outlet = None;
+    let mut resume_point = None;
     if flags & HAS_TARGET == 0 {
         return Ok((None, None));
     }
-    let Some(target) = decode_target(fields, format, &mut outlet)? else {
-        return Ok((None, outlet));
+    let Some(target) = decode_target(fields, format, &mut resume_point)? else {
+        return Ok((None, resume_point));
     };
     let has_replay_of = format >= 2 && flags & HAS_REPLAY_OF != 0;
     let has_first_failure = format >= 3 && flags & HAS_FIRST_FAILURE != 0;
     let origin = has_replay_of.then(|| read_replay_of(fields, has_first_failure));
     let origin = origin.transpose()?;
-    Ok((Some(ReplayInfo { target, origin }), outlet))
+    Ok((Some(ReplayInfo { target, origin }), resume_point))
 }
 
 /// Reads the target sinks of a replayed message, and the step after which a message resumes.
 fn decode_target(
     fields: &mut WireFieldReader<'_>,
     format: u8,
-    outlet: &mut Option<StepOutput>,
+    resume_point: &mut Option<StepOutput>,
 ) -> Result<Option<ReplayTarget>, WireError> {
     let offset = fields.offset();
     let kind = fields.u8()?;
@@ -347,13 +353,13 @@ fn decode_target(
         .collect::<Result<Vec<_>, _>>()?;
     let (target_kind, sinks) = match (kind.checked_sub(AFTER_STEP), &names[..]) {
         (Some(kind), [node, branch, sinks @ ..]) if format >= 5 => {
-            *outlet = Some(StepOutput::new(node.clone(), branch.clone()));
+            *resume_point = Some(StepOutput::new(node.clone(), branch.clone()));
             (kind, sinks.to_vec())
         }
         _ => (kind, names),
     };
     match target_kind {
-        0 if outlet.is_some() => Ok(None),
+        0 if resume_point.is_some() => Ok(None),
         1 => Ok(Some(ReplayTarget::Sinks(sinks))),
         2 => Ok(Some(ReplayTarget::Graph(sinks))),
         3 => Ok(Some(ReplayTarget::Decoder(sinks))),

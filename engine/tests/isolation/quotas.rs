@@ -37,9 +37,9 @@ async fn i13_dead_letters_apply_backpressure_across_restarts_until_replayed() {
         let is_trimmed = || {
             log.streams()
                 .iter()
-                .all(|stream| stream.name == "dlq/w" || stream.bytes == 0)
+                .all(|stream| !stream.name.starts_with("buf/") || stream.bytes == 0)
         };
-        wait_until("only the dead letter remains", is_trimmed).await;
+        wait_until("the buffer is trimmed", is_trimmed).await;
     }
     workflow.drain(Duration::from_secs(30)).await;
     log.close().unwrap();

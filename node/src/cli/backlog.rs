@@ -91,8 +91,8 @@ pub(super) fn run(
         let replicated = ReportedGroups::request(&config.data_dir).workflows();
         if !replicated.is_empty() {
             output::error_line(format!(
-                "not listed: the cluster buffer, which holds the data of {}; see `hermod workflow \
-                 status`",
+                "not listed: the cluster buffer, which holds the data of {}; see \
+                 `hermod workflow status`",
                 name_workflows(&replicated)
             ));
         }

@@ -102,8 +102,8 @@ fn format_4_matches_golden_file() {
 /// Builds a dead letter for a message that a stateful operator emitted.
 fn emitted() -> MessageEnvelope {
     let mut envelope = replayed_since(1_767_225_500_000);
-    let outlet = StepOutput::new("totals", "late");
-    envelope.message.set_resume_point(Some(outlet));
+    let resume_point = StepOutput::new("totals", "late");
+    envelope.message.set_resume_point(Some(resume_point));
     envelope
 }
 

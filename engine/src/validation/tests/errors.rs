@@ -16,7 +16,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/buffer",
             json!({}),
             "/workflow/buffer",
-            "`type` is missing; use `file`, `ring`, `nats` or `kafka`",
+            "`type` is missing; use `file`, `cluster`, `ring`, `nats` or `kafka`",
         ),
         (
             "/workflow/buffer",

@@ -11,6 +11,7 @@ fn sse_stream_is_readable_on_any_node_and_survives_owner_kill() {
     cluster.wait_for_fault_tolerance(1);
     let mut bundle = webhook_to_file();
     bundle["sinks"][0] = json!({"id": "file", "type": "sse", "config": {"stream": "orders"}});
+    bundle["workflow"]["buffer"] = json!({"type": "file"});
     cluster.post("/api/workflows/import", &bundle);
     cluster.post("/api/workflows/orders/start", &json!({}));
     let owner = cluster.wait_for_owner();
