@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-ui chaos sweep-postgres sweep-mysql sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 # `cargo install` puts tools there; it is not on everyone's PATH.
@@ -108,7 +108,7 @@ licenses: ## Checks dependencies for licenses, banned crates and advisories
 	$(CARGO) deny check --hide-inclusion-graph licenses bans sources
 	@scripts/advisories
 
-bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
+bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
 bench-wal: ## WAL against the raw device and other logs; writes target/bench/wal.json
@@ -154,6 +154,10 @@ bench-search: ## Elasticsearch sink against raw bulk requests; writes target/ben
 bench-brokers: ## Kafka, NATS, Redis and RabbitMQ connectors against the brokers' own tools; writes target/bench/brokers.json
 	@scripts/servers bench
 	HERMOD_NATS="$$(benches/brokers/nats)" HERMOD_PERF_TEST="$$(benches/brokers/rabbitmq)" $(CARGO) run --release -p hermod-benches -- brokers
+
+bench-cluster: ## Cluster buffer against one node and NATS, failover and catch-up; writes target/bench/cluster.json
+	@scripts/servers bench
+	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" $(CARGO) run --release -p hermod-benches -- cluster
 
 bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open that long); writes target/bench/ui.json
 	@scripts/servers e2e

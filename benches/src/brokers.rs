@@ -20,7 +20,6 @@ mod kafka;
 mod nats;
 mod rabbitmq;
 mod redis;
-mod tool;
 
 use crate::{options::BenchOptions, report::BenchReport};
 

@@ -96,7 +96,14 @@ impl BenchCase {
             let ratios = samples
                 .iter()
                 .zip(reference)
-                .map(|(ours, theirs)| ours / theirs);
+                // Two zeros are equal, and JSON cannot represent NaN.
+                .map(|(ours, theirs)| {
+                    if *ours == 0.0 && *theirs == 0.0 {
+                        1.0
+                    } else {
+                        ours / theirs
+                    }
+                });
             ResultRow {
                 workload: self.workload,
                 subject,
@@ -120,6 +127,13 @@ pub(crate) fn median(mut samples: Vec<f64>) -> f64 {
         .get(samples.len().saturating_sub(1) / 2)
         .copied()
         .unwrap_or(f64::NAN)
+}
+
+/// Returns the 99th percentile.
+pub(crate) fn p99(mut latencies: Vec<f64>) -> f64 {
+    latencies.sort_by(f64::total_cmp);
+    let index = latencies.len().saturating_sub(1) * 99 / 100;
+    latencies.get(index).copied().unwrap_or(f64::NAN)
 }
 
 /// Rounds to four significant digits, which exceeds the precision of these measurements.

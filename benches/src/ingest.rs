@@ -6,7 +6,6 @@
 //! comparison, though it has no sink. The benchmark fails unless the sink's file holds at least as
 //! many distinct IDs as were acknowledged.
 
-mod load;
 mod subjects;
 
 use anyhow::ensure;
@@ -16,9 +15,9 @@ use crate::{
     case::BenchCase,
     options::BenchOptions,
     report::{BenchReport, print_line},
+    wrk::{Wrk, WrkResult},
 };
 
-use load::LoadGenerator;
 use subjects::IngestSubject;
 
 /// Name of the reference subject.
@@ -27,7 +26,8 @@ const NGINX: &str = "nginx";
 /// Runs the `durable` workload.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
     let binary = binary::build()?;
-    let load = LoadGenerator::new(report.fresh_dir()?, options.pick(2, 10))?;
+    let wrk = Wrk::new(report.fresh_dir()?)?;
+    let load = |subject: &IngestSubject| measure(&wrk, subject, options.pick(2, 10));
     let mut case = BenchCase::new("durable", "requests/s", NGINX);
     let with_redis = subjects::redis_is_installed();
     if !with_redis {
@@ -35,14 +35,14 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
     }
     for _ in 0..options.runs {
         let nginx = subjects::nginx(report.fresh_dir()?)?;
-        case.sample(NGINX, load.run(&nginx)?.rate);
+        case.sample(NGINX, load(&nginx)?.rate);
         drop(nginx);
         if with_redis {
             let redis = subjects::redis(report.fresh_dir()?)?;
-            case.sample("redis", load.run(&redis)?.rate);
+            case.sample("redis", load(&redis)?.rate);
         }
         let mut hermod = subjects::hermod(report.fresh_dir()?, &binary)?;
-        let measured = load.run(&hermod.subject)?;
+        let measured = load(&hermod.subject)?;
         case.sample("hermod", measured.rate);
         let delivered = hermod.drain(measured.acknowledged)?;
         ensure!(
@@ -52,4 +52,19 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
         );
     }
     report.add(&case)
+}
+
+/// Warms the subject up for one second, then measures it. Only the rate excludes the warm-up.
+fn measure(wrk: &Wrk, subject: &IngestSubject, seconds: u64) -> anyhow::Result<WrkResult> {
+    let request = (subject.method, subject.path);
+    let warm_up = wrk.run(subject.port(), request, 1, "warm")?;
+    let mut result = wrk.run(subject.port(), request, seconds, "main")?;
+    let failed = warm_up.failed + result.failed;
+    ensure!(
+        failed == 0,
+        "{failed} requests to `{}` failed",
+        subject.name
+    );
+    result.acknowledged += warm_up.acknowledged;
+    Ok(result)
 }

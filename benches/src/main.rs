@@ -1,6 +1,6 @@
 //! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|metadata|history|search|brokers|all`
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|metadata|history|search|brokers|cluster|all`
 //! measures Hermod against a reference, interleaving both in the same run. It prints a table and
 //! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
@@ -12,11 +12,14 @@ mod binary;
 mod brokers;
 mod case;
 mod cdc;
+mod cluster;
+mod deployment;
 mod drive;
 mod engine;
 mod files;
 mod group_commit;
 mod history;
+mod http_client;
 mod ingest;
 mod metadata;
 mod options;
@@ -29,7 +32,9 @@ mod server;
 mod steady;
 mod steps;
 mod table;
+mod tool;
 mod wal;
+mod wrk;
 
 use std::process::ExitCode;
 
@@ -44,7 +49,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
 /// All benchmarks, in the order in which `all` runs them.
-const BENCHES: [(&str, BenchFn); 11] = [
+const BENCHES: [(&str, BenchFn); 12] = [
     ("wal", wal::run),
     ("engine", engine::run),
     ("nodes", steps::run),
@@ -56,6 +61,7 @@ const BENCHES: [(&str, BenchFn); 11] = [
     ("history", history::run),
     ("search", search::run),
     ("brokers", brokers::run),
+    ("cluster", cluster::run),
 ];
 
 fn main() -> ExitCode {

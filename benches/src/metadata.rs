@@ -29,7 +29,12 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use tokio::task::JoinSet;
 
-use crate::{binary, case::BenchCase, options::BenchOptions, report::BenchReport};
+use crate::{
+    binary,
+    case::{BenchCase, p99},
+    options::BenchOptions,
+    report::BenchReport,
+};
 
 const ETCD: &str = "etcd";
 const NODES: usize = 3;
@@ -110,13 +115,6 @@ fn bench_lists(
         Ok::<_, anyhow::Error>(())
     })?;
     report.add(&case)
-}
-
-/// Returns the 99th percentile.
-fn p99(mut latencies: Vec<f64>) -> f64 {
-    latencies.sort_by(f64::total_cmp);
-    let index = latencies.len().saturating_sub(1) * 99 / 100;
-    latencies.get(index).copied().unwrap_or(f64::NAN)
 }
 
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {

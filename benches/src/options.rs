@@ -25,10 +25,14 @@ impl BenchOptions {
         }
     }
 
-    /// Returns the options for one benchmark. The broker tools start slowly, so that benchmark gets
-    /// only three repetitions.
+    /// Returns the options for one benchmark. Broker tools and clusters start slowly, so those
+    /// benchmarks get only three repetitions.
     pub(crate) fn for_bench(&self, bench: &str) -> Self {
-        let runs = if bench == "brokers" { 3 } else { self.runs };
+        let runs = if matches!(bench, "brokers" | "cluster") {
+            3
+        } else {
+            self.runs
+        };
         Self {
             runs,
             ..self.clone()

@@ -126,7 +126,7 @@ pub(crate) fn results_dir() -> PathBuf {
 }
 
 fn format_row([workload, subject, value, min, max, unit, ratio]: [&str; 7]) -> String {
-    format!("{workload:<12} {subject:<14} {value:>12} {min:>12} {max:>12}  {unit:<11} {ratio}")
+    format!("{workload:<18} {subject:<16} {value:>12} {min:>12} {max:>12}  {unit:<11} {ratio}")
 }
 
 /// Formats a number with thousands separators.

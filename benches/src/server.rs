@@ -44,7 +44,7 @@ impl BenchServer {
         port: u16,
     ) -> anyhow::Result<Self> {
         let log = dir.join(format!("{name}.log"));
-        let output = File::create(&log)?;
+        let output = File::options().create(true).append(true).open(&log)?;
         let child = command
             .current_dir(dir)
             .stdin(Stdio::null())
@@ -81,13 +81,33 @@ impl BenchServer {
         Ok(())
     }
 
+    /// Returns the process ID.
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Sends a signal. Fails if the server has exited, because its process ID may be in use again.
+    pub(crate) fn signal(&mut self, signal: Signal) -> anyhow::Result<()> {
+        if let Some(status) = self.child.try_wait()? {
+            bail!("`{}` exited with {status}", self.name);
+        }
+        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
+        Ok(kill_process(
+            pid.context("the child process has no valid PID")?,
+            signal,
+        )?)
+    }
+
+    /// Sends SIGKILL and waits for the server to exit, which releases its locks and ports.
+    pub(crate) fn kill(&mut self) -> anyhow::Result<()> {
+        self.signal(Signal::KILL)?;
+        self.child.wait()?;
+        Ok(())
+    }
+
     /// Stops the server with SIGTERM and waits for it to exit.
     pub(crate) fn terminate(&mut self) -> anyhow::Result<ExitStatus> {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        kill_process(
-            pid.context("the child process has no valid PID")?,
-            Signal::TERM,
-        )?;
+        self.signal(Signal::TERM)?;
         let started = Instant::now();
         loop {
             if let Some(status) = self.child.try_wait()? {

@@ -5,11 +5,13 @@ use std::{path::Path, process::Command};
 use hermod_testkit::NatsTestServer;
 use serde_json::json;
 
-use super::{
-    BrokerBench, connector,
+use super::{BrokerBench, connector};
+use crate::{
+    case::BenchCase,
+    records::RECORD_BYTES,
+    report::BenchReport,
     tool::{find, parse_rate, run as run_tool},
 };
-use crate::{case::BenchCase, records::RECORD_BYTES, report::BenchReport};
 
 const REFERENCE: &str = "nats bench";
 

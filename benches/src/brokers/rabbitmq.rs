@@ -5,11 +5,13 @@ use std::process::Command;
 use hermod_testkit::RabbitMqTestBroker;
 use serde_json::json;
 
-use super::{
-    BrokerBench, connector,
+use super::{BrokerBench, connector};
+use crate::{
+    case::BenchCase,
+    records::RECORD_BYTES,
+    report::BenchReport,
     tool::{find, parse_rate, run as run_tool},
 };
-use crate::{case::BenchCase, records::RECORD_BYTES, report::BenchReport};
 
 const REFERENCE: &str = "PerfTest";
 

@@ -9,11 +9,13 @@ use std::process::Command;
 use hermod_testkit::RedisTestServer;
 use serde_json::json;
 
-use super::{
-    BrokerBench, connector,
+use super::{BrokerBench, connector};
+use crate::{
+    case::BenchCase,
+    records::RECORD_BYTES,
+    report::BenchReport,
     tool::{parse_rate, run as run_tool},
 };
-use crate::{case::BenchCase, records::RECORD_BYTES, report::BenchReport};
 
 const REFERENCE: &str = "redis-benchmark";
 

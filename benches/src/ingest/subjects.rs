@@ -13,7 +13,10 @@ use anyhow::{Context as _, ensure};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::server::{BenchServer, free_port};
+use crate::{
+    server::{BenchServer, free_port},
+    tool::find_executable,
+};
 
 /// Time allowed for the sink to write its backlog after the load ends.
 const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
@@ -185,14 +188,4 @@ impl HermodSubject {
 fn line_count(path: &Path) -> anyhow::Result<u64> {
     // 1 KiB of body plus a newline.
     Ok(fs::metadata(path)?.len() / 1025)
-}
-
-/// Finds an executable on `PATH` or in the system directories.
-fn find_executable(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let system = ["/usr/sbin", "/usr/bin"].map(PathBuf::from);
-    std::env::split_paths(&path)
-        .chain(system)
-        .map(|dir| dir.join(name))
-        .find(|file| file.exists())
 }

@@ -1,17 +1,30 @@
 //! Runs third-party benchmark tools and parses the rates that they print.
 
-use std::process::{Command, Stdio};
+use std::{
+    path::PathBuf,
+    process::{Command, Stdio},
+};
 
 use anyhow::{Context as _, ensure};
 
 /// Returns the path of a tool from the variable that the Makefile sets, or `None` if the tool is
 /// unavailable.
-pub(super) fn find(variable: &str) -> Option<String> {
+pub(crate) fn find(variable: &str) -> Option<String> {
     std::env::var(variable).ok().filter(|path| !path.is_empty())
 }
 
+/// Finds an executable on `PATH` or in the system directories.
+pub(crate) fn find_executable(name: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let system = ["/usr/sbin", "/usr/bin"].map(PathBuf::from);
+    std::env::split_paths(&path)
+        .chain(system)
+        .map(|dir| dir.join(name))
+        .find(|file| file.exists())
+}
+
 /// Runs a tool and returns its stdout followed by its stderr.
-pub(super) fn run(command: &mut Command) -> anyhow::Result<String> {
+pub(crate) fn run(command: &mut Command) -> anyhow::Result<String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command
         .stdin(Stdio::null())
@@ -24,7 +37,7 @@ pub(super) fn run(command: &mut Command) -> anyhow::Result<String> {
 }
 
 /// Returns the last number that appears between `before` and `after`.
-pub(super) fn parse_rate(output: &str, before: &str, after: &str) -> anyhow::Result<f64> {
+pub(crate) fn parse_rate(output: &str, before: &str, after: &str) -> anyhow::Result<f64> {
     let parse_line = |line: &str| {
         let end = line.rfind(after)?;
         let start = line[..end].rfind(before)? + before.len();

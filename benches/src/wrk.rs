@@ -5,8 +5,6 @@ use std::{fs, process::Command};
 use anyhow::{Context as _, bail, ensure};
 use tempfile::TempDir;
 
-use super::IngestSubject;
-
 /// Sends 1 KiB bodies with unique IDs. A `PREFIX` keeps the IDs of different runs apart.
 const SCRIPT: &str = r#"
 local method, path, prefix
@@ -28,53 +26,40 @@ function done(summary, latency, requests)
 end
 "#;
 
-/// Runs `wrk` against a subject.
-pub(super) struct LoadGenerator {
+/// Runs `wrk` with one thread and 64 connections.
+pub(crate) struct Wrk {
     dir: TempDir,
-    seconds: u64,
 }
 
-/// Result of a load run.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct LoadResult {
-    /// Requests that returned 200, including the warm-up.
-    pub(super) acknowledged: u64,
-    /// Successful requests per second, excluding the warm-up.
-    pub(super) rate: f64,
+/// Result of one run of `wrk`.
+pub(crate) struct WrkResult {
+    /// Requests that returned 200.
+    pub(crate) acknowledged: u64,
+    /// Requests that were rejected, timed out or lost their connection.
+    pub(crate) failed: u64,
+    /// Successful requests per second.
+    pub(crate) rate: f64,
 }
 
-struct WrkResult {
-    acknowledged: u64,
-    rate: f64,
-}
-
-impl LoadGenerator {
-    pub(super) fn new(dir: TempDir, seconds: u64) -> anyhow::Result<Self> {
+impl Wrk {
+    pub(crate) fn new(dir: TempDir) -> anyhow::Result<Self> {
         fs::write(dir.path().join("load.lua"), SCRIPT)?;
-        Ok(Self { dir, seconds })
+        Ok(Self { dir })
     }
 
-    /// Warms the subject up for one second, then measures it.
-    pub(super) fn run(&self, subject: &IngestSubject) -> anyhow::Result<LoadResult> {
-        let warm_up = self.wrk(subject, 1, "warm")?;
-        let WrkResult { acknowledged, rate } = self.wrk(subject, self.seconds, "main")?;
-        Ok(LoadResult {
-            acknowledged: warm_up.acknowledged + acknowledged,
-            rate,
-        })
-    }
-
-    fn wrk(
+    /// Sends messages with the IDs `PREFIX-1`, `PREFIX-2` and so on to a local port.
+    pub(crate) fn run(
         &self,
-        subject: &IngestSubject,
+        port: u16,
+        (method, path): (&str, &str),
         seconds: u64,
         prefix: &str,
     ) -> anyhow::Result<WrkResult> {
         let output = Command::new("wrk")
             .args(["-t1", "-c64", &format!("-d{seconds}s"), "-s"])
             .arg(self.dir.path().join("load.lua"))
-            .arg(format!("http://127.0.0.1:{}/", subject.port()))
-            .args(["--", subject.method, subject.path, prefix])
+            .arg(format!("http://127.0.0.1:{port}/"))
+            .args(["--", method, path, prefix])
             .output()
             .context("cannot run `wrk`; on Debian: apt-get install wrk")?;
         let text = String::from_utf8_lossy(&output.stdout);
@@ -83,8 +68,7 @@ impl LoadGenerator {
             "wrk: {text}{}",
             String::from_utf8_lossy(&output.stderr)
         );
-        parse_result(&text)
-            .with_context(|| format!("invalid wrk result for `{}`: {text}", subject.name))
+        parse_result(&text).with_context(|| format!("invalid wrk result for `{path}`: {text}"))
     }
 }
 
@@ -98,16 +82,12 @@ fn parse_result(text: &str) -> anyhow::Result<WrkResult> {
     let [requests, micros, rejected, socket_errors] = numbers?[..] else {
         bail!("expected four numbers in `{line}`");
     };
-    ensure!(socket_errors == 0, "{socket_errors} requests failed");
     // The request count of wrk includes error responses.
     let acknowledged = requests - rejected;
     ensure!(acknowledged > 0, "none of {requests} requests returned 200");
-    ensure!(
-        rejected == 0,
-        "{rejected} of {requests} requests were rejected"
-    );
     Ok(WrkResult {
         acknowledged,
+        failed: rejected + socket_errors,
         rate: acknowledged as f64 / (micros as f64 / 1e6),
     })
 }
@@ -117,11 +97,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_result_and_fails_on_rejected_requests() {
+    fn parses_result_and_counts_failed_requests() {
         let result = parse_result("Running 2s test\n\nRESULT 5000 2000000 0 0\n").unwrap();
         assert_eq!((result.acknowledged, result.rate), (5000, 2500.0));
-        assert!(parse_result("RESULT 5000 2000000 1 0\n").is_err());
-        assert!(parse_result("RESULT 5000 2000000 0 1\n").is_err());
+        let result = parse_result("RESULT 5000 2000000 1 2\n").unwrap();
+        assert_eq!((result.acknowledged, result.failed), (4999, 3));
+        assert!(parse_result("RESULT 5000 2000000 5000 0\n").is_err());
         assert!(parse_result("RESULT 5000 2000000 0\n").is_err());
         assert!(parse_result("Running 2s test\n").is_err());
     }
