@@ -129,10 +129,10 @@ pub(crate) fn median(mut samples: Vec<f64>) -> f64 {
         .unwrap_or(f64::NAN)
 }
 
-/// Returns the 99th percentile.
+/// Returns the 99th percentile, by nearest rank.
 pub(crate) fn p99(mut latencies: Vec<f64>) -> f64 {
     latencies.sort_by(f64::total_cmp);
-    let index = latencies.len().saturating_sub(1) * 99 / 100;
+    let index = (latencies.len() * 99).div_ceil(100).saturating_sub(1);
     latencies.get(index).copied().unwrap_or(f64::NAN)
 }
 

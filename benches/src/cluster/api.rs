@@ -53,15 +53,18 @@ pub(super) async fn create(deployment: &Deployment, bundle: &Value) -> anyhow::R
     .await
 }
 
-/// Posts a document, and repeats the request after a 503, which means that it had no effect.
-async fn post(deployment: &Deployment, path: &str, body: &Value) -> anyhow::Result<()> {
+/// Posts a document. Repeats the request after a 503, and while the members of a new cluster have
+/// not reported their features.
+pub(super) async fn post(deployment: &Deployment, path: &str, body: &Value) -> anyhow::Result<()> {
     let response = wait_for(path, async || {
         let mut connection = deployment.connect(0).await?;
         let response = connection
             .send(Method::POST, path, None, body.to_string().into())
             .await?;
         let text = String::from_utf8_lossy(&response.body);
-        ensure!(response.status != StatusCode::SERVICE_UNAVAILABLE, "{text}");
+        let is_transient = response.status == StatusCode::SERVICE_UNAVAILABLE
+            || text.contains("has not reported whether it supports");
+        ensure!(!is_transient, "{text}");
         Ok(response)
     })
     .await?;
@@ -79,6 +82,11 @@ async fn get(deployment: &Deployment, node: usize, path: &str) -> anyhow::Result
     Ok(serde_json::from_slice(
         &response.expect(StatusCode::OK)?.body,
     )?)
+}
+
+/// Returns a workflow's latest status.
+pub(super) async fn status(deployment: &Deployment, workflow: &str) -> anyhow::Result<Value> {
+    get(deployment, 0, &format!("/api/workflows/{workflow}/status")).await
 }
 
 async fn groups(deployment: &Deployment, node: usize) -> anyhow::Result<Vec<Value>> {
@@ -108,7 +116,7 @@ pub(super) async fn wait_for_owner(
     workflow: &str,
 ) -> anyhow::Result<usize> {
     wait_for("the workflow to run", async || {
-        let status = get(deployment, 0, &format!("/api/workflows/{workflow}/status")).await?;
+        let status = status(deployment, workflow).await?;
         ensure!(status["state"] == "running", "{status}");
         if status["buffer"]["type"] == "cluster" {
             check_replicated(deployment, 0).await?;

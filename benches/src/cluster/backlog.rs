@@ -16,7 +16,6 @@ use super::{
 use crate::{
     deployment::{Deployment, wait_for},
     records::RECORD_BYTES,
-    report::print_line,
 };
 
 /// Messages per request while the backlog is built.
@@ -131,12 +130,7 @@ async fn measure_catch_up(
     bench.add_values("catch-up-memory", "MB", &memory)?;
     bench.add_values("catch-up-disk", "MB", &disk)?;
     bench.add_elections("catch-up-elections", elections)?;
-    if outcome.failures > 0 {
-        print_line(&format!(
-            "{} requests failed, including those on the killed node",
-            outcome.failures
-        ))?;
-    }
+    outcome.failures.print()?;
     Ok(outcome)
 }
 

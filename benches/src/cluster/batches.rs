@@ -4,21 +4,36 @@
 use std::{process::Command, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use super::{
-    CLUSTER, ClusterBench, NODES, api, load::LoadPlan, nats::NatsCluster, receiver::Receiver,
+    CLUSTER, ClusterBench, NODES, api,
+    load::LoadPlan,
+    nats::NatsCluster,
+    receiver::{GENERATED_SERIES, Receiver},
 };
 use crate::{
-    case::BenchCase, deployment::wait_for, records::RECORD_BYTES, report::print_line, tool,
+    case::BenchCase,
+    deployment::{Deployment, wait_for},
+    records::RECORD_BYTES,
+    report::print_line,
+    tool,
 };
 
 const JETSTREAM: &str = "jetstream";
 
-/// Messages per batch. A client sends its next batch when the previous one is acknowledged.
-const BATCH: u64 = 256;
+/// The subject that gets a batch over the network, and stores it as one record.
+const WEBHOOK: &str = "cluster-webhook";
 
-const CLIENTS: u64 = 16;
+/// The subject that generates its batches, and stores each message as a record.
+const GENERATOR: &str = "cluster-source";
+
+/// Messages per batch. A client sends its next batch when the previous one is acknowledged.
+const BATCH: u64 = 1000;
+
+/// Batches in flight. Both numbers match a source reader, which keeps eight reads of 1 MiB in flight.
+const CLIENTS: u64 = 8;
 
 pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
     let (Some(cli), Some(server)) = (tool::find("HERMOD_NATS"), tool::find("HERMOD_NATS_SERVER"))
@@ -45,12 +60,58 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
             ..LoadPlan::new(owner.server.port, CLUSTER)
         };
         let load = plan.start();
-        case.sample(CLUSTER, load.rate(bench.window()).await);
+        case.sample(WEBHOOK, load.rate(bench.window()).await);
         let outcome = load.stop().await?;
         receiver.set_throttled(false);
         outcome.verify(&receiver).await?;
+
+        case.sample(
+            GENERATOR,
+            measure_generator(&cluster, &receiver, bench.window()).await?,
+        );
     }
     bench.report.add(&case)
+}
+
+/// Runs a `generator` source at full speed, and returns the rate at which its messages are stored.
+async fn measure_generator(
+    cluster: &Deployment,
+    receiver: &Receiver,
+    window: Duration,
+) -> anyhow::Result<f64> {
+    let mut bundle = api::bundle(GENERATOR, "cluster", receiver);
+    bundle["sources"][0]["type"] = "generator".into();
+    bundle["sources"][0]["config"] = json!({"rate": 0, "size": RECORD_BYTES, "keys": 0});
+    receiver.set_throttled(true);
+    api::create(cluster, &bundle).await?;
+    api::wait_for_owner(cluster, GENERATOR).await?;
+    sleep(Duration::from_secs(1)).await;
+    let (first, first_ms) = progress(cluster, 0).await?;
+    sleep(window).await;
+    let (last, last_ms) = progress(cluster, first_ms).await?;
+    let stop = format!("/api/workflows/{GENERATOR}/stop?drain=true");
+    api::post(cluster, &stop, &json!({})).await?;
+    receiver.set_throttled(false);
+    // The source resumes where it stopped, so all repetitions form one series.
+    receiver.verify(GENERATED_SERIES, last - 1).await?;
+    wait_for("the workflow to drain", async || {
+        let status = api::status(cluster, GENERATOR).await?;
+        ensure!(status["state"] == "stopped", "{status}");
+        Ok(())
+    })
+    .await?;
+    Ok((last - first) as f64 / (last_ms - first_ms) as f64 * 1e3)
+}
+
+/// Returns the generator's next sequence number and the time of its status, which is after `after_ms`.
+async fn progress(cluster: &Deployment, after_ms: u64) -> anyhow::Result<(u64, u64)> {
+    wait_for("the generator's status", async || {
+        let status = api::status(cluster, GENERATOR).await?;
+        let next = status["next"].as_u64().filter(|next| *next > 0);
+        let at_ms = status["at_ms"].as_u64().filter(|at_ms| *at_ms > after_ms);
+        next.zip(at_ms).with_context(|| status.to_string())
+    })
+    .await
 }
 
 /// The reference servers and the path of the NATS CLI.

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::{
     CLUSTER, ClusterBench, FAILOVER_LIMIT_MS, NODES, api, haproxy,
-    load::{Load, LoadOutcome, LoadPlan},
+    load::{Failures, Load, LoadOutcome, LoadPlan},
     receiver::Receiver,
 };
 use crate::{
@@ -38,13 +38,14 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
         (Fault::Kill, ["sigkill", "sigkill-p99", "sigkill-failed"]),
         (Fault::Freeze, ["sigstop", "sigstop-p99", "sigstop-failed"]),
     ] {
-        let mut gaps_ms = Vec::new();
+        let (mut gaps_ms, mut failures) = (Vec::new(), Failures::default());
         let mut failed = BenchCase::new(failed_name, "per round", CLUSTER);
         for _ in 0..rounds {
             let outcome = run_round(&mut cluster, proxy.port, fault).await?;
             outcome.verify(&receiver).await?;
             gaps_ms.push(outcome.longest_gap.as_secs_f64() * 1e3);
-            failed.sample(CLUSTER, outcome.failures as f64);
+            failed.sample(CLUSTER, outcome.failures.total() as f64);
+            failures.merge(outcome.failures);
         }
         bench.add_failover_times(gap_name, &gaps_ms)?;
         bench.add_values(
@@ -53,6 +54,7 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
             &[("limit", FAILOVER_LIMIT_MS), (CLUSTER, p99(gaps_ms))],
         )?;
         bench.report.add(&failed)?;
+        failures.print()?;
     }
     Ok(())
 }

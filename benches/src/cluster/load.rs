@@ -4,6 +4,7 @@
 //! arrive.
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
@@ -20,7 +21,11 @@ use tokio::{
 };
 
 use super::{api, receiver::Receiver};
-use crate::{http_client::HttpConnection, records::RECORD_BYTES};
+use crate::{
+    http_client::{BenchResponse, HttpConnection},
+    records::RECORD_BYTES,
+    report::print_line,
+};
 
 /// Time allowed for a request, including its retries.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
@@ -75,26 +80,42 @@ impl LoadPlan {
         Load { shared, senders }
     }
 
-    /// Sends the request with the given number until it is acknowledged. Returns how often it failed.
+    /// Sends the request with the given number until it is acknowledged. Returns its failures.
     pub(super) async fn send(
         &self,
         connection: &mut Option<HttpConnection>,
         number: u64,
-    ) -> anyhow::Result<u64> {
+    ) -> anyhow::Result<Failures> {
         let (body, started) = (self.body(number), Instant::now());
         let key = self.has_keys.then(|| format!("{}-{number}", self.series));
-        let mut failures = 0;
+        let mut failures = Failures::default();
         loop {
             let attempt = self.attempt(connection, key.as_deref(), body.clone());
             let attempt = timeout(REQUEST_TIMEOUT, attempt).await;
             match attempt.context("a request got no response")? {
-                Ok(()) => return Ok(failures),
-                Err(error) => ensure!(
-                    started.elapsed() < REQUEST_TIMEOUT,
-                    "a request keeps failing: {error:#}"
-                ),
+                Ok(response) if response.status == StatusCode::OK => return Ok(failures),
+                Ok(response) => {
+                    let text = String::from_utf8_lossy(&response.body);
+                    ensure!(
+                        started.elapsed() < REQUEST_TIMEOUT,
+                        "a request keeps failing: {text}"
+                    );
+                    // Hermod's errors are JSON, and those of HAProxy are not.
+                    let origin = if text.starts_with('{') {
+                        "a node"
+                    } else {
+                        "HAProxy"
+                    };
+                    failures.add(format!("{} from {origin}", response.status.as_u16()), 1);
+                }
+                Err(error) => {
+                    ensure!(
+                        started.elapsed() < REQUEST_TIMEOUT,
+                        "a request keeps failing: {error:#}"
+                    );
+                    failures.add("connection error".to_owned(), 1);
+                }
             }
-            failures += 1;
             sleep(RETRY_DELAY).await;
         }
     }
@@ -104,16 +125,15 @@ impl LoadPlan {
         idle: &mut Option<HttpConnection>,
         key: Option<&str>,
         body: Bytes,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<BenchResponse> {
         let mut connection = match idle.take().filter(|connection| !connection.is_closed()) {
             Some(connection) => connection,
             None => HttpConnection::open(self.port, "").await?,
         };
         let key = key.map(|key| (HeaderName::from_static("idempotency-key"), key));
         let response = connection.send(Method::POST, &self.path, key, body).await?;
-        response.expect(StatusCode::OK)?;
-        *idle = Some(connection);
-        Ok(())
+        *idle = (response.status == StatusCode::OK).then_some(connection);
+        Ok(response)
     }
 
     /// Returns a request's messages, one per line.
@@ -138,6 +158,33 @@ pub(super) fn new_series() -> String {
     format!("s{}", COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
+/// Attempts that did not return 200, by cause.
+#[derive(Clone, Default)]
+pub(super) struct Failures(BTreeMap<String, u64>);
+
+impl Failures {
+    fn add(&mut self, cause: String, count: u64) {
+        *self.0.entry(cause).or_default() += count;
+    }
+
+    pub(super) fn merge(&mut self, other: Self) {
+        for (cause, count) in other.0 {
+            self.add(cause, count);
+        }
+    }
+
+    pub(super) fn total(&self) -> u64 {
+        self.0.values().sum()
+    }
+
+    /// Prints one line per cause.
+    pub(super) fn print(&self) -> anyhow::Result<()> {
+        let mut causes = self.0.iter();
+        causes
+            .try_for_each(|(cause, count)| print_line(&format!("{count} requests failed: {cause}")))
+    }
+}
+
 /// A load run in progress.
 pub(super) struct Load {
     shared: Arc<SharedLoad>,
@@ -158,7 +205,7 @@ struct LoadState {
     /// Start times that senders have reserved.
     reserved: u32,
     acknowledged: u64,
-    failures: u64,
+    failures: Failures,
     last_acknowledged_at: Option<Instant>,
     /// The latest start time of an acknowledged request.
     newest_start: Option<Instant>,
@@ -169,8 +216,7 @@ struct LoadState {
 pub(super) struct LoadOutcome {
     pub(super) series: String,
     pub(super) messages: u64,
-    /// Attempts that did not return 200.
-    pub(super) failures: u64,
+    pub(super) failures: Failures,
     /// The longest time between two 200 responses.
     pub(super) longest_gap: Duration,
 }
@@ -221,7 +267,7 @@ impl Load {
         Ok(LoadOutcome {
             series: plan.series.clone(),
             messages: state.started * plan.messages_per_request,
-            failures: state.failures,
+            failures: state.failures.clone(),
             longest_gap: state.longest_gap,
         })
     }
@@ -268,7 +314,7 @@ async fn run_sender(shared: Arc<SharedLoad>) -> anyhow::Result<()> {
         let mut state = shared.lock();
         let now = Instant::now();
         state.acknowledged += 1;
-        state.failures += failures;
+        state.failures.merge(failures);
         state.newest_start = state.newest_start.max(Some(started));
         if let Some(previous) = state.last_acknowledged_at.replace(now) {
             state.longest_gap = state.longest_gap.max(now - previous);

@@ -22,6 +22,9 @@ const THROTTLED_RESPONSE_TIME: Duration = Duration::from_millis(200);
 /// Time without any delivery after which missing messages count as lost.
 const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 
+/// The series of the messages from a `generator` source, which have an index instead of an ID.
+pub(super) const GENERATED_SERIES: &str = "generated";
+
 /// A running receiver.
 pub(super) struct Receiver {
     port: u16,
@@ -138,6 +141,9 @@ impl ReceiverState {
 }
 
 fn parse_id(line: &str) -> Option<(&str, u32)> {
+    if let Some(rest) = line.strip_prefix(r#"{"index":"#) {
+        return Some((GENERATED_SERIES, rest.split_once(',')?.0.parse().ok()?));
+    }
     let (id, _) = line.strip_prefix(r#"{"id":""#)?.split_once('"')?;
     let (series, number) = id.rsplit_once('-')?;
     Some((series, number.parse().ok()?))

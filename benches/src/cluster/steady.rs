@@ -50,7 +50,7 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
     bench.add_values(
         "steady-failed",
         "requests",
-        &[(CLUSTER, outcome.failures as f64)],
+        &[(CLUSTER, outcome.failures.total() as f64)],
     )?;
     bench.add_elections("steady-elections", elections)?;
     for (workload, samples) in [("steady-memory", memory), ("steady-disk", disk)] {
@@ -60,5 +60,6 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
         ];
         bench.add_values(workload, "MB", &values)?;
     }
+    outcome.failures.print()?;
     outcome.verify(&receiver).await
 }
