@@ -46,6 +46,10 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
     let mut bundle = api::bundle(CLUSTER, "cluster", &receiver);
     api::accept_batches(&mut bundle);
     api::create(&cluster, &bundle).await?;
+    let mut bundle = api::bundle(GENERATOR, "cluster", &receiver);
+    bundle["sources"][0]["type"] = "generator".into();
+    bundle["sources"][0]["config"] = json!({"rate": 0, "size": RECORD_BYTES, "keys": 0});
+    api::post(&cluster, "/api/workflows/import", &bundle).await?;
     let mut case = BenchCase::new("batches", "messages/s", JETSTREAM);
     for run in 0..bench.options.runs {
         let stream = format!("run-{run}");
@@ -73,17 +77,15 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
     bench.report.add(&case)
 }
 
-/// Runs a `generator` source at full speed, and returns the rate at which its messages are stored.
+/// Runs the `generator` workflow at full speed, and returns the rate at which its messages are stored.
 async fn measure_generator(
     cluster: &Deployment,
     receiver: &Receiver,
     window: Duration,
 ) -> anyhow::Result<f64> {
-    let mut bundle = api::bundle(GENERATOR, "cluster", receiver);
-    bundle["sources"][0]["type"] = "generator".into();
-    bundle["sources"][0]["config"] = json!({"rate": 0, "size": RECORD_BYTES, "keys": 0});
     receiver.set_throttled(true);
-    api::create(cluster, &bundle).await?;
+    let start = format!("/api/workflows/{GENERATOR}/start");
+    api::post(cluster, &start, &json!({})).await?;
     api::wait_for_owner(cluster, GENERATOR).await?;
     sleep(Duration::from_secs(1)).await;
     let (first, first_ms) = progress(cluster, 0).await?;
