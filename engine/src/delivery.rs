@@ -47,7 +47,7 @@ use crate::{
         status::{SinkLane, WorkflowStatusReporter},
     },
     plan::{DeliveryPlan, SinkPlan},
-    primitives::{backoff::Backoff, stop::StopReason},
+    primitives::{backoff::Backoff, retry_log::RetryLog, stop::StopReason},
     storage::source_position,
 };
 use batcher::{DeliveryAction, SinkBatcher};
@@ -111,6 +111,7 @@ pub(crate) struct SinkDelivery {
     replay_coordinator: Arc<ReplayCoordinator>,
     /// Whether the last request to the sink failed.
     is_unreachable: Arc<AtomicBool>,
+    retry_log: Arc<RetryLog>,
     status: WorkflowStatusReporter,
     metrics: EngineMetrics,
     writes: IntCounter,
@@ -176,6 +177,7 @@ impl SinkDelivery {
             dead_letters,
             replay_coordinator,
             is_unreachable: Arc::default(),
+            retry_log: Arc::default(),
             status,
             metrics,
             position_comparer,
@@ -456,10 +458,12 @@ impl SinkDelivery {
                 self.id
             )));
         }
-        tracing::warn!(
-            workflow = %self.workflow, sink = %self.id, action, kind = error.kind_name(),
-            error = %report, "sink request failed; retrying"
-        );
+        if let Some(attempts) = self.retry_log.record(&report) {
+            tracing::warn!(
+                workflow = %self.workflow, sink = %self.id, action, kind = error.kind_name(),
+                attempts, error = %report, "sink request failed; retrying"
+            );
+        }
         let wait = error
             .retry_after()
             .unwrap_or_default()

@@ -5,5 +5,6 @@ pub(crate) mod backoff;
 pub(crate) mod clock;
 pub(crate) mod compute;
 pub(crate) mod panics;
+pub(crate) mod retry_log;
 pub(crate) mod stop;
 pub(crate) mod tasks;

@@ -26,7 +26,7 @@ use super::{
 use crate::{
     observe::status::WorkflowStatusReporter,
     plan::SinkPlan,
-    primitives::{backoff::Backoff, stop::StopReason},
+    primitives::{backoff::Backoff, retry_log::RetryLog, stop::StopReason},
     storage::{
         keys,
         log::{DataLog, LogError},
@@ -73,15 +73,19 @@ pub(crate) struct DeadLetterSinkSync {
 impl DeadLetterSinkSync {
     /// Keeps the copies up to date until the future is dropped.
     pub(crate) async fn run(&self) -> Result<(), StopReason> {
-        let mut backoff = self.backoff();
+        let (mut backoff, retry_log) = (self.backoff(), RetryLog::default());
         loop {
             match self.sync().await {
                 Ok(()) => {
                     backoff.reset();
+                    retry_log.reset();
                     self.report_status(None);
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
-                Err(sync_error) => self.report_and_back_off(sync_error, &mut backoff).await?,
+                Err(sync_error) => {
+                    self.report_and_back_off(sync_error, &mut backoff, &retry_log)
+                        .await?;
+                }
             }
         }
     }
@@ -106,15 +110,18 @@ impl DeadLetterSinkSync {
         &self,
         sync_error: DeadLetterSyncError,
         backoff: &mut Backoff,
+        retry_log: &RetryLog,
     ) -> Result<(), StopReason> {
         let error = error_message(&sync_error);
         if let DeadLetterSyncError::Log(LogError::Failed(_)) = sync_error {
             return Err(StopReason::failed(error));
         }
-        tracing::warn!(
-            workflow = %self.workflow, sink = %self.sink.id, error,
-            "the dead-letter sink is unavailable; dead letters remain in the write-ahead log"
-        );
+        if let Some(attempts) = retry_log.record(&error) {
+            tracing::warn!(
+                workflow = %self.workflow, sink = %self.sink.id, attempts, error,
+                "the dead-letter sink is unavailable; dead letters remain in the write-ahead log"
+            );
+        }
         self.report_status(Some(format!(
             "dead-letter sink `{}`: {error}",
             self.sink.id
@@ -305,7 +312,7 @@ impl DeadLetterSinkSync {
     /// Takes over the dead letters that other nodes left in the sink. Waits until the sink
     /// responds, because dead letters precede new messages.
     pub(crate) async fn take_over(&self) -> Result<(), StopReason> {
-        let mut backoff = self.backoff();
+        let (mut backoff, retry_log) = (self.backoff(), RetryLog::default());
         loop {
             match self.take_over_all().await {
                 Ok(()) => {
@@ -319,7 +326,10 @@ impl DeadLetterSinkSync {
                     );
                     return Ok(());
                 }
-                Err(sync_error) => self.report_and_back_off(sync_error, &mut backoff).await?,
+                Err(sync_error) => {
+                    self.report_and_back_off(sync_error, &mut backoff, &retry_log)
+                        .await?;
+                }
             }
         }
     }

@@ -9,7 +9,10 @@ use std::{collections::BTreeMap, future::Future, sync::Arc, time::Duration};
 use hermod_sdk::{ConnectorError, ErrorPolicy, SinkFactory, SourceFactory, Text};
 use tokio::{sync::watch, time::Instant};
 
-use crate::{observe::status::WorkflowStatusReporter, primitives::backoff::Backoff};
+use crate::{
+    observe::status::WorkflowStatusReporter,
+    primitives::{backoff::Backoff, retry_log::RetryLog},
+};
 
 /// Timeout of a single probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -102,12 +105,13 @@ impl StartupProbes {
         F: Future<Output = Result<(), ConnectorError>>,
     {
         let mut backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(15));
+        let retry_log = RetryLog::default();
         loop {
             // A concurrent stop waits for the result, so that a reachable sink still receives the
             // buffered messages.
             let result = with_timeout(probe()).await;
             let is_ok = result.is_ok();
-            self.record(target, result);
+            self.record(target, result, &retry_log);
             if is_ok {
                 return true;
             }
@@ -119,7 +123,12 @@ impl StartupProbes {
     }
 
     /// Publishes a probe result in the workflow status.
-    fn record(&self, target: StartupProbeTarget<'_>, result: Result<(), ConnectorError>) {
+    fn record(
+        &self,
+        target: StartupProbeTarget<'_>,
+        result: Result<(), ConnectorError>,
+        retry_log: &RetryLog,
+    ) {
         let name = match target {
             StartupProbeTarget::Source(id) => format!("source `{id}`"),
             StartupProbeTarget::Sink(_, id) => format!("sink `{id}`"),
@@ -127,8 +136,10 @@ impl StartupProbes {
         let error = result.err();
         let kind = error.as_ref().map(ConnectorError::kind_name);
         let failure = error.as_ref().map(ConnectorError::report);
-        if let Some(failure) = &failure {
-            tracing::warn!(workflow = %self.workflow, kind, error = format!("{name}: {failure}"), "connection test failed; retrying");
+        if let Some(failure) = &failure
+            && let Some(attempts) = retry_log.record(failure)
+        {
+            tracing::warn!(workflow = %self.workflow, kind, attempts, error = format!("{name}: {failure}"), "connection test failed; retrying");
         }
         match target {
             StartupProbeTarget::Source(_) => self.status.set_source_failure(failure.clone(), kind),

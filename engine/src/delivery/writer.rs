@@ -247,6 +247,7 @@ impl SinkDelivery {
         self.writes.inc_by(messages as u64);
         self.status.count_delivered(self.index, messages as u64);
         if self.is_unreachable.swap(false, Ordering::Relaxed) {
+            self.retry_log.reset();
             self.replay_coordinator.record_recovered(&self.id);
         }
         if let Some(oldest) = oldest_ms {
@@ -345,9 +346,10 @@ impl SinkDelivery {
         if let Some(reason) = blocked_reason
             .as_ref()
             .filter(|_| is_outage && !made_progress)
+            && let Some(attempts) = self.retry_log.record(reason)
         {
             tracing::warn!(
-                workflow = %self.workflow, sink = %self.id, error = %reason,
+                workflow = %self.workflow, sink = %self.id, attempts, error = %reason,
                 "sink is not accepting messages; retrying"
             );
         }

@@ -20,7 +20,7 @@ use hermod_sdk::{
     SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput, Text,
 };
 
-use crate::primitives::backoff::Backoff;
+use crate::primitives::{backoff::Backoff, retry_log::RetryLog};
 
 /// Backoff before a member is reopened.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -194,6 +194,7 @@ struct MergedMemberReader {
     position: Option<Position>,
     state: MemberReaderState,
     backoff: Backoff,
+    retry_log: RetryLog,
     last_error: Option<String>,
     /// The `mark_each` setting to apply once the member is open.
     marks_each: Option<bool>,
@@ -207,6 +208,7 @@ impl MergedMemberReader {
             position,
             state: MemberReaderState::Ended,
             backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
+            retry_log: RetryLog::default(),
             last_error: None,
             marks_each: None,
         };
@@ -230,10 +232,12 @@ impl MergedMemberReader {
         }
         let source = &self.member.id;
         let report = error.report();
-        tracing::warn!(
-            workflow = %self.context.workflow, %source, kind = error.kind_name(), error = report,
-            "source error; retrying while the other sources continue"
-        );
+        if let Some(attempts) = self.retry_log.record(&report) {
+            tracing::warn!(
+                workflow = %self.context.workflow, %source, kind = error.kind_name(), attempts,
+                error = report, "source error; retrying while the other sources continue"
+            );
+        }
         self.last_error = Some(format!("source `{source}`: {report}"));
         let wait = error.retry_after().unwrap_or_default();
         let wait = wait.max(self.backoff.next_delay());
@@ -271,6 +275,7 @@ impl MergedMemberReader {
             }
             Ok(ReadOutcome::Batch(batch)) => {
                 self.backoff.reset();
+                self.retry_log.reset();
                 self.last_error = None;
                 Ok(Some(ReadOutcome::Batch(self.tag_batch(batch))))
             }

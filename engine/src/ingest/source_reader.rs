@@ -23,7 +23,7 @@ use crate::{
     buffer::{FileBuffer, WorkflowBuffer, checkpoint::Checkpointer, shortage::CapacityShortage},
     observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
     plan::AcknowledgmentLevel,
-    primitives::{backoff::Backoff, stop::StopReason},
+    primitives::{backoff::Backoff, retry_log::RetryLog, stop::StopReason},
     storage::{
         log::{DataLog, LogError},
         source_position,
@@ -97,6 +97,7 @@ pub(crate) struct SourceReader {
     pub(crate) oversized: OversizedMessageHandler,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) metrics: EngineMetrics,
+    pub(crate) retry_log: RetryLog,
     pub(crate) stamper: IngestStamper,
     pub(crate) stop: CancellationToken,
     /// Whether a sink compares each message's position with its committed offset.
@@ -241,6 +242,7 @@ impl SourceReader {
                 SourceReaderEvent::ReportDue => self.publish_report(source),
                 SourceReaderEvent::Read(Ok(ReadOutcome::Batch(batch))) => {
                     backoff.reset();
+                    self.retry_log.reset();
                     if !self.ingest(source, batch, &mut pending, outcome).await? {
                         self.drain_pending(source, &mut pending, outcome).await?;
                         return Ok(Some(false));
@@ -599,10 +601,12 @@ impl SourceReader {
                 "source `{source}` failed to {action}: {report}"
             )));
         }
-        tracing::warn!(
-            workflow = %self.context.workflow, source = %self.context.source, action,
-            kind = error.kind_name(), error = %report, "source error; retrying"
-        );
+        if let Some(attempts) = self.retry_log.record(&report) {
+            tracing::warn!(
+                workflow = %self.context.workflow, source = %self.context.source, action,
+                kind = error.kind_name(), attempts, error = %report, "source error; retrying"
+            );
+        }
         self.status.set_reason(Some(format!("source: {report}")));
         let delay = error
             .retry_after()

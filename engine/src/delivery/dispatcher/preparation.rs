@@ -9,7 +9,7 @@ use hermod_sdk::{ConnectorError, ErrorPolicy, Message, Text};
 use crate::{
     graph::{CompiledGraph, SinkSet},
     observe::status::WorkflowStatusReporter,
-    primitives::{backoff::Backoff, panics, stop::StopReason},
+    primitives::{backoff::Backoff, panics, retry_log::RetryLog, stop::StopReason},
 };
 
 /// Where the outage of an external dependency is reported.
@@ -72,6 +72,7 @@ pub(super) struct DependencyOutage<'a> {
     context: &'a str,
     reporter: OutageReporter<'a>,
     backoff: Backoff,
+    retry_log: RetryLog,
     is_reported: bool,
 }
 
@@ -82,6 +83,7 @@ impl<'a> DependencyOutage<'a> {
             context,
             reporter,
             backoff: Backoff::new(Duration::from_millis(100), Duration::from_secs(30)),
+            retry_log: RetryLog::default(),
             is_reported: false,
         }
     }
@@ -97,7 +99,9 @@ impl<'a> DependencyOutage<'a> {
         }
         let reason = format!("{context} yet: {report}");
         let kind = error.kind_name();
-        tracing::warn!(workflow = %self.reporter.workflow, kind, reason, "dependency unavailable; retrying");
+        if let Some(attempts) = self.retry_log.record(&reason) {
+            tracing::warn!(workflow = %self.reporter.workflow, kind, attempts, reason, "dependency unavailable; retrying");
+        }
         self.reporter.status.set_reason(Some(reason));
         self.is_reported = true;
         let retry_after = error.retry_after().unwrap_or_default();

@@ -14,7 +14,7 @@ use crate::{
         stamp::IngestStamper,
     },
     plan::AcknowledgmentLevel,
-    primitives::{panics, stop::StopReason, tasks::TaskGroup},
+    primitives::{panics, retry_log::RetryLog, stop::StopReason, tasks::TaskGroup},
     storage::keys,
 };
 
@@ -68,6 +68,7 @@ impl Pipeline {
                 generation,
             },
             level: plan.acknowledge,
+            retry_log: RetryLog::default(),
             // Transactions are written whole, up to a position that the source marks.
             marks_each: plan.acknowledge == AcknowledgmentLevel::Delivered
                 && !transactions

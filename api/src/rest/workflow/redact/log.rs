@@ -61,7 +61,7 @@ const EVENTS: &[&str] = &[
 /// Fields that contain only configured IDs, error kinds or counts.
 const TRUSTED_FIELDS: &[&str] = &[
     "workflow", "source", "sink", "node", "kind", "code", "action", "state", "epoch", "messages",
-    "more",
+    "more", "attempts",
 ];
 
 impl Redact for LogLine {
