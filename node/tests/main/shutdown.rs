@@ -65,6 +65,21 @@ fn second_signal_forces_exit_and_acknowledged_messages_survive() {
 }
 
 #[test]
+fn signals_that_arrive_together_count_as_one() {
+    let directory = directory_with(&webhook_to_file());
+    let _lock = lock_sink_file(&directory.path().join("out.ndjson"));
+    let arguments = ["run", "w.json", "--drain-timeout", "500ms"];
+    let mut node = NodeProcess::start(directory.path(), &arguments);
+    assert_eq!(post(node.address, "in", b"pending").status, 200);
+    // Different signals, because the kernel merges pending signals of the same kind. Suspending the
+    // node makes them arrive together however this thread is scheduled.
+    for signal in [Signal::STOP, Signal::TERM, Signal::INT, Signal::CONT] {
+        node.signal(signal);
+    }
+    assert_eq!(node.wait().code(), Some(0), "{}", node.stderr());
+}
+
+#[test]
 fn messages_undelivered_at_drain_timeout_are_counted_and_retained() {
     let directory = directory_with(&webhook_to_file());
     let out = directory.path().join("out.ndjson");
