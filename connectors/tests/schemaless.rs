@@ -70,6 +70,32 @@ async fn i13_unmatched_fields_do_not_block_postgres() {
 }
 
 #[tokio::test]
+async fn missing_table_suggests_a_similar_one_or_setting_table() {
+    let postgres = super::postgres::shared().database();
+    let mysql = MariaDbTestServer::shared().database();
+    postgres.sql(TABLE);
+    mysql.sql(TABLE);
+    for (kind, mut config) in [
+        ("postgres", json!({"connection_string": postgres.url()})),
+        ("mysql", super::mysql::config(&mysql.url(), json!({}))),
+    ] {
+        for (table, expected) in [
+            ("Orders", "does not exist (did you mean `orders`?)"),
+            ("{table}", "to fix it: set `table` to an existing table"),
+        ] {
+            (config["table"], config["mapping"]) = (json!(table), json!("auto"));
+            let factory = hermod_connectors::sink(kind).unwrap().configure(&config);
+            let factory = factory.unwrap_or_else(|problems| panic!("{problems}"));
+            let mut sink: Box<dyn Sink> = factory.open(context(1)).await.unwrap();
+            let mut message = Message::new("x", r#"{"id": 1}"#);
+            message.table = "in.json".into();
+            let report = sink.write(&batch(1, [message])).await.unwrap_err().report();
+            assert!(report.contains(expected), "{kind}: {report}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn i13_unmatched_fields_do_not_block_mysql() {
     let database = MariaDbTestServer::shared().database();
     let config = super::mysql::config(&database.url(), json!({}));

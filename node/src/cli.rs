@@ -73,7 +73,7 @@ const AFTER_HELP: &str = "Examples:\n  \
  1    runtime failure\n  \
  2    invalid input, configuration or data directory\n  \
  130  forced exit after a second Ctrl-C (143: after a second SIGTERM)\n\n\
- Each error has a code of the form HMD-nnnn. Run `hermod explain HMD-nnnn` for its cause and \
+ If an error has a code of the form HMD-nnnn, run `hermod explain HMD-nnnn` for its cause and \
  fix.";
 
 #[derive(Parser)]
@@ -133,7 +133,7 @@ pub(crate) fn main() -> ExitCode {
         Err(error) => {
             // There is nowhere to report a failure to print.
             drop(error.print());
-            if let Some(hint) = legacy_flag_hint(&error) {
+            if let Some(hint) = legacy_flag_hint(&error).or_else(|| workflow_file_hint(&error)) {
                 output::error_line(hint);
             }
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
@@ -164,6 +164,16 @@ fn legacy_flag_hint(error: &clap::Error) -> Option<String> {
     };
     let replacement = variable::legacy_hint(flag.trim_start_matches('-'))?;
     Some(format!("\n`{flag}`: {replacement}"))
+}
+
+/// Suggests the subcommand for a workflow document that was given without one.
+fn workflow_file_hint(error: &clap::Error) -> Option<String> {
+    let Some(ContextValue::String(file)) = error.get(ContextKind::InvalidSubcommand) else {
+        return None;
+    };
+    let extension = Path::new(file).extension()?.to_str()?;
+    matches!(extension, "json" | "yaml" | "yml")
+        .then(|| format!("\nTo run a workflow document, use `hermod run {file}`."))
 }
 
 fn command() -> Command {

@@ -36,6 +36,12 @@ pub(crate) struct DataDir {
 /// An error opening the data directory.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DataDirError {
+    /// The directory does not exist.
+    #[error("data directory `{}` does not exist", .path.display())]
+    Missing {
+        /// The directory.
+        path: PathBuf,
+    },
     /// Another process holds the lock.
     #[error("data directory `{}` is in use by {holder}", .path.display())]
     Locked {
@@ -70,6 +76,10 @@ impl From<DataDirError> for CommandError {
             DataDirError::Unusable { source, .. } if is_out_of_space(source) => {
                 return disk_full(error);
             }
+            DataDirError::Missing { .. } => {
+                return Self::new(ErrorCode::DirectoryUnusable, error)
+                    .with_hint("pass the node's data directory with `--data-dir`");
+            }
             DataDirError::Locked { .. } => ErrorCode::DirectoryLocked,
             DataDirError::Newer { .. } => ErrorCode::DirectoryNewer,
             DataDirError::Unusable { .. } => ErrorCode::DirectoryUnusable,
@@ -96,6 +106,10 @@ impl DataDir {
     /// Locks an existing data directory.
     pub(crate) fn open(path: &Path) -> Result<Self, DataDirError> {
         let failed_while = |action| move |source| unusable(path, action, source);
+        if matches!(path.try_exists(), Ok(false)) {
+            let path = path.to_owned();
+            return Err(DataDirError::Missing { path });
+        }
         let mut lock = OpenOptions::new()
             .read(true)
             .write(true)
@@ -356,7 +370,7 @@ mod tests {
         let path = root.path().join("missing");
         assert!(matches!(
             DataDir::open(&path),
-            Err(DataDirError::Unusable { .. })
+            Err(DataDirError::Missing { .. })
         ));
         assert!(!path.exists());
     }

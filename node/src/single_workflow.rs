@@ -228,10 +228,12 @@ impl SingleWorkflowNode {
         let forced = tokio::select! {
             drained = self.workflow.drain(node::delivery_time(self.drain_timeout)) => {
                 let undelivered = drained.undelivered;
-                if undelivered > 0 {
-                    tracing::warn!(undelivered, "timed out delivering messages; the remaining messages are kept for the next start");
-                } else {
+                if undelivered == 0 {
                     tracing::info!(undelivered, "no messages are pending");
+                } else if self.workflow.status().state == WorkflowRunState::Failed {
+                    tracing::info!(undelivered, "undelivered messages are kept for the next start");
+                } else {
+                    tracing::warn!(undelivered, "timed out delivering messages; the remaining messages are kept for the next start");
                 }
                 None
             }

@@ -5,7 +5,10 @@ mod native;
 use std::{collections::HashMap, time::Duration};
 
 use async_trait::async_trait;
-use hermod_connectors_kit::connection::{access::check_transport, proxy::ProxySettings};
+use hermod_connectors_kit::connection::{
+    access::{check_host, check_transport},
+    proxy::ProxySettings,
+};
 use hermod_connectors_sql::{
     name::SqlTableName,
     query::{
@@ -42,6 +45,7 @@ pub struct MysqlReader {
 pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
     let ca = config.sslrootcert.as_ref().map(|_| "sslrootcert");
     check_transport((config.tls.as_ref(), config.proxy.as_ref()), ca, problems);
+    check_host(config.host.as_deref(), problems);
     let text = config.connection_string.as_ref().and_then(Secret::literal);
     if let Some(Err(message)) = text.map(parse_url) {
         problems.add("/connection_string", message);

@@ -7,7 +7,7 @@ mod keyword;
 use std::path::Path;
 
 use hermod_connectors_kit::connection::{
-    access::{TlsSettings, check_transport},
+    access::{TlsSettings, check_host, check_transport},
     proxy::ProxySettings,
 };
 use hermod_connectors_sql::tls_mode::PostgresTlsMode;
@@ -95,6 +95,7 @@ impl<'a> PgConnectionFields<'a> {
 
     /// Reports only the problems that make every connection attempt fail.
     pub(super) fn check_connectable(&self, problems: &mut ConfigProblems) {
+        check_host(self.host, problems);
         if self.sslmode == Some(PostgresTlsMode::VerifyCa)
             && self.ca_file().is_none()
             && self.connection_string.is_none()

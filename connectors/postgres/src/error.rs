@@ -4,7 +4,10 @@ pub(crate) mod hints;
 
 use std::time::Duration;
 
-use hermod_connectors_sql::sink::error::{AmbiguousSqlError, SqlRowRejection, SqlTransactionError};
+use hermod_connectors_sql::sink::{
+    error::{AmbiguousSqlError, SqlRowRejection, SqlTransactionError},
+    table::SqlTargetTable,
+};
 use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio_postgres::error::{DbError, SqlState};
 
@@ -60,6 +63,64 @@ pub(crate) fn transaction_error(error: tokio_postgres::Error) -> SqlTransactionE
         reason: rejection_reason(db, cause),
         ambiguous,
     })
+}
+
+/// Like [`transaction_error`], but names the column and type that a value does not fit. `columns`
+/// holds the index in `table` of each statement parameter.
+pub(crate) fn write_error(
+    error: tokio_postgres::Error,
+    table: &SqlTargetTable,
+    columns: &[usize],
+) -> SqlTransactionError {
+    let db = error.as_db_error();
+    let reason = db.and_then(|db| invalid_value_reason(db, table, columns));
+    match (transaction_error(error), reason) {
+        (SqlTransactionError::Rejected(rejection), Some(reason)) => {
+            SqlTransactionError::Rejected(SqlRowRejection {
+                reason,
+                ..rejection
+            })
+        }
+        (error, _) => error,
+    }
+}
+
+/// Describes a data exception whose column is known. I10: all names come from the catalog, because
+/// the server's message and context contain the value.
+fn invalid_value_reason(db: &DbError, table: &SqlTargetTable, columns: &[usize]) -> Option<String> {
+    let code = db.code().code();
+    if !code.starts_with("22") || is_raised(db) {
+        return None;
+    }
+    let column = if let Some(position) = db.where_().and_then(parameter_position) {
+        table.columns.get(*columns.get(position)?)?
+    } else {
+        let name = error_column(db)?;
+        table
+            .columns
+            .iter()
+            .find(|column| column.spec.name == name)?
+    };
+    Some(format!(
+        "{} (column `{}` of type `{}` in table `{}`, SQLSTATE {code}); correct the value, or \
+         convert it in a step",
+        rejection_description(db, PgErrorCause::Row),
+        column.spec.name,
+        column.spec.native,
+        table.name
+    ))
+}
+
+/// Returns the zero-based position of the parameter that the server could not parse, given the
+/// error's context: `unnamed portal parameter $3 = '...'`.
+fn parameter_position(context: &str) -> Option<usize> {
+    let mut lines = context.lines();
+    let rest = lines.find_map(|line| line.strip_prefix("unnamed portal parameter $"))?;
+    rest.split(' ')
+        .next()?
+        .parse::<usize>()
+        .ok()?
+        .checked_sub(1)
 }
 
 /// Converts an error that is not caused by data into a `ConnectorError`.
@@ -147,9 +208,9 @@ fn error_kind(state: &SqlState) -> ErrorKind {
 
 /// Describes why a row was rejected. The server's message is used only if it cannot contain row
 /// values.
-fn rejection_reason(db: &DbError, cause: PgErrorCause) -> String {
+fn rejection_description(db: &DbError, cause: PgErrorCause) -> &str {
     let code = db.code().code();
-    let description = match code {
+    match code {
         "22P02" | "22P03" => "a value is invalid for its column's type",
         "22P05" => "a character cannot be stored, possibly `\\u0000`",
         "22021" => "a string is invalid in the server's encoding",
@@ -170,7 +231,12 @@ fn rejection_reason(db: &DbError, cause: PgErrorCause) -> String {
         // These messages name only tables, columns and constraints. Values are in the detail, which
         // is omitted.
         _ => db.message(),
-    };
+    }
+}
+
+/// Returns the description of a rejection, with its SQLSTATE and its column or function.
+fn rejection_reason(db: &DbError, cause: PgErrorCause) -> String {
+    let (code, description) = (db.code().code(), rejection_description(db, cause));
     // The context names the function and line, and contains no values.
     let context = db.where_().filter(|_| is_raised(db));
     match (

@@ -82,8 +82,7 @@ pub(super) fn sources(
         section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut fields) = fields else { continue };
         if let Some(entry) = entry {
-            remove_empty_secrets(&mut fields.config, &entry.schema());
-            warn_of_embedded_references(&fields.config, &section.pointer_to("config"), report);
+            check_secrets(&mut fields.config, &entry.schema(), &section, report);
         }
         let config = Value::Object(fields.config);
         let opener = entry.and_then(|entry| {
@@ -173,8 +172,7 @@ pub(super) fn sinks(
         let Some(mut fields) = fields else { continue };
         let factory = entry.and_then(|entry| {
             let is_valid = reject_misplaced_keys(&mut fields.config, entry, &section, report);
-            remove_empty_secrets(&mut fields.config, &entry.schema());
-            warn_of_embedded_references(&fields.config, &section.pointer_to("config"), report);
+            check_secrets(&mut fields.config, &entry.schema(), &section, report);
             let config = Value::Object(fields.config);
             let factory =
                 report_config_problems(entry.configure(&config), &config, &section, report);
@@ -243,30 +241,15 @@ fn warn_of_push_state(section: &mut DocumentSection<'_>, report: &mut Validation
     }
 }
 
-/// Warns about strings such as `Bearer ${env:TOKEN}`, which are sent literally. The warning omits
-/// the string because it may be a secret (I10).
-fn warn_of_embedded_references(
-    config: &Map<String, Value>,
-    pointer: &str,
+/// Removes empty secrets, and warns about references that will not be resolved.
+fn check_secrets(
+    config: &mut Map<String, Value>,
+    schema: &Value,
+    section: &DocumentSection<'_>,
     report: &mut ValidationReport,
 ) {
-    for (key, value) in config {
-        let pointer = format!("{pointer}/{}", escape(key));
-        match value {
-            Value::Object(nested) => warn_of_embedded_references(nested, &pointer, report),
-            // Headers may be given as `NAME:VALUE,…`, where a whole value can be a reference.
-            Value::String(_) if matches!(key.as_str(), "headers" | "parameters") => {}
-            Value::String(text)
-                if (text.contains("${env:") || text.contains("${file:"))
-                    && hermod_sdk::Secret::new(text).literal().is_some() =>
-            {
-                let message = "a reference is resolved only if it is the entire value of a secret; this \
-                 string is used literally";
-                report.warn(pointer, message);
-            }
-            _ => {}
-        }
-    }
+    remove_empty_secrets(config, schema);
+    pitfalls::warn_of_literal_references(config, schema, &section.pointer_to("config"), report);
 }
 
 /// Removes the empty secrets that Go Hermod exports. A required secret is kept so that it gets

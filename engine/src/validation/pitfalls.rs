@@ -1,6 +1,7 @@
 //! Warns about valid connector settings that are unlikely to do what their author expects.
 
-use serde_json::Value;
+use hermod_sdk::Secret;
+use serde_json::{Map, Value};
 
 use crate::plan::{ValidationReport, escape};
 
@@ -10,8 +11,50 @@ const PATH_OPTIONS: [&str; 4] = ["filename", "local_path", "path", "sslrootcert"
 /// Source types whose deletes have no payload.
 const CDC_SOURCES: [&str; 2] = ["postgres_cdc", "mysql_cdc"];
 
-/// Warns about `${NAME}` and `~/`, which a shell would expand. The warning omits the string because
-/// it may be a secret (I10).
+/// Warns about `${env:…}` and `${file:…}` where they are not resolved: in an option that is not a
+/// secret, or within a longer string such as `Bearer ${env:TOKEN}`. The warning omits the string
+/// because it may be a secret (I10).
+pub(super) fn warn_of_literal_references(
+    options: &Map<String, Value>,
+    schema: &Value,
+    pointer: &str,
+    report: &mut ValidationReport,
+) {
+    for (key, value) in options {
+        let pointer = format!("{pointer}/{}", escape(key));
+        let schema = &schema["properties"][key];
+        match value {
+            Value::Object(nested) => warn_of_literal_references(nested, schema, &pointer, report),
+            // Headers may be given as `NAME:VALUE,…`, where a whole value can be a reference.
+            Value::String(_) if matches!(key.as_str(), "headers" | "parameters") => {}
+            Value::String(text) if text.contains("${env:") || text.contains("${file:") => {
+                if is_plain_string(schema) {
+                    let message = format!(
+                        "`{key}` is used literally, because only options marked \"secret\" resolve \
+                         `${{env:…}}` and `${{file:…}}`; write the value out"
+                    );
+                    report.warn(pointer, message);
+                } else if Secret::new(text).literal().is_some() {
+                    let message = format!(
+                        "`{key}` is used literally, because a reference is resolved only if it is \
+                         the entire value of a secret; put the entire value in the variable or file"
+                    );
+                    report.warn(pointer, message);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns whether an option is known to be a string that is not a secret.
+fn is_plain_string(schema: &Value) -> bool {
+    let kind = &schema["type"];
+    (kind == "string" || items(kind).any(|kind| kind == "string")) && schema["x-secret"] != true
+}
+
+/// Warns about `${NAME}`, `~/` and wildcards, which a shell would expand. The warning omits the
+/// string because it may be a secret (I10).
 pub(super) fn warn_of_shell_syntax(value: &Value, pointer: &str, report: &mut ValidationReport) {
     match value {
         Value::Object(options) => {
@@ -33,6 +76,11 @@ pub(super) fn warn_of_shell_syntax(value: &Value, pointer: &str, report: &mut Va
         Value::String(text) if text.starts_with("~/") && is_path_option(pointer) => {
             let message = "`~` is not expanded, so this path is in a directory named `~`; write \
                            the path out";
+            report.warn(pointer, message);
+        }
+        Value::String(text) if text.contains('*') && pointer.ends_with("/local_path") => {
+            let message = "`local_path` does not expand wildcards; set it to the directory, and \
+                           select the files with `pattern`";
             report.warn(pointer, message);
         }
         _ => {}

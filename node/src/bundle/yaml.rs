@@ -262,9 +262,24 @@ fn syntax_error(text: &str, error: &ScanError) -> DocumentSyntaxError {
             line,
             "unexpected `:`; check this line's indentation, and quote any value that contains `: `",
         ),
+        _ if is_at_unquoted_reference(text, error) => (
+            line,
+            "`${…}` must be quoted inside `{ }` or `[ ]`; put quotes around the value, as in `\"${env:NAME}\"`",
+        ),
         _ => (line, parser_message.as_str()),
     };
     DocumentSyntaxError::at(line, format!("invalid YAML: {message}"))
+}
+
+/// Returns whether the parser stopped at the brace of `${`, taking it for the start of a mapping.
+fn is_at_unquoted_reference(text: &str, error: &ScanError) -> bool {
+    let marker = error.marker();
+    let line = text.lines().nth(marker.line().saturating_sub(1));
+    let from_previous = line
+        .unwrap_or_default()
+        .chars()
+        .skip(marker.col().saturating_sub(1));
+    from_previous.take(2).eq("${".chars())
 }
 
 /// Returns the number of the first nonblank line after `line` that has a tab in its indentation.
@@ -342,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn indentation_errors_name_the_line_and_the_fix() {
+    fn common_syntax_errors_name_the_line_and_the_fix() {
         for (text, line, fix) in [
             ("a:\n  b: c\n\td: 1\n", 3, "indent with spaces"),
             ("a:\n  b: c\n\t\n\n \td: 1\n", 5, "indent with spaces"),
@@ -350,6 +365,8 @@ mod tests {
             ("a:\n  b:\n    - {c: 1}\n   d: 1\n", 4, "indented like"),
             ("a:\n  b: c\n    d: 1\n", 3, "this line's indentation"),
             ("a: b: c\n", 1, "quote any value"),
+            ("a:\n  - { b: é, c: ${env:X} }\n", 2, "must be quoted"),
+            ("a: [x/${env:X}/y]\n", 1, "must be quoted"),
         ] {
             let error = parse(text).unwrap_err();
             assert_eq!(error.line, Some(line), "{text:?}: {error:?}");

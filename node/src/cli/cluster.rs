@@ -18,7 +18,7 @@ use crate::{
         output::{self, CliOutputFormat},
         shell,
     },
-    data_dir::{DataDir, file_failure, store_dir},
+    data_dir::{DataDir, DataDirError, file_failure, store_dir},
     error::{CommandError, ProcessExit},
     platform,
 };
@@ -114,9 +114,10 @@ pub(super) fn run(
 
 /// Creates a single-node cluster from a surviving member and replaces that member's store with it.
 fn recover(directory: &Path, replicas: &ReplicaSourceArgs) -> Result<ProcessExit, CommandError> {
-    let _lock = DataDir::open(directory).map_err(|error| {
-        CommandError::from(error)
-            .with_hint("stop this node first, and make sure that no other member is running")
+    let _lock = DataDir::open(directory).map_err(|error| match error {
+        DataDirError::Locked { .. } => CommandError::from(error)
+            .with_hint("stop this node first, and make sure that no other member is running"),
+        _ => error.into(),
     })?;
     let store = store_dir(directory);
     let recovered_path = shell::unused_path(&store, "recovered");

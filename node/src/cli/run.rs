@@ -88,7 +88,10 @@ fn clean_up(config: &NodeConfig, plan: &WorkflowPlan) -> Result<ProcessExit, Com
             }
             Err(error) => {
                 let message = format!("cannot remove {name}: {error}");
-                Err(CommandError::new(ErrorCode::WorkflowFailed, message))
+                Err(CommandError::new(ErrorCode::WorkflowFailed, message).with_hint(
+                    "it may still exist and retain data on the server, such as WAL; fix the cause \
+                     and run this command again",
+                ))
             }
         }
     })

@@ -17,7 +17,7 @@ use crate::{
 const AFTER_HELP: &str = "Tests are defined in a workflow's `tests` key: input messages, and the output expected at each \
  sink. Running them\n\
  opens no connections and writes nothing.\n\
- Exit code: 0 if all tests pass, 1 if any fails, 2 if a document is invalid.\n\n\
+ Exit code: 0 if all tests pass or there are none, 1 if any fails, 2 if a document is invalid.\n\n\
  Examples:\n  \
  hermod test workflows/*.yaml\n  \
  hermod test orders.yaml --output json";
@@ -47,6 +47,16 @@ pub(super) fn run(arguments: &WorkflowTestArgs) -> Result<ProcessExit, CommandEr
             CommandError::new(ErrorCode::Document, ErrorCode::Document.title())
                 .with_details(details)
         })?;
+        if tests.outcomes.is_empty() {
+            let notice = format!(
+                "no tests in `{}`; define them in the workflow's `tests` key",
+                file.display()
+            );
+            match arguments.output.output {
+                CliOutputFormat::Table => output::line(notice),
+                CliOutputFormat::Json => output::error_line(notice),
+            }
+        }
         for outcome in tests.outcomes {
             if outcome.failures.is_empty() {
                 passed += 1;

@@ -28,6 +28,12 @@ pub(super) fn read(explicit_path: Option<&Path>, errors: &mut ConfigErrors) -> F
 pub(super) fn parse(file: &str, text: &str, config_errors: &mut ConfigErrors) -> FileValues {
     let mut values = FileValues::new();
     let (table, syntax_errors) = DeTable::parse_recoverable(text);
+    if !syntax_errors.is_empty()
+        && let Some(message) = wrong_format_message(file, text)
+    {
+        config_errors.push(message);
+        return values;
+    }
     for error in syntax_errors {
         let line = error.span().map_or(1, |span| line_at(text, span.start));
         config_errors.push(format!("{file}:{line}: invalid TOML: {}", error.message()));
@@ -56,6 +62,25 @@ pub(super) fn parse(file: &str, text: &str, config_errors: &mut ConfigErrors) ->
         }
     }
     values
+}
+
+/// Explains a YAML or JSON file, in which every line would be a TOML syntax error.
+fn wrong_format_message(file: &str, text: &str) -> Option<String> {
+    let extension = Path::new(file).extension()?.to_str()?;
+    if !matches!(extension, "json" | "yaml" | "yml") {
+        return None;
+    }
+    let is_workflow = ["sources", "sinks", "nodes"]
+        .iter()
+        .any(|key| text.contains(key));
+    Some(if is_workflow {
+        format!(
+            "{file}: this looks like a workflow document, but `--config` takes node settings in \
+             TOML; use `hermod run {file}`"
+        )
+    } else {
+        format!("{file}: node settings must be in TOML; write each as `key = value`")
+    })
 }
 
 /// Converts a TOML value to the form it would have as a flag.

@@ -30,6 +30,8 @@ mod documents;
 #[cfg(test)]
 mod draining;
 #[cfg(test)]
+mod error_messages;
+#[cfg(test)]
 mod examples;
 #[cfg(test)]
 mod fault_isolation;

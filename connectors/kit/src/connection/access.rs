@@ -81,6 +81,24 @@ pub fn check_transport(
     }
 }
 
+/// Validates the `host` option of a connector that has a separate `port`: a comma-separated list of
+/// host names, IP addresses or socket paths. I10: the error omits the value, because a URL may
+/// contain a password.
+pub fn check_host(hosts: Option<&str>, problems: &mut ConfigProblems) {
+    let has_port = |host: &str| {
+        host.trim().rsplit_once(':').is_some_and(|(name, port)| {
+            let is_bare_ipv6 = name.contains(':') && !name.ends_with(']');
+            !is_bare_ipv6 && !name.starts_with('/') && port.parse::<u16>().is_ok()
+        })
+    };
+    let hosts = hosts.unwrap_or_default();
+    if hosts.contains("://") {
+        problems.add("/host", "is a URL; move it to `connection_string`");
+    } else if hosts.split(',').any(has_port) {
+        problems.add("/host", "includes a port; move the port to `port`");
+    }
+}
+
 /// The authentication strategy for HTTP requests.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]

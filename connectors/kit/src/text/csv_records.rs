@@ -6,7 +6,7 @@ use hermod_formats::records::{
     csv::{cell, fields, fields_equal, push_row, strip_bom},
     formula,
 };
-use hermod_sdk::{Batch, Payload, get_path};
+use hermod_sdk::{Batch, Operation, Payload, get_path};
 use serde_json::{Map, Value};
 
 use super::lines::{EncodedLines, OutcomeCollector};
@@ -46,6 +46,10 @@ pub fn same_columns(a: &[u8], b: &[u8], delimiter: u8) -> bool {
 
 /// Rejection reason for a payload that is not an object.
 const NOT_AN_OBJECT: &str = "payload is not a JSON object, so it cannot be a CSV record";
+
+/// Rejection reason for a delete without a payload.
+const DELETE_HAS_NO_ROW: &str =
+    "a delete has no row to write as CSV; set `format: json`, or filter on `@operation`";
 
 /// Returns the payload as a JSON object to encode as a row.
 pub fn row(payload: &mut Payload) -> Result<&Value, String> {
@@ -96,6 +100,10 @@ impl CsvRecordEncoder {
         let mut outcomes = OutcomeCollector::new(batch.records.len());
         for record in &batch.records {
             let mut payload = record.message.payload.clone();
+            if payload.is_empty() && record.message.operation == Operation::Delete {
+                outcomes.rejected(DELETE_HAS_NO_ROW.to_owned());
+                continue;
+            }
             match row(&mut payload).and_then(|object| self.push(&mut text, object)) {
                 Ok(()) => outcomes.written(),
                 Err(reason) => outcomes.rejected(reason),

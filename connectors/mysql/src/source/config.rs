@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use hermod_connectors_kit::connection::{
-    access::{TlsSettings, check_transport},
+    access::{TlsSettings, check_host, check_transport},
     proxy::ProxySettings,
 };
 use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, Secret};
@@ -177,6 +177,7 @@ impl ConnectorConfig for MysqlCdcConfig {
     fn check(&self, problems: &mut ConfigProblems) {
         let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
+        check_host(self.host.as_deref(), problems);
         let literal = self
             .connection_string
             .as_ref()

@@ -38,7 +38,7 @@ use super::{
 use crate::{
     client::connect,
     config::address::PgConnectSettings,
-    error::{connector_error, transaction_error},
+    error::{connector_error, transaction_error, write_error},
     name::{check_length, quoted},
 };
 use ddl::run_ddl;
@@ -185,7 +185,7 @@ impl PgStoreConnection {
         let mut copy = pin!(started.map_err(|error| self.copy_start_error(error, step))?);
         send_copy_data(copy.as_mut(), text)
             .await
-            .map_err(transaction_error)
+            .map_err(|error| write_error(error, step.table, &step.columns))
     }
 
     /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
@@ -210,18 +210,22 @@ impl PgStoreConnection {
     /// Pipelines statements. If one fails, the rest fail too.
     async fn run(
         &mut self,
-        pending: &mut Vec<PgBoundStatement>,
+        pending: &mut Vec<PgBoundStatement<'_>>,
     ) -> Result<(), SqlTransactionError> {
         let mut ready = Vec::with_capacity(pending.len());
-        for PgBoundStatement { sql, values } in pending.drain(..) {
-            ready.push((self.prepared(&sql).await?, values));
+        for bound in pending.drain(..) {
+            ready.push((self.prepared(&bound.sql).await?, bound));
         }
         let client = &self.client;
-        let executions = ready.iter().map(|(statement, values)| async move {
-            client.execute_raw(statement, values).await.map(drop)
+        let executions = ready.iter().map(|(statement, bound)| async move {
+            let result = client.execute_raw(statement, &bound.values).await;
+            result.map_err(|error| match bound.target {
+                Some((table, columns)) => write_error(error, table, columns),
+                None => transaction_error(error),
+            })
         });
         for result in join_all(executions).await {
-            result.map_err(transaction_error)?;
+            result?;
         }
         Ok(())
     }
@@ -255,6 +259,10 @@ impl SqlSinkConnection for PgStoreConnection {
             table.allows_bulk_load = false;
         }
         Ok(table)
+    }
+
+    async fn similar_table(&mut self, name: &SqlTableName) -> Option<String> {
+        describe::similar_table(&self.client, name).await
     }
 
     async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {

@@ -4,10 +4,12 @@
 //! [`tables`] lists the tables to snapshot, and [`current_schema`] resolves their current names.
 //! [`identity`] checks replica identities, [`layout`] detects DDL that changes rows without
 //! emitting change events, and [`visibility`] tracks the transactions that a read may have missed.
+//! [`row_security`] finds tables that the user could read only in part.
 
 pub(crate) mod current_schema;
 pub(crate) mod identity;
 pub(crate) mod layout;
+pub(crate) mod row_security;
 pub(crate) mod tables;
 pub(crate) mod visibility;
 

@@ -25,7 +25,7 @@ use tokio::{
 
 use super::{
     PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
-    catalog::{PgCatalog, tables},
+    catalog::{PgCatalog, row_security, tables},
     client::connect::PgCdcEndpoint,
     output::{PgCdcBatchResult, PgCdcOutput},
     position::{
@@ -112,6 +112,23 @@ impl UnconfirmedTables {
     }
 }
 
+/// Creates or updates the publication, and checks that the initial snapshot can read its tables.
+async fn prepare_publication(
+    catalog: &mut PgCatalog,
+    spec: &PublicationSpec<'_>,
+    snapshot: PostgresSnapshot,
+) -> Result<publication::PublicationState, ConnectorError> {
+    let state = publication::ensure(catalog, spec).await?;
+    // I11: fail before creating a slot, which would retain WAL until the snapshot succeeds.
+    if spec.resume_lsn.is_none() && snapshot != PostgresSnapshot::Never {
+        row_security::require_bypass(catalog, spec.publication).await?;
+    }
+    if let Some(warning) = &state.warning {
+        tracing::warn!(publication = spec.publication, "{warning}");
+    }
+    Ok(state)
+}
+
 /// The result of one read.
 pub(crate) enum PgCdcReadResult {
     /// Messages, and the position after them.
@@ -171,10 +188,7 @@ impl PostgresCdcSource {
             tables,
             resume_lsn: cdc_position.as_ref().map(|cdc_position| cdc_position.lsn),
         };
-        let state = publication::ensure(&mut catalog, &spec).await?;
-        if let Some(warning) = &state.warning {
-            tracing::warn!(publication = replication.publication, "{warning}");
-        }
+        let state = prepare_publication(&mut catalog, &spec, replication.snapshot).await?;
         // I11: the publication is now in effect, and creating the slot may take a long time.
         let mut monitors = JoinSet::new();
         let guard = PublicationGuard::new(catalog.with_new_session(), &spec, &state).await?;

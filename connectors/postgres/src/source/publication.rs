@@ -426,13 +426,12 @@ async fn create(
     );
     wait_for_vacuum(catalog, ids(&desired)).await?;
     let statements = [create_sql, comment_statement(publication, &metadata)];
-    compare_and_alter(
-        catalog,
-        publication,
-        (None, Some(metadata.to_comment())),
-        &statements,
-    )
-    .await
+    let comments = (None, Some(metadata.to_comment()));
+    let is_created = compare_and_alter(catalog, publication, comments, &statements).await?;
+    if is_created {
+        tracing::info!(publication, tables = desired.len(), "created publication");
+    }
+    Ok(is_created)
 }
 
 /// Returns a publication's comment, or `None` if the publication does not exist.
@@ -556,7 +555,11 @@ async fn try_remove(catalog: &mut PgCatalog, slot: &str) -> Result<bool, Connect
             )
         };
         let comments = (Some(&*comment), new_comment);
-        is_done &= compare_and_alter(catalog, &publication, comments, &[statement]).await?;
+        let is_applied = compare_and_alter(catalog, &publication, comments, &[statement]).await?;
+        if is_applied && metadata.slots.is_empty() {
+            tracing::info!(publication, "dropped publication");
+        }
+        is_done &= is_applied;
     }
     Ok(is_done)
 }

@@ -8,9 +8,9 @@ use hermod_sdk::{
 };
 
 use super::{
-    PostgresCdcConfig,
+    PostgresCdcConfig, PostgresSnapshot,
     catalog::{
-        PgCatalog, identity,
+        PgCatalog, identity, row_security,
         tables::{find_by_oid, load_projection},
     },
     client::{auth::PgSessionMode, connect::PgCdcEndpoint, connection::PgTextRow},
@@ -88,6 +88,14 @@ pub(crate) async fn inspect(
     if let Some(publication_name) = &config.publication_name {
         findings.extend(publication::operations::check(&mut catalog, publication_name).await?);
     }
+    let severity = if config.snapshot == PostgresSnapshot::Never {
+        FindingSeverity::Warning
+    } else {
+        FindingSeverity::Fault
+    };
+    let publication_name = config.publication_name.as_deref().unwrap_or_default();
+    let ids: Vec<_> = tables.iter().map(|table| table.id).collect();
+    findings.extend(row_security::check(&mut catalog, publication_name, &ids, severity).await?);
     Ok(findings)
 }
 

@@ -156,6 +156,10 @@ pub(crate) async fn create(
     connection.read_timeout = LONG_READ_TIMEOUT;
     let rows = connection.query(&command).await?;
     connection.read_timeout = READ_TIMEOUT;
+    tracing::info!(
+        slot,
+        "created replication slot; it retains WAL on the server until it is dropped"
+    );
     let parse_row = |row: PgTextRow| {
         let [_, consistent_point, snapshot, _] = row.try_into().ok()?;
         Some((consistent_point?.parse().ok()?, snapshot?))

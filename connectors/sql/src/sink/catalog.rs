@@ -133,20 +133,12 @@ impl SqlTableCatalog {
         };
         let Some(table) = self.table(store, settings, name).await? else {
             let Some(columns) = columns else {
-                let message = format!(
-                    "table `{name}` does not exist, and the messages have no row schema to create it from"
-                );
-                return Err(
-                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(format!(
-                        "create the table first, with a column for each field: CREATE TABLE {} (...)",
-                        name.quoted(|name| store.quoted(name))
-                    )),
-                );
+                return Err(no_row_schema_error(store, settings, name).await);
             };
             let columns = required_columns(columns, settings);
             let statements = create_table_sql(store, name, &columns).await?;
             if !settings.create_table {
-                let message = format!("table `{name}` does not exist");
+                let message = describe_missing_table(store, name).await;
                 let hint = format!("set `create_table`, or run: {}", statements.join("; "));
                 return Err(
                     ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint)
@@ -227,4 +219,33 @@ impl SqlTableCatalog {
         }
         Ok(table)
     }
+}
+
+/// States that a table does not exist, and suggests a similar one.
+async fn describe_missing_table(store: &mut impl SqlSinkConnection, name: &SqlTableName) -> String {
+    match store.similar_table(name).await {
+        Some(similar) => format!("table `{name}` does not exist (did you mean `{similar}`?)"),
+        None => format!("table `{name}` does not exist"),
+    }
+}
+
+/// Returns the error for a missing table that cannot be created from the messages.
+async fn no_row_schema_error(
+    store: &mut impl SqlSinkConnection,
+    settings: &SqlWriteSettings,
+    name: &SqlTableName,
+) -> ConnectorError {
+    let missing = describe_missing_table(store, name).await;
+    let message = format!("{missing}, and the messages have no row schema to create it from");
+    let remedy = if settings.route.has_table() {
+        "set `table` to an existing table (this name comes from the message's source), or create \
+         this one with a column for each field"
+            .to_owned()
+    } else {
+        format!(
+            "correct `table`, or create the table with a column for each field: CREATE TABLE {} (...)",
+            name.quoted(|name| store.quoted(name))
+        )
+    };
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(remedy)
 }

@@ -32,6 +32,15 @@ pub trait SqlSinkConnection: Send + 'static {
         name: &SqlTableName,
     ) -> Result<Option<SqlTargetTable>, ConnectorError>;
 
+    /// Returns an existing table that the name of a missing one probably means. By default, only
+    /// the name in lower case is tried.
+    async fn similar_table(&mut self, name: &SqlTableName) -> Option<String> {
+        let mut lower_case = name.clone();
+        lower_case.table = name.table.to_lowercase();
+        let table = self.describe(&lower_case).await.ok()??;
+        Some(table.name.table)
+    }
+
     /// Returns this database's type for each source column.
     async fn types(
         &mut self,

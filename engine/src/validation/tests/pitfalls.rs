@@ -1,7 +1,7 @@
 //! Warnings about settings that are valid but misleading.
 
 use super::*;
-use crate::validation::pitfalls::warn_of_unwritable_deletes;
+use crate::validation::pitfalls::{warn_of_literal_references, warn_of_unwritable_deletes};
 
 #[test]
 fn warns_about_shell_syntax_without_showing_the_value() {
@@ -9,7 +9,7 @@ fn warns_about_shell_syntax_without_showing_the_value() {
         ("${OUT}/hidden", Some("`${NAME}` is not expanded")),
         ("${OUT:-hidden}", Some("`${NAME}` is not expanded")),
         ("~/hidden", Some("`~` is not expanded")),
-        ("${env:OUT}", None),
+        ("${env:hidden}", Some("`path` is used literally")),
         ("a~/${1}${}$OUT{table}", None),
     ] {
         for list in ["sources", "sinks"] {
@@ -41,5 +41,47 @@ fn warns_about_cdc_deletes_that_a_file_cannot_show() {
         let mut report = ValidationReport::default();
         warn_of_unwritable_deletes(&bundle, &mut report);
         assert_eq!(report.warnings.len(), count, "{bundle}");
+    }
+}
+
+#[test]
+fn i10_warns_about_unresolved_references_without_showing_the_value() {
+    let schema = json!({"properties": {
+        "host": {"type": ["string", "null"]},
+        "password": {"type": "string", "x-secret": true},
+    }});
+    for (config, expected) in [
+        (
+            json!({"host": "${env:hidden}"}),
+            Some("only options marked"),
+        ),
+        (
+            json!({"host": "a/${file:hidden}"}),
+            Some("only options marked"),
+        ),
+        (
+            json!({"password": "hidden${env:A}"}),
+            Some("the entire value"),
+        ),
+        (
+            json!({"auth": {"token": "hidden ${env:A}"}}),
+            Some("the entire value"),
+        ),
+        (
+            json!({"password": "${env:A}", "auth": {"token": "${env:A}"}}),
+            None,
+        ),
+    ] {
+        let mut report = ValidationReport::default();
+        warn_of_literal_references(config.as_object().unwrap(), &schema, "", &mut report);
+        assert_eq!(
+            report.warnings.len(),
+            usize::from(expected.is_some()),
+            "{config}"
+        );
+        for (warning, expected) in report.warnings.iter().zip(expected) {
+            assert!(warning.message.contains(expected), "{config}");
+            assert!(!warning.message.contains("hidden"), "{config}");
+        }
     }
 }

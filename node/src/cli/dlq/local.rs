@@ -68,6 +68,11 @@ impl LocalDlq {
         let data_dir = match DataDir::open(directory) {
             Ok(data_dir) => data_dir,
             Err(DataDirError::Locked { .. }) => return Ok(Self::Node(directory.to_owned())),
+            Err(error @ DataDirError::Missing { .. }) => {
+                return Err(CommandError::from(error).with_hint(
+                    "pass the node's data directory with `--data-dir`, or its URL with `--server`",
+                ));
+            }
             Err(error) => return Err(error.into()),
         };
         if !log_dir(data_dir.path()).is_dir() {

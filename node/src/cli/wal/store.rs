@@ -45,6 +45,7 @@ pub(super) fn repair(data_dir: &Path, arguments: &WalRepairArgs) -> Result<(), C
         Ok(lock) => Some(lock),
         // No node can be running on a disk that no longer accepts writes.
         Err(DataDirError::Unusable { .. }) => None,
+        Err(error @ DataDirError::Missing { .. }) => return Err(error.into()),
         Err(error) => {
             return Err(CommandError::from(error)
                 .with_hint("stop the node first; otherwise the copy would miss new writes"));

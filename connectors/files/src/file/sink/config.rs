@@ -103,8 +103,10 @@ impl FileSinkSettings {
 
 impl ConnectorConfig for FileSinkSettings {
     fn check(&self, problems: &mut ConfigProblems) {
-        if self.filename.ends_with('/') || self.filename.contains('\0') {
-            problems.add("/filename", "is not a valid file path");
+        if self.filename.ends_with('/') {
+            problems.add("/filename", "names a directory; add a file name");
+        } else if self.filename.contains('\0') {
+            problems.add("/filename", "must not contain a null byte");
         }
         if self.rotate_keep > 0 && self.rotate_bytes == 0 {
             problems.add("/rotate_keep", "has no effect without `rotate_bytes`");

@@ -81,7 +81,8 @@ impl SourceDirectory {
                     .map_err(|source| disk::error("list", &self.directory, source));
             }
         };
-        let file = disk::open(&path).map_err(|source| disk::error("read", &path, source))?;
+        let file = disk::open(&path)
+            .map_err(|source| self.with_wildcard_remedy(disk::error("read", &path, source)))?;
         let metadata = file
             .metadata()
             .map_err(|source| disk::error("read", &path, source))?;
@@ -90,6 +91,19 @@ impl SourceDirectory {
         }
         let message = format!("`{}` is not a regular file", path.display());
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Adds the fix to the error for a missing file whose `local_path` was meant as a pattern.
+    pub(super) fn with_wildcard_remedy(&self, error: ConnectorError) -> ConnectorError {
+        match self.single_name() {
+            Some(name) if name.contains(['*', '?']) && !self.path(name).exists() => error
+                .with_remedy(format!(
+                    "set `local_path` to `{}` and add `pattern: \"{name}\"`, because `local_path` \
+                     does not expand wildcards",
+                    self.directory.display()
+                )),
+            _ => error,
+        }
     }
 
     /// Returns the path for a file name.

@@ -232,7 +232,7 @@ impl LocalFilesConfig {
 impl ConnectorConfig for LocalFilesConfig {
     fn check(&self, problems: &mut ConfigProblems) {
         if self.local_path.contains('\0') {
-            problems.add("/local_path", "is not a valid file path");
+            problems.add("/local_path", "must not contain a null byte");
         }
         if self.pattern.is_none() && self.local_path.ends_with('/') {
             problems.add(

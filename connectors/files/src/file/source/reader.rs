@@ -167,7 +167,8 @@ impl BlockingFileReader {
                 Some(_) => format!("`{display_path}` does not exist or is not a regular file"),
                 None => format!("no file matches `{display_path}`"),
             };
-            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+            let error = ConnectorError::new(ErrorKind::Corrupt, message);
+            return Err(self.context.directory.with_wildcard_remedy(error));
         }
         if self.read_before_open && !self.read_since_open {
             tracing::info!(file = display_path, "no new data since the last run");

@@ -7,7 +7,7 @@ use hermod_connectors_sql::{
         table::{ColumnWritability, SqlTargetTable},
     },
 };
-use hermod_sdk::{Column, ConnectorError, ErrorKind};
+use hermod_sdk::{Column, ConnectorError, ErrorKind, nearest};
 use tokio_postgres::{Client, Row};
 
 use super::column_type;
@@ -52,6 +52,24 @@ const KEYS: &str = "\
 const PARENTS: &str = "\
     SELECT n.nspname::text, c.relname::text FROM pg_constraint f JOIN pg_class c ON c.oid = f.confrelid \
     JOIN pg_namespace n ON n.oid = c.relnamespace WHERE f.contype = 'f' AND f.conrelid = $1::oid";
+
+/// Queries the tables in a schema or, if it is null, in the search path. I9: the list is limited.
+const TABLE_NAMES: &str = "\
+    SELECT c.relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+    WHERE c.relkind IN ('r', 'p') AND COALESCE(n.nspname::text = $1, n.nspname = ANY (current_schemas(false))) \
+    ORDER BY 1 LIMIT 10000";
+
+/// Returns the table whose name differs from `name` only by case or by a typo.
+pub(super) async fn similar_table(client: &Client, name: &SqlTableName) -> Option<String> {
+    let rows = client.query(TABLE_NAMES, &[&name.schema]).await.ok()?;
+    let names = rows.iter().filter_map(|row| row.try_get::<_, &str>(0).ok());
+    let other_case = names
+        .clone()
+        .find(|other| other.eq_ignore_ascii_case(&name.table));
+    other_case
+        .or_else(|| nearest(&name.table, names))
+        .map(str::to_owned)
+}
 
 /// Describes a table. Returns `None` if it does not exist.
 pub(crate) async fn describe(

@@ -6,7 +6,7 @@ use bytes::BytesMut;
 use hermod_connectors_sql::sink::{
     coalesce::{SqlStatementKind, SqlWriteStep},
     history::{self, HistorySqlDialect},
-    table::{ColumnWritability, SqlTableColumn},
+    table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
 };
 use hermod_sdk::ColumnKind;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
@@ -15,9 +15,11 @@ use super::encoding::column_array;
 use crate::name::quoted;
 
 /// A statement with its parameters.
-pub(crate) struct PgBoundStatement {
+pub(crate) struct PgBoundStatement<'a> {
     pub(crate) sql: String,
     pub(crate) values: Vec<PgTextParam>,
+    /// The table that rows are written to, and the index of each parameter's column.
+    pub(crate) target: Option<(&'a SqlTargetTable, &'a [usize])>,
 }
 
 /// A parameter in text format.
@@ -52,7 +54,7 @@ pub(crate) fn copy_sql(step: &SqlWriteStep<'_>) -> String {
 }
 
 /// Returns one TRUNCATE for several tables.
-pub(crate) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement {
+pub(crate) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement<'static> {
     let tables: Vec<_> = steps.iter().map(|step| &*step.table.sql).collect();
     let restarts = steps
         .iter()
@@ -61,11 +63,14 @@ pub(crate) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement {
     PgBoundStatement {
         sql: format!("TRUNCATE {}{restart_clause}", tables.join(", ")),
         values: Vec::new(),
+        target: None,
     }
 }
 
 /// Returns the statements for a step that has rows.
-pub(crate) fn step_statements(step: &SqlWriteStep<'_>) -> Result<Vec<PgBoundStatement>, String> {
+pub(crate) fn step_statements<'a>(
+    step: &'a SqlWriteStep<'_>,
+) -> Result<Vec<PgBoundStatement<'a>>, String> {
     let table = &step.table.sql;
     let from = unnest_sql(step);
     let join_condition = join_columns(step, " AND ", is_key, |index, name, _| {
@@ -115,7 +120,12 @@ pub(crate) fn step_statements(step: &SqlWriteStep<'_>) -> Result<Vec<PgBoundStat
                 .iter()
                 .map(|index| column_array(step, *index).map(PgTextParam));
             let values = values.collect::<Result<_, String>>()?;
-            Ok(PgBoundStatement { sql, values })
+            let target = Some((step.table, &step.columns[..]));
+            Ok(PgBoundStatement {
+                sql,
+                values,
+                target,
+            })
         })
         .collect()
 }

@@ -67,7 +67,10 @@ impl PgErrorResponse {
                 _ => {}
             }
         }
-        if response.hint.is_empty() {
+        // Sessions turn `row_security` off, so a policy causes an error instead of hiding rows.
+        if response.code == "42501" && response.message.contains("row-level security") {
+            "give the user the BYPASSRLS attribute with ALTER ROLE".clone_into(&mut response.hint);
+        } else if response.hint.is_empty() {
             response.hint = connection_hint(&response.code)
                 .unwrap_or_default()
                 .to_owned();

@@ -174,7 +174,7 @@ pub(crate) async fn run(
     while !pending.is_empty() {
         drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
     }
-    finish(plan.start_lsn, held_back, output).await
+    finish(plan, held_back, output).await
 }
 
 /// Restarts the table being copied if it was rewritten, because its rows have moved.
@@ -190,6 +190,8 @@ async fn open_sessions(
     catalog: &PgCatalog,
     range_rx: mpsc::Receiver<SnapshotPageRange>,
 ) -> Result<JoinSet<()>, ConnectorError> {
+    let (publication, resumed) = (plan.publication, plan.is_resumed);
+    tracing::info!(publication, resumed, "starting the initial snapshot");
     let range_rx = Arc::new(Mutex::new(range_rx));
     let mut sessions = JoinSet::new();
     let (blockers_tx, blockers) = watch::channel(Vec::new());
@@ -272,11 +274,11 @@ async fn drain(
 
 /// Attaches the stream's start position to the last row.
 async fn finish(
-    start_lsn: Lsn,
+    plan: &InitialSnapshotPlan<'_>,
     held_back: PositionedMessages<PgCdcOffset>,
     output: &mut PgCdcOutput,
 ) -> Result<(), CdcStopReason> {
-    let end = PgCdcOffset::Stream(start_lsn, 0);
+    let end = PgCdcOffset::Stream(plan.start_lsn, 0);
     if held_back.is_empty() {
         output.send_position(end).await?;
     }
@@ -285,6 +287,10 @@ async fn finish(
     output.send(false).await?;
     let base = output.base().with_offset(end);
     output.set_base(base);
+    tracing::info!(
+        publication = plan.publication,
+        "initial snapshot read; streaming changes"
+    );
     Ok(())
 }
 

@@ -94,6 +94,32 @@ async fn table_that_cannot_be_captured_is_reported_once_with_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn i12_connection_test_reports_row_level_security() {
+    let mut fixture = CdcFixture::new(
+        shared(),
+        &["t", "u"],
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY); ALTER TABLE u ENABLE ROW LEVEL SECURITY",
+    );
+    let name = fixture.name.clone();
+    let user = format!("{name}_user");
+    fixture.run(&format!(
+        "CREATE ROLE {user} LOGIN; GRANT USAGE ON SCHEMA {name} TO {user}"
+    ));
+    let address = fixture
+        .server
+        .url()
+        .replace("postgres@", &format!("{user}@"));
+    fixture.config.connection_string = Some(hermod_sdk::Secret::new(address));
+    let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
+    let expected = format!(r#"cannot take a snapshot of "{name}"."u", because"#);
+    let finding = findings
+        .iter()
+        .find(|finding| finding.text.starts_with(&expected));
+    let fix = format!(r#"ALTER ROLE "{user}" BYPASSRLS"#);
+    assert_eq!(finding.unwrap().mend, Some(fix));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn missing_privileges_are_reported_with_statements_that_grant_them() {
     let mut fixture = CdcFixture::new(
         shared(),
