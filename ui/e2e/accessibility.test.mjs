@@ -2,60 +2,69 @@
 // no raw backticks.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { WIDE, addresses, ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
-import { furnish, WORKFLOWS } from "./furnish.mjs";
-import { startNode } from "./node.mjs";
-import { OUTSIDE, leadsTo, placesOf, routes } from "./places.mjs";
+import {
+  DESKTOP,
+  navigationPaths,
+  apiRequest,
+  launchBrowser,
+  auditPage,
+  openPage,
+  completeSetup,
+  newPage,
+} from "./fixtures/browser.mjs";
+import { seed, WORKFLOWS } from "./fixtures/seed-data.mjs";
+import { startNode } from "./fixtures/node.mjs";
+import { PUBLIC_PAGES, matchesRoute, listPages, routes } from "./pages.mjs";
 
-let node, browser, page, places;
+let node, browser, page, pages;
 before(async () => {
   node = await startNode({ workflows: WORKFLOWS });
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
-  await furnish(page, node);
-  const { name } = await ask(page, "GET", "/api/version");
-  places = placesOf({ letter: `${name}/0` });
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
+  await seed(page, node);
+  const { name } = await apiRequest(page, "GET", "/api/version");
+  pages = listPages({ deadLetter: `${name}/0` });
 });
 after(async () => {
   await browser?.close();
   await node?.stop();
 });
 
-async function check(page, { path, within, open: act }) {
-  await page.setViewportSize(WIDE);
-  assert.ok(await open(page, path), "there is no such page");
-  await act?.(page);
-  assert.deepEqual(await looks(page, within), []);
+async function check(page, { path, within, open: action }) {
+  await page.setViewportSize(DESKTOP);
+  assert.ok(await openPage(page, path), "page not found");
+  await action?.(page);
+  assert.deepEqual(await auditPage(page, within), []);
 }
 
 test("logged-out pages pass the accessibility checks", async () => {
-  const stranger = await visitor(browser, node);
-  for (const path of OUTSIDE) await check(stranger, { path });
-  await stranger.context().close();
+  const anonymous = await newPage(browser, node);
+  for (const path of PUBLIC_PAGES) await check(anonymous, { path });
+  await anonymous.context().close();
 });
 
 test("every route is covered", async () => {
-  const known = [...OUTSIDE, ...places.map(({ path }) => path)];
-  const unknown = routes().filter((route) => !known.some((path) => leadsTo(route, path)));
-  assert.deepEqual(unknown, []);
-  await open(page, "/");
-  const missing = (await addresses(page)).filter((path) => !known.includes(path));
+  const covered = [...PUBLIC_PAGES, ...pages.map(({ path }) => path)];
+  const uncovered = routes().filter((route) => !covered.some((path) => matchesRoute(route, path)));
+  assert.deepEqual(uncovered, []);
+  await openPage(page, "/");
+  const missing = (await navigationPaths(page)).filter((path) => !covered.includes(path));
   assert.deepEqual(missing, []);
 });
 
 // Two tabs run concurrently, because a page mostly waits on its own thread.
 test("every page, dialog and menu passes the accessibility checks", { concurrency: 2 }, async (context) => {
   const storageState = await page.context().storageState();
-  const left = [...places];
-  const look = async (page) => {
-    for (let place = left.shift(); place; place = left.shift()) {
-      const name = [place.path, place.within].filter(Boolean).join(" ");
-      await context.test(name, () => check(page, place));
+  const queue = [...pages];
+  const checkQueued = async (page) => {
+    for (let entry = queue.shift(); entry; entry = queue.shift()) {
+      const name = [entry.path, entry.within].filter(Boolean).join(" ");
+      await context.test(name, () => check(page, entry));
     }
   };
-  const other = await visitor(browser, node, { storageState });
-  await Promise.all([look(page), look(other)]);
+  const other = await newPage(browser, node, { storageState });
+  await Promise.all([checkQueued(page), checkQueued(other)]);
   await other.context().close();
 });
 
@@ -63,13 +72,13 @@ test("D19: no list page sends a request per row", async (context) => {
   const lists = ["/", "/workflows", "/sources", "/sinks", "/dead-letters", "/cluster"];
   for (const path of lists) {
     await context.test(path, async () => {
-      const asked = [];
-      const note = (request) => asked.push(new URL(request.url()).pathname);
-      page.on("request", note);
-      await open(page, path);
-      page.off("request", note);
+      const requested = [];
+      const record = (request) => requested.push(new URL(request.url()).pathname);
+      page.on("request", record);
+      await openPage(page, path);
+      page.off("request", record);
       // There are about twenty workflows, so a request that names one is a per-row request.
-      const rows = asked.filter((each) => /^\/api\/(workflows|sources|sinks)\/./.test(each));
+      const rows = requested.filter((path) => /^\/api\/(workflows|sources|sinks)\/./.test(path));
       assert.deepEqual(rows, []);
     });
   }

@@ -4,23 +4,23 @@ import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
-import { launch, open, setUp, visitor } from "./browser.mjs";
-import { startNode } from "./node.mjs";
+import { launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
 let node, browser, page;
-const told = [];
+const notifications = [];
 const hook = createServer(async (request, response) => {
-  const parts = await request.toArray();
-  told.push(JSON.parse(Buffer.concat(parts).toString()));
+  const chunks = await request.toArray();
+  notifications.push(JSON.parse(Buffer.concat(chunks).toString()));
   response.end();
 });
 before(async () => {
   hook.listen(0, "127.0.0.1");
   await once(hook, "listening");
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
 });
 after(async () => {
   await browser?.close();
@@ -29,7 +29,7 @@ after(async () => {
 });
 
 test("a notification channel can be configured and tested, and keeps its secret", async () => {
-  await open(page, "/settings");
+  await openPage(page, "/settings");
   const form = page.getByRole("region", { name: "Notifications" });
   await form.getByLabel("Webhook URL", { exact: true }).fill(`http://127.0.0.1:${hook.address().port}/`);
   await form.getByRole("button", { name: "Save" }).click();
@@ -37,17 +37,17 @@ test("a notification channel can be configured and tested, and keeps its secret"
   await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
   await form.getByText(/^Email: not configured/).waitFor();
-  assert.equal(told.length, 1);
+  assert.equal(notifications.length, 1);
   assert.equal(await form.getByLabel("Webhook URL", { exact: true }).inputValue(), "");
   // The secret survives a save that does not change it.
   await form.getByLabel("SMTP host").fill("mail.example.org");
   await form.getByRole("button", { name: "Save" }).click();
   await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
-  assert.equal(told.length, 2);
+  assert.equal(notifications.length, 2);
 });
 
 test("shows an empty state when there are no alerts", async () => {
-  await open(page, "/alerts");
+  await openPage(page, "/alerts");
   await page.getByText("No active alerts").waitFor();
 });

@@ -1,14 +1,14 @@
 // Kills one of three nodes and checks its own page and the others', without reloading.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { launch, logIn, visitor } from "./browser.mjs";
-import { startCluster } from "./cluster.mjs";
+import { launchBrowser, logIn, newPage } from "./fixtures/browser.mjs";
+import { startCluster } from "./fixtures/cluster.mjs";
 
 let cluster, browser, page;
 before(async () => {
   cluster = await startCluster();
-  browser = await launch();
-  page = await at(0);
+  browser = await launchBrowser();
+  page = await logInAt(0);
 });
 after(async () => {
   await browser?.close();
@@ -16,16 +16,16 @@ after(async () => {
 });
 
 /** Logs in at a node and sets a marker that a reload would clear. */
-async function at(node) {
-  const visited = await visitor(browser, cluster.nodes[node]);
-  await visited.goto("/login");
-  await logIn(visited, "admin");
-  await visited.getByText("3 of 3 nodes").waitFor();
-  await visited.evaluate(() => (window.marked = true));
-  return visited;
+async function logInAt(node) {
+  const nodePage = await newPage(browser, cluster.nodes[node]);
+  await nodePage.goto("/login");
+  await logIn(nodePage, "admin");
+  await nodePage.getByText("3 of 3 nodes").waitFor();
+  await nodePage.evaluate(() => (window.marked = true));
+  return nodePage;
 }
 
-const isSamePage = (visited) => visited.evaluate(() => window.marked === true);
+const wasNotReloaded = (nodePage) => nodePage.evaluate(() => window.marked === true);
 
 test("shows each node's free disk space", async () => {
   await page.getByRole("link", { name: "Cluster", exact: true }).first().click();
@@ -45,19 +45,19 @@ test("shows another node's failure and recovery", async () => {
   await quorum.getByText("No fault tolerance").waitFor();
   await page.getByRole("link", { name: "Dashboard" }).click();
   await page.getByText("2 of 3 nodes").waitFor();
-  await cluster.startAgain(2);
+  await cluster.restart(2);
   await page.getByText("3 of 3 nodes").waitFor();
-  assert.equal(await isSamePage(page), true);
+  assert.equal(await wasNotReloaded(page), true);
 });
 
 test("shows stale data while the page's own node is down, and recovers with it", async () => {
-  const own = await at(1);
-  const lost = own.getByTestId("lost");
+  const nodePage = await logInAt(1);
+  const disconnected = nodePage.getByTestId("lost");
   await cluster.kill(1);
-  await lost.getByText("Disconnected for").waitFor();
-  await cluster.startAgain(1);
-  await lost.waitFor({ state: "detached" });
-  await own.getByText("3 of 3 nodes").waitFor();
-  assert.equal(await isSamePage(own), true);
-  await own.context().close();
+  await disconnected.getByText("Disconnected for").waitFor();
+  await cluster.restart(1);
+  await disconnected.waitFor({ state: "detached" });
+  await nodePage.getByText("3 of 3 nodes").waitFor();
+  assert.equal(await wasNotReloaded(nodePage), true);
+  await nodePage.context().close();
 });

@@ -1,8 +1,8 @@
 // Selecting a dead-letter sink in the workflow settings.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { ask, launch, open, setUp, visitor } from "./browser.mjs";
-import { startNode } from "./node.mjs";
+import { apiRequest, launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
 const bundle = {
   workflow: {
@@ -20,12 +20,17 @@ const bundle = {
 let node, browser, page;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
-  await ask(page, "POST", "/api/workflows/import", bundle);
-  const letters = { id: "letters", name: "Letters", type: "file", config: { filename: "letters.ndjson" } };
-  await ask(page, "POST", "/api/sinks", letters);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
+  await apiRequest(page, "POST", "/api/workflows/import", bundle);
+  const deadLetters = {
+    id: "letters",
+    name: "Letters",
+    type: "file",
+    config: { filename: "letters.ndjson" },
+  };
+  await apiRequest(page, "POST", "/api/sinks", deadLetters);
 });
 after(async () => {
   await browser?.close();
@@ -33,7 +38,7 @@ after(async () => {
 });
 
 test("selects and publishes a dead-letter sink that is not in the graph", async () => {
-  await open(page, "/workflows/orders/edit?settings=true");
+  await openPage(page, "/workflows/orders/edit?settings=true");
   const sink = page.getByLabel("dead_letter_sink_id");
   await sink.selectOption("letters");
   assert.equal(await sink.getByRole("option", { name: "lines", includeHidden: true }).count(), 0);
@@ -41,7 +46,7 @@ test("selects and publishes a dead-letter sink that is not in the graph", async 
   await page.getByRole("button", { name: "Publish", exact: true }).click();
   await page.getByRole("button", { name: "Publish only" }).click();
   await page.getByText("v2 published").waitFor();
-  const { workflow } = await ask(page, "GET", "/api/workflows/orders/export");
+  const { workflow } = await apiRequest(page, "GET", "/api/workflows/orders/export");
   assert.equal(workflow.dead_letter_sink_id, "letters");
   assert.equal(workflow.prioritize_dlq, true);
 });

@@ -1,11 +1,11 @@
 // Drafts: previews stay out of live views, errors link to their fields, and large graphs are editable.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { ask, launch, open, setUp, visitor } from "./browser.mjs";
-import { bundle } from "./figures/graph.mjs";
-import { post, until } from "./furnish.mjs";
-import { startNode } from "./node.mjs";
-import { hasFocus } from "./walks.mjs";
+import { apiRequest, launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { bundle } from "./bench/large-graph.mjs";
+import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
+import { startNode } from "./fixtures/node.mjs";
+import { waitForFocus } from "./journeys/first-message.mjs";
 
 const notes = {
   workflow: {
@@ -27,12 +27,12 @@ const notes = {
 let node, browser, page;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
-  await ask(page, "POST", "/api/workflows/import", notes);
-  await ask(page, "POST", "/api/workflows/notes/start");
-  await until(page, "notes", (status) => status.state === "running");
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
+  await apiRequest(page, "POST", "/api/workflows/import", notes);
+  await apiRequest(page, "POST", "/api/workflows/notes/start");
+  await waitForStatus(page, "notes", (status) => status.state === "running");
 });
 after(async () => {
   await browser?.close();
@@ -43,54 +43,54 @@ const button = (name) => page.getByRole("button", { name, exact: true });
 
 test("D5: a preview message is marked as such and never appears in the live view", async () => {
   const live = await page.context().newPage();
-  await open(live, "/workflows/notes?edge=in-mark");
+  await openPage(live, "/workflows/notes?edge=in-mark");
   await live.getByText("Listening").waitFor();
-  await open(page, "/workflows/notes/edit?node=mark");
+  await openPage(page, "/workflows/notes/edit?node=mark");
   await page.locator("[data-origin=mock]").waitFor();
   await button("Edit message").click();
   await page.getByRole("textbox", { name: "Message", exact: true }).fill('{"only": "tried"}');
   await page.locator("[data-origin=pinned]").waitFor();
   await page.getByRole("row", { name: /only.*"tried"/ }).waitFor();
-  await post(node, "notes", ['{"really": "sent"}']);
+  await postWebhook(node, "notes", ['{"really": "sent"}']);
   const rows = live.getByRole("list", { name: "Messages, newest first" }).getByRole("button");
   await rows.filter({ hasText: '"really": "sent"' }).waitFor();
   assert.equal(await rows.count(), 1);
-  const status = await until(page, "notes", ({ sinks }) => sinks[0]?.backlog === 0);
+  const status = await waitForStatus(page, "notes", ({ sinks }) => sinks[0]?.backlog === 0);
   assert.equal(status.next, 1);
   await live.close();
 });
 
 test("D8: a type error is found without running, links to its field and blocks publishing", async () => {
   const { nodes, edges } = notes.workflow;
-  const wrong = { id: "mark", type: "filter", config: { field: "amount", operator: "about", value: "1" } };
-  const document = { nodes: nodes.map((each) => (each.id === "mark" ? wrong : each)), edges };
-  await ask(page, "PUT", "/api/workflows/faulty/draft", { document });
-  await open(page, "/workflows/faulty/edit");
+  const invalid = { id: "mark", type: "filter", config: { field: "amount", operator: "about", value: "1" } };
+  const document = { nodes: nodes.map((item) => (item.id === "mark" ? invalid : item)), edges };
+  await apiRequest(page, "PUT", "/api/workflows/faulty/draft", { document });
+  await openPage(page, "/workflows/faulty/edit");
   await page.getByTestId("problems").click();
   await page.getByRole("button", { name: "/nodes/1/config/operator" }).click();
-  await hasFocus(page, "select[aria-invalid=true]");
+  await waitForFocus(page, "select[aria-invalid=true]");
   await button("Publish").click();
   await button("Publish and start").click();
   await page.getByRole("dialog").getByRole("button", { name: "/nodes/1/config/" }).first().waitFor();
-  assert.equal((await ask(page, "GET", "/api/workflows?search=faulty")).total, 0);
+  assert.equal((await apiRequest(page, "GET", "/api/workflows?search=faulty")).total, 0);
 });
 
 test("D20: a 500-step graph can be opened, searched and edited", async () => {
-  await ask(page, "POST", "/api/workflows/import", bundle());
+  await apiRequest(page, "POST", "/api/workflows/import", bundle());
   await page.goto("/workflows/big/edit?node=keep-0-0");
   await page.getByLabel("Step name").waitFor({ timeout: 60_000 });
   await page.keyboard.press("Escape");
-  await hasFocus(page, '[data-id="keep-0-0"]');
+  await waitForFocus(page, '[data-id="keep-0-0"]');
   await page.keyboard.press("c");
   await page.getByRole("combobox", { name: "Connect keep-0-0 to" }).fill("out-13");
   await page.getByRole("option", { name: /^out-13/ }).waitFor();
   assert.equal(await page.getByRole("option").count(), 1);
-  const kept = page.waitForResponse(
-    (answer) => answer.request().method() === "PUT" && answer.url().endsWith("/draft"),
+  const draftSaved = page.waitForResponse(
+    (response) => response.request().method() === "PUT" && response.url().endsWith("/draft"),
   );
   await page.keyboard.press("Enter");
-  assert.equal((await kept).ok(), true);
-  const { document } = await ask(page, "GET", "/api/workflows/big/draft");
+  assert.equal((await draftSaved).ok(), true);
+  const { document } = await apiRequest(page, "GET", "/api/workflows/big/draft");
   assert.ok(document.edges.some((edge) => edge.source_id === "keep-0-0" && edge.target_id === "out-13"));
 });
 
@@ -104,22 +104,22 @@ test("the picker for an off-screen step opens within the viewport", async () => 
   await page.mouse.down();
   await page.mouse.move(x + 20, gap, { steps: 5 });
   await page.mouse.up();
-  const at = await first.boundingBox();
-  assert.ok(at.x + at.width < x);
+  const bounds = await first.boundingBox();
+  assert.ok(bounds.x + bounds.width < x);
   await page.keyboard.press("c");
-  const asked = page.getByRole("combobox", { name: "Connect keep-0-0 to" });
-  await asked.waitFor();
-  assert.ok((await asked.boundingBox()).x >= x);
+  const picker = page.getByRole("combobox", { name: "Connect keep-0-0 to" });
+  await picker.waitFor();
+  assert.ok((await picker.boundingBox()).x >= x);
 });
 
 test("D20: a zoomed-out graph mounts few steps, yet all are reachable by pointer, keyboard and box selection", async () => {
-  await open(page, "/workflows/big/edit");
+  await openPage(page, "/workflows/big/edit");
   await page.getByRole("button", { name: "Fit view" }).click();
   await page.locator(".canvas[data-sketch]").waitFor();
   const nodes = page.locator(".react-flow__node");
   const { x, y, width, height } = await page.locator(".sketch path").last().boundingBox();
   const canvas = await page.locator(".canvas").boundingBox();
-  assert.ok(x >= canvas.x && x + width <= canvas.x + canvas.width, "all of it is in view");
+  assert.ok(x >= canvas.x && x + width <= canvas.x + canvas.width, "the whole graph is in view");
   assert.ok((await nodes.count()) < 50);
 
   const middle = page.locator('[data-id^="keep-"][data-id$="-17"].react-flow__node').first();
@@ -129,12 +129,12 @@ test("D20: a zoomed-out graph mounts few steps, yet all are reachable by pointer
   await page.locator(`[data-id="${id}"]`).click();
   assert.equal(await page.getByLabel("Step name").inputValue(), id);
   await page.keyboard.press("Escape");
-  await hasFocus(page, `[data-id="${id}"]`);
+  await waitForFocus(page, `[data-id="${id}"]`);
   for (let step = 0; step < 10; step += 1) await page.keyboard.press("ArrowRight");
   const [far, next] = [id.replace(/17$/, "27"), id.replace(/17$/, "28")];
-  await hasFocus(page, `[data-id="${far}"]`);
+  await waitForFocus(page, `[data-id="${far}"]`);
   await page.keyboard.press("e");
-  await hasFocus(page, `[data-id="${far}-${next}"]`);
+  await waitForFocus(page, `[data-id="${far}-${next}"]`);
 
   await page.getByRole("button", { name: "Fit view" }).click();
   await page.keyboard.down("Shift");

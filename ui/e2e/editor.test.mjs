@@ -1,16 +1,31 @@
 // The workflow editor against a real node: common tasks with interaction counts, and concurrent editing.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { PASSWORD, addPerson, ask, launch, logIn, open, setUp, visitor } from "./browser.mjs";
-import { startNode } from "./node.mjs";
-import { byKeyboard, byMouse, byTemplate, hasFocus, messages } from "./walks.mjs";
+import {
+  PASSWORD,
+  createUser,
+  apiRequest,
+  launchBrowser,
+  logIn,
+  openPage,
+  completeSetup,
+  newPage,
+} from "./fixtures/browser.mjs";
+import { startNode } from "./fixtures/node.mjs";
+import {
+  buildByKeyboard,
+  buildByMouse,
+  buildFromTemplate,
+  waitForFocus,
+  messages,
+} from "./journeys/first-message.mjs";
 
 let node, browser, page;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
 });
 after(async () => {
   await browser?.close();
@@ -19,29 +34,29 @@ after(async () => {
 
 const button = (name) => page.getByRole("button", { name, exact: true });
 const box = (id) => page.locator(`.react-flow__node[data-id="${id}"]`);
-const focused = (selector) => hasFocus(page, selector);
+const focused = (selector) => waitForFocus(page, selector);
 
 test("a template delivers a transformed first message to a file in four interactions", async () => {
-  const count = await byTemplate(page);
+  const count = await buildFromTemplate(page);
   const [message] = messages(node, "data/webhook-to-file.ndjson");
   assert.equal(message.status, "received");
   assert.ok(count <= 4, `${count} interactions`);
 });
 
 test("builds a workflow from scratch by mouse in at most 15 interactions", async () => {
-  const count = await byMouse(page);
+  const count = await buildByMouse(page);
   assert.equal(messages(node, "data/workflow.ndjson")[0].seen, true);
   assert.ok(count <= 15, `${count} interactions`);
 });
 
 test("builds a workflow from scratch by keyboard in at most 15 interactions", async () => {
-  const count = await byKeyboard(page);
+  const count = await buildByKeyboard(page);
   assert.equal(messages(node, "data/workflow-2.ndjson")[0].seen, true);
   assert.ok(count <= 15, `${count} interactions`);
 });
 
 test("previews a step's output next to its settings and marks the changes (D5, D7)", async () => {
-  await open(page, "/workflows/workflow/edit?node=mapping");
+  await openPage(page, "/workflows/workflow/edit?node=mapping");
   await page.getByText("mock data").waitFor();
   await page.getByLabel("Value").fill("source.item");
   await page.locator('tr[data-kind="added"]', { hasText: /seen.*"book"/ }).waitFor();
@@ -52,7 +67,7 @@ test("previews a step's output next to its settings and marks the changes (D5, D
 });
 
 test("an invalid edge shows its reason while being drawn", async () => {
-  await open(page, "/workflows/workflow/edit");
+  await openPage(page, "/workflows/workflow/edit");
   const from = await box("mapping").locator(".react-flow__handle.source").boundingBox();
   const to = await box("webhook").boundingBox();
   await page.mouse.move(from.x + 5, from.y + 5);
@@ -64,7 +79,7 @@ test("an invalid edge shows its reason while being drawn", async () => {
 });
 
 test("supports undo, redo, copy and paste, and keeps the draft across reloads", async () => {
-  await open(page, "/workflows/workflow/edit");
+  await openPage(page, "/workflows/workflow/edit");
   await box("mapping").click();
   await page.keyboard.press("Escape");
   await focused('[data-id="mapping"]');
@@ -83,7 +98,7 @@ test("supports undo, redo, copy and paste, and keeps the draft across reloads", 
 });
 
 test("an unmet delivery guarantee is flagged on its edge, with the reason", async () => {
-  await open(page, "/workflows/workflow/edit?settings=true");
+  await openPage(page, "/workflows/workflow/edit?settings=true");
   await page.getByLabel("repeats").selectOption("idempotent");
   await page.locator("[data-refused]", { hasText: "at least once" }).waitFor();
   await page.getByRole("button", { name: /^\d+ errors?$/ }).click();
@@ -94,14 +109,14 @@ test("an unmet delivery guarantee is flagged on its edge, with the reason", asyn
 });
 
 test("a conflicting publish shows the other author and both changes, and loses nothing (D2, D4)", async () => {
-  await addPerson(page, "mara", "Editor");
-  const other = await visitor(browser, node);
+  await createUser(page, "mara", "Editor");
+  const other = await newPage(browser, node);
   await other.goto("/login");
   await logIn(other, "mara", PASSWORD);
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  for (const each of [page, other]) {
-    await open(each, "/workflows/workflow-2/edit?node=mapping");
-    await each.getByLabel("Value").waitFor();
+  for (const item of [page, other]) {
+    await openPage(item, "/workflows/workflow-2/edit?node=mapping");
+    await item.getByLabel("Value").waitFor();
   }
   await other.getByLabel("Value").fill("mara");
   await page.getByLabel("Value").fill("mine");
@@ -112,78 +127,80 @@ test("a conflicting publish shows the other author and both changes, and loses n
   await button("Publish").click();
   await page.getByTestId("conflict").getByText('"seen": "mara"').waitFor();
   await page.getByTestId("conflict").getByText('"seen": "mine"').waitFor();
-  assert.match(JSON.stringify(await ask(page, "GET", "/api/workflows/workflow-2")), /"mara"/);
+  assert.match(JSON.stringify(await apiRequest(page, "GET", "/api/workflows/workflow-2")), /"mara"/);
   await button("Overwrite with mine").click();
   await page.getByRole("dialog").waitFor({ state: "hidden" });
-  assert.match(JSON.stringify(await ask(page, "GET", "/api/workflows/workflow-2")), /"mine"/);
+  assert.match(JSON.stringify(await apiRequest(page, "GET", "/api/workflows/workflow-2")), /"mine"/);
   await other.context().close();
 });
 
 test("merges non-overlapping concurrent changes", async () => {
-  await open(page, "/workflows/workflow-2/edit?node=mapping");
+  await openPage(page, "/workflows/workflow-2/edit?node=mapping");
   await page.getByLabel("Value").fill("together");
-  const bundle = await ask(page, "GET", "/api/workflows/workflow-2/export");
+  const bundle = await apiRequest(page, "GET", "/api/workflows/workflow-2/export");
   bundle.workflow.max_retries = 7;
-  await ask(page, "POST", "/api/workflows/import?replace=true", bundle);
+  await apiRequest(page, "POST", "/api/workflows/import?replace=true", bundle);
   await button("Publish").click();
   await button("Merge changes").click();
   const dialog = page.getByRole("dialog");
   await dialog.getByText("mapping").first().waitFor();
   await dialog.getByRole("button", { name: "Publish", exact: true }).click();
   await dialog.waitFor({ state: "hidden" });
-  const saved = await ask(page, "GET", "/api/workflows/workflow-2");
+  const saved = await apiRequest(page, "GET", "/api/workflows/workflow-2");
   assert.equal(saved.document?.max_retries ?? saved.max_retries, 7);
   assert.match(JSON.stringify(saved), /"together"/);
 });
 
 /** Runs in the page: counts the rendered edges, and those that do not attach to their steps. */
-function astray() {
+function countDetachedEdges() {
   const rect = (id) => document.querySelector(`.react-flow__node[data-id="${id}"]`).getBoundingClientRect();
-  const wires = [...document.querySelectorAll(".react-flow__edge")].flatMap((edge) => {
+  const offsets = [...document.querySelectorAll(".react-flow__edge")].flatMap((edge) => {
     const path = edge.querySelector(".react-flow__edge-path")?.getBoundingClientRect();
     const [from, to] = edge.dataset.id.split("-").map(rect);
     return path ? [Math.abs(path.left - from.right) + Math.abs(path.right - to.left)] : [];
   });
-  return { drawn: wires.length, astray: wires.filter((far) => far > 20).length };
+  return { drawn: offsets.length, detached: offsets.filter((offset) => offset > 20).length };
 }
 
 test("edges of a large graph attach to their steps at every zoom level", async () => {
-  const ids = Array.from({ length: 120 }, (_, at) => `n${at}`);
+  const ids = Array.from({ length: 120 }, (_, index) => `n${index}`);
   const [first, last] = [ids[0], ids.at(-1)];
   const config = { field: "index", operator: ">=", value: "0" };
-  const nodes = ids.map((id, at) => ({ id, type: "filter", config, x: 352 * at, y: 0 }));
+  const nodes = ids.map((id, index) => ({ id, type: "filter", config, x: 352 * index, y: 0 }));
   nodes[0] = { id: first, type: "source", ref_id: "long-in", x: 0, y: 0 };
   nodes[119] = { ...nodes[119], type: "sink", ref_id: "long-out", config: undefined };
-  const edges = ids.slice(1).map((id, at) => ({ id: `n${at}-${id}`, source_id: `n${at}`, target_id: id }));
-  await ask(page, "POST", "/api/workflows/import", {
+  const edges = ids
+    .slice(1)
+    .map((id, index) => ({ id: `n${index}-${id}`, source_id: `n${index}`, target_id: id }));
+  await apiRequest(page, "POST", "/api/workflows/import", {
     workflow: { id: "long", nodes, edges },
     sources: [{ id: "long-in", type: "generator", config: { rate: 1 } }],
     sinks: [{ id: "long-out", type: "file", config: { filename: "long.ndjson" } }],
   });
-  await open(page, "/workflows/long/edit");
+  await openPage(page, "/workflows/long/edit");
   await box(last).waitFor();
   const sketch = page.locator(".sketch-wires");
   assert.equal((await sketch.getAttribute("d")).match(/M/g).length, edges.length);
   const { x, y, width, height } = await sketch.boundingBox();
   await page.mouse.move(x + width / 2, y + height / 2);
   await box("n60").waitFor();
-  const pointed = await page.evaluate(astray);
-  assert.ok(pointed.drawn > 0, "wires near the pointer are there");
-  assert.equal(pointed.astray, 0);
-  await open(page, `/workflows/long/edit?node=${first}`);
+  const zoomedOut = await page.evaluate(countDetachedEdges);
+  assert.ok(zoomedOut.drawn > 0, "edges near the pointer are rendered");
+  assert.equal(zoomedOut.detached, 0);
+  await openPage(page, `/workflows/long/edit?node=${first}`);
   await page.locator('.canvas:not([data-size="dots"])').waitFor();
-  const near = await page.evaluate(astray);
-  assert.ok(near.drawn > 0 && near.drawn < edges.length, `${near.drawn} wires are drawn`);
-  assert.equal(near.astray, 0);
+  const zoomedIn = await page.evaluate(countDetachedEdges);
+  assert.ok(zoomedIn.drawn > 0 && zoomedIn.drawn < edges.length, `${zoomedIn.drawn} edges are rendered`);
+  assert.equal(zoomedIn.detached, 0);
 });
 
 test("the editor is read-only for a Viewer and explains why", async () => {
-  await addPerson(page, "vera", "Viewer");
-  const viewer = await visitor(browser, node);
+  await createUser(page, "vera", "Viewer");
+  const viewer = await newPage(browser, node);
   await viewer.goto("/login");
   await logIn(viewer, "vera", PASSWORD);
   await viewer.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await open(viewer, "/workflows/workflow-2/edit?node=mapping");
+  await openPage(viewer, "/workflows/workflow-2/edit?node=mapping");
   await viewer.getByText("Editing requires the Editor role").waitFor();
   assert.equal(await viewer.getByLabel("Value").isDisabled(), true);
   assert.equal(await viewer.getByRole("button", { name: "Publish", exact: true }).count(), 0);
@@ -191,7 +208,7 @@ test("the editor is read-only for a Viewer and explains why", async () => {
 });
 
 test("autocompletes VRL and reports conflicting settings", async () => {
-  await open(page, "/workflows/workflow/edit?node=mapping");
+  await openPage(page, "/workflows/workflow/edit?node=mapping");
   await page.getByText("mock data").waitFor();
   const program = page.getByRole("combobox", { name: "vrl" });
   await program.click();
@@ -216,7 +233,7 @@ test("workflows built from scratch get their own paths and files, derived from t
     ["Shop orders", "shop-orders"],
     ["Shop clicks", "shop-clicks"],
   ]) {
-    await open(page, "/workflows");
+    await openPage(page, "/workflows");
     await button("Create workflow").click();
     await page.getByRole("menuitem", { name: "From scratch" }).click();
     await option(/^Webhook/).click();
@@ -230,7 +247,7 @@ test("workflows built from scratch get their own paths and files, derived from t
     await page.getByRole("dialog").getByLabel("Name").fill(name);
     await button("Publish and start").click();
     await page.waitForURL(`**/workflows/${id}/edit*`);
-    const { sources, sinks } = await ask(page, "GET", `/api/workflows/${id}/export`);
+    const { sources, sinks } = await apiRequest(page, "GET", `/api/workflows/${id}/export`);
     assert.deepEqual([sources[0].config.path, sinks[0].config.filename], [id, `data/${id}.ndjson`]);
   }
 });

@@ -1,19 +1,19 @@
 // A failing sink and its cause are visible immediately.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { launch, setUp, visitor } from "./browser.mjs";
-import { WORKFLOWS } from "./furnish.mjs";
-import { startNode } from "./node.mjs";
-import { person } from "./person.mjs";
+import { launchBrowser, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { WORKFLOWS } from "./fixtures/seed-data.mjs";
+import { startNode } from "./fixtures/node.mjs";
+import { countingUser } from "./journeys/counting-user.mjs";
 
-const ID = "invoices-to-a-service-that-is-away";
+const ID = "invoices-to-the-unreachable-service";
 
 let node, browser, page;
 before(async () => {
   node = await startNode({ workflows: WORKFLOWS });
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
 });
 after(async () => {
   await browser?.close();
@@ -21,11 +21,11 @@ after(async () => {
 });
 
 test("a failing sink is named on the dashboard, and its cause is at most two clicks away", async () => {
-  const by = person(page);
+  const user = countingUser(page);
   const attention = page.getByRole("region", { name: "Needs attention" });
   await attention.getByText("“Accounting”").first().waitFor();
-  await by.click(attention.getByRole("link", { name: ID }));
+  await user.click(attention.getByRole("link", { name: ID }));
   await page.getByRole("heading", { name: ID, level: 1 }).waitFor();
   await page.getByText("127.0.0.1:9").first().waitFor();
-  assert.ok(by.count() <= 2, `${by.count()} interactions`);
+  assert.ok(user.count() <= 2, `${user.count()} interactions`);
 });

@@ -3,17 +3,24 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
-import { post, until } from "./furnish.mjs";
-import { startNode } from "./node.mjs";
+import {
+  apiRequest,
+  launchBrowser,
+  auditPage,
+  openPage,
+  completeSetup,
+  newPage,
+} from "./fixtures/browser.mjs";
+import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
-let node, browser, page, middle;
+let node, browser, page, splitTime;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
-  await ask(page, "POST", "/api/workflows/import", {
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
+  await apiRequest(page, "POST", "/api/workflows/import", {
     workflow: {
       id: "kept",
       keep: { for: "1h" },
@@ -26,13 +33,13 @@ before(async () => {
     sources: [{ id: "hook", type: "webhook", config: { path: "kept" } }],
     sinks: [{ id: "lines", type: "file", config: { filename: "lines.ndjson" } }],
   });
-  await ask(page, "POST", "/api/workflows/kept/start");
-  await until(page, "kept", (status) => status.state === "running");
-  await post(node, "kept", ['{"city":"Bonn"}', '{"city":"Oslo"}']);
+  await apiRequest(page, "POST", "/api/workflows/kept/start");
+  await waitForStatus(page, "kept", (status) => status.state === "running");
+  await postWebhook(node, "kept", ['{"city":"Bonn"}', '{"city":"Oslo"}']);
   await page.waitForTimeout(20);
-  middle = new Date().toISOString();
+  splitTime = new Date().toISOString();
   await page.waitForTimeout(20);
-  await post(node, "kept", ['{"city":"Lima"}']);
+  await postWebhook(node, "kept", ['{"city":"Lima"}']);
   await delivered(3);
 });
 after(async () => {
@@ -40,43 +47,43 @@ after(async () => {
   await node?.stop();
 });
 
-const delivered = (count) => until(page, "kept", (status) => status.sinks[0]?.delivered === count);
+const delivered = (count) => waitForStatus(page, "kept", (status) => status.sinks[0]?.delivered === count);
 const button = (name) => page.getByRole("button", { name, exact: true });
 const field = (name) => page.getByLabel(name, { exact: true });
 
 /** Waits until exactly these messages are listed. */
-function listed(...cities) {
-  return page.waitForFunction((wanted) => {
-    const said = document.querySelector('section[aria-label="Messages"] table')?.textContent ?? "";
-    return said.match(/Bonn|Oslo|Lima/g)?.join() === wanted;
+function expectCities(...cities) {
+  return page.waitForFunction((expected) => {
+    const text = document.querySelector('section[aria-label="Messages"] table')?.textContent ?? "";
+    return text.match(/Bonn|Oslo|Lima/g)?.join() === expected;
   }, cities.join());
 }
 
 test("filters messages by time and text, and keeps both in the URL", async () => {
-  await open(page, "/workflows/kept?tab=messages");
-  await listed("Lima", "Oslo", "Bonn");
+  await openPage(page, "/workflows/kept?tab=messages");
+  await expectCities("Lima", "Oslo", "Bonn");
   await field("From").fill("last night");
   await field("From").press("Enter");
   await page.getByText("Invalid time").waitFor();
-  await field("From").fill(middle);
+  await field("From").fill(splitTime);
   await field("From").press("Enter");
-  await listed("Lima");
+  await expectCities("Lima");
   await button("Any time").click();
-  await field("Until").fill(middle);
+  await field("Until").fill(splitTime);
   await field("Until").blur();
-  await listed("Oslo", "Bonn");
+  await expectCities("Oslo", "Bonn");
   await page.getByLabel("Search ID, key or payload").fill("Bonn");
-  await listed("Bonn");
+  await expectCities("Bonn");
   await page.reload();
-  await listed("Bonn");
+  await expectCities("Bonn");
   await page.getByRole("button", { name: /^Open / }).click();
   await page.getByTestId("panel").locator("[data-end=delivered]").waitFor();
-  assert.deepEqual(await looks(page), []);
+  assert.deepEqual(await auditPage(page), []);
 });
 
 test("resends only the messages in the time range", async () => {
-  await open(page, `/workflows/kept?tab=messages&until=${Date.parse(middle)}`);
-  await listed("Oslo", "Bonn");
+  await openPage(page, `/workflows/kept?tab=messages&until=${Date.parse(splitTime)}`);
+  await expectCities("Oslo", "Bonn");
   await button("Resend messages").click();
   await button("Resend").click();
   await page.getByTestId("sent").getByText("2 messages resent").waitFor();
@@ -88,15 +95,15 @@ test("resends only the messages in the time range", async () => {
 test("resends unlisted older messages, back to the start of the time range", async () => {
   await page.waitForTimeout(20);
   const since = Date.now();
-  const many = Array.from({ length: 120 }, (_, at) => `{"number":${at}}`);
-  await post(node, "kept", many);
+  const many = Array.from({ length: 120 }, (_, index) => `{"number":${index}}`);
+  await postWebhook(node, "kept", many);
   await delivered(125);
-  await open(page, `/workflows/kept?tab=messages&since=${since}`);
+  await openPage(page, `/workflows/kept?tab=messages&since=${since}`);
   await button("Resend messages").click();
   await page.getByText("50 messages will be processed").waitFor();
   await page.getByText("Include older").click();
   await page.getByText("120 messages will be processed").waitFor();
-  assert.deepEqual(await looks(page, "[role=dialog]"), []);
+  assert.deepEqual(await auditPage(page, "[role=dialog]"), []);
   await button("Resend").click();
   await page.getByTestId("sent").getByText("120 messages resent").waitFor();
   await delivered(245);
@@ -105,8 +112,8 @@ test("resends unlisted older messages, back to the start of the time range", asy
 });
 
 test("resends only the messages that match the text, even after a failed request", async () => {
-  await open(page, "/workflows/kept?tab=messages&contains=Lima");
-  await listed("Lima");
+  await openPage(page, "/workflows/kept?tab=messages&contains=Lima");
+  await expectCities("Lima");
   await page.route("**/send-again", (route) => route.abort(), { times: 1 });
   await button("Resend messages").click();
   await button("Resend").click();
@@ -119,10 +126,10 @@ test("resends only the messages that match the text, even after a failed request
 });
 
 test("does not resend after the workflow moves to another node", async () => {
-  const status = await ask(page, "GET", "/api/workflows/kept/status");
+  const status = await apiRequest(page, "GET", "/api/workflows/kept/status");
   const streams = [];
   await page.route("**/api/events?*", (route) => void streams.push(route));
-  await open(page, "/workflows/kept?tab=messages");
+  await openPage(page, "/workflows/kept?tab=messages");
   await button("Resend messages").click();
   await button("Resend").waitFor();
   const body = `event: status\ndata: ${JSON.stringify([{ ...status, node: "another" }])}\n\n`;

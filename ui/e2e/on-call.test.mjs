@@ -1,19 +1,24 @@
 // An on-call engineer opens an alert's link on a phone and finds the cause.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { launch, looks, NARROW, setUp, visitor } from "./browser.mjs";
-import { startNode } from "./node.mjs";
-import { alerted, causeOfLetters, causeOfStall, FLAGS } from "./walks/alert.mjs";
+import { launchBrowser, auditPage, MOBILE, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { startNode } from "./fixtures/node.mjs";
+import {
+  triggerAlerts,
+  diagnoseRejectingSink,
+  diagnoseUnreachableSink,
+  FLAGS,
+} from "./journeys/diagnose-alert.mjs";
 
 let node, browser, phone, links;
 before(async () => {
   node = await startNode({ flags: FLAGS });
-  browser = await launch();
-  const page = await visitor(browser, node);
-  await setUp(page, node);
-  links = await alerted(page, node);
+  browser = await launchBrowser();
+  const page = await newPage(browser, node);
+  await completeSetup(page, node);
+  links = await triggerAlerts(page, node);
   const storageState = await page.context().storageState();
-  phone = await visitor(browser, node, { viewport: NARROW, storageState });
+  phone = await newPage(browser, node, { viewport: MOBILE, storageState });
 });
 after(async () => {
   await browser?.close();
@@ -21,14 +26,14 @@ after(async () => {
 });
 
 test("an alert's link leads to the unreachable sink in at most 2 interactions", async () => {
-  const count = await causeOfStall(phone, links);
+  const count = await diagnoseUnreachableSink(phone, links);
   assert.ok(count <= 2, `${count} interactions`);
 });
 
 test("an alert's link leads to the rejecting sink in at most 2 interactions, and to its dead letters in one click", async () => {
-  const count = await causeOfLetters(phone, links);
+  const count = await diagnoseRejectingSink(phone, links);
   assert.ok(count <= 2, `${count} interactions`);
-  assert.deepEqual(await looks(phone), []);
+  assert.deepEqual(await auditPage(phone), []);
   await phone.getByRole("link", { name: "7 at sink “Shop”" }).click();
   await phone.getByRole("button", { name: /^Replay all 7 matching/ }).waitFor();
 });

@@ -1,7 +1,7 @@
 // Saves the screenshot of the README and the manual: `node e2e/readme-screenshot.mjs ../docs/images/workflow.png`.
-import { launch, open, setUp, still, visitor } from "./browser.mjs";
-import { post } from "./furnish.mjs";
-import { startNode } from "./node.mjs";
+import { launchBrowser, openPage, completeSetup, waitForTransitions, newPage } from "./fixtures/browser.mjs";
+import { postWebhook } from "./fixtures/seed-data.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
 const workflow = `workflow:
   id: orders
@@ -25,16 +25,18 @@ sinks:
 `;
 
 const node = await startNode({ workflows: { "orders.yaml": workflow } });
-const browser = await launch();
+const browser = await launchBrowser();
 try {
-  const page = await visitor(browser, node, { viewport: { width: 1440, height: 720 } });
-  await setUp(page, node);
-  await open(page, "/workflows/orders");
+  const page = await newPage(browser, node, { viewport: { width: 1440, height: 720 } });
+  await completeSetup(page, node);
+  await openPage(page, "/workflows/orders");
   // Rates take a few seconds to appear.
   const end = Date.now() + 10_000;
   for (let id = 0; Date.now() < end; id += 1)
-    await post(node, "orders", [JSON.stringify({ id, email: "ann@shop.example", total: (id * 37) % 1000 })]);
-  await page.evaluate(still);
+    await postWebhook(node, "orders", [
+      JSON.stringify({ id, email: "ann@shop.example", total: (id * 37) % 1000 }),
+    ]);
+  await page.evaluate(waitForTransitions);
   await page.screenshot({ path: process.argv[2] });
 } finally {
   await browser.close();

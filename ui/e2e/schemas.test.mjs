@@ -1,16 +1,23 @@
 // The schema registry and a workflow's data governance settings.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
-import { post, until } from "./furnish.mjs";
-import { startNode } from "./node.mjs";
+import {
+  apiRequest,
+  launchBrowser,
+  auditPage,
+  openPage,
+  completeSetup,
+  newPage,
+} from "./fixtures/browser.mjs";
+import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
 let node, browser, page;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
 });
 after(async () => {
   await browser?.close();
@@ -24,7 +31,7 @@ const order = (...fields) =>
   JSON.stringify({ type: "record", name: "Order", fields: fields.map((name) => ({ name, type: "string" })) });
 
 test("registers a schema and rejects an incompatible version, naming the field", async () => {
-  await open(page, "/schemas");
+  await openPage(page, "/schemas");
   await button("Create schema").first().click();
   await dialog().getByLabel("Name").fill("order");
   await dialog().getByLabel("Format").selectOption("Avro");
@@ -39,11 +46,11 @@ test("registers a schema and rejects an incompatible version, naming the field",
   await dialog().getByRole("button", { name: "Register" }).click();
   await dialog().waitFor({ state: "hidden" });
   await page.getByRole("heading", { name: "Changes in version 2" }).waitFor();
-  assert.deepEqual(await looks(page), []);
+  assert.deepEqual(await auditPage(page), []);
 });
 
 test("a schema violation becomes a dead letter with the reason", async () => {
-  await ask(page, "POST", "/api/workflows/import", {
+  await apiRequest(page, "POST", "/api/workflows/import", {
     workflow: {
       id: "governed",
       nodes: [
@@ -55,7 +62,7 @@ test("a schema violation becomes a dead letter with the reason", async () => {
     sources: [{ id: "governed-in", type: "webhook", config: { path: "governed" } }],
     sinks: [{ id: "governed-out", type: "file", config: { filename: "governed.ndjson" } }],
   });
-  await open(page, "/workflows/governed/edit?settings=true");
+  await openPage(page, "/workflows/governed/edit?settings=true");
   const governance = page.getByRole("group", { name: "Data governance" });
   await governance.getByLabel("Schema type").selectOption("JSON Schema");
   await governance.getByLabel("Schema definition").fill('{"required": ["total"]}');
@@ -65,11 +72,11 @@ test("a schema violation becomes a dead letter with the reason", async () => {
   await button("Publish").click();
   await dialog().getByRole("button", { name: "Publish and start" }).click();
   await dialog().waitFor({ state: "hidden" });
-  const saved = await ask(page, "GET", "/api/workflows/governed");
+  const saved = await apiRequest(page, "GET", "/api/workflows/governed");
   assert.equal(saved.schema, "registry:order@1");
-  await until(page, "governed", (status) => status.state === "running");
-  await post(node, "governed", ['{"id": "1"}', '{"id": 2}']);
-  await until(page, "governed", (status) => status.dead_letters === 1);
-  await open(page, "/dead-letters?workflow=governed");
+  await waitForStatus(page, "governed", (status) => status.state === "running");
+  await postWebhook(node, "governed", ['{"id": "1"}', '{"id": 2}']);
+  await waitForStatus(page, "governed", (status) => status.dead_letters === 1);
+  await openPage(page, "/dead-letters?workflow=governed");
   await page.getByText("does not match schema order, version 1").first().waitFor();
 });

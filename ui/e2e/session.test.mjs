@@ -1,14 +1,14 @@
 // Setup, login, logout and returning to the requested page.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { PASSWORD, launch, logIn, setUp, settled, visitor } from "./browser.mjs";
-import { startNode } from "./node.mjs";
+import { PASSWORD, launchBrowser, logIn, completeSetup, waitForIdle, newPage } from "./fixtures/browser.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
 let node, browser, page;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
 });
 after(async () => {
   await browser?.close();
@@ -24,30 +24,30 @@ test("redirects to setup until an administrator exists", async () => {
 });
 
 test("the setup link creates the first administrator and opens the dashboard", async () => {
-  await setUp(page, node);
+  await completeSetup(page, node);
   assert.equal(path(), "/");
 });
 
 test("D21: no tour or prompt precedes the first page", async () => {
-  await settled(page);
+  await waitForIdle(page);
   assert.equal(await page.getByRole("dialog").count(), 0);
 });
 
 test("D11: unauthenticated responses contain no paths or stack traces", async () => {
-  for (const asked of ["/api/workflows", "/api/nothing", "/api/webhooks/nothing"]) {
-    const said = await (await fetch(node.origin + asked)).text();
-    assert.doesNotMatch(said, /\.rs\b|panicked|backtrace|\/(home|root|tmp|var)\//, asked);
+  for (const url of ["/api/workflows", "/api/nothing", "/api/webhooks/nothing"]) {
+    const text = await (await fetch(node.origin + url)).text();
+    assert.doesNotMatch(text, /\.rs\b|panicked|backtrace|\/(home|root|tmp|var)\//, url);
   }
 });
 
 test("an empty dashboard links to workflow creation", async () => {
-  await settled(page);
+  await waitForIdle(page);
   const link = page.getByRole("link", { name: "Create your first workflow" });
   assert.equal(await link.getAttribute("href"), "/workflows");
 });
 
 test("the setup link works only once", async () => {
-  const other = await visitor(browser, node);
+  const other = await newPage(browser, node);
   await other.goto(`/setup#${node.token}`);
   await other.getByLabel("Password", { exact: false }).first().fill(PASSWORD);
   await other.getByRole("button", { name: "Create administrator" }).click();
@@ -67,16 +67,16 @@ test("logging in returns to the requested URL", async () => {
 });
 
 test("a failed login does not reveal which credential was wrong", async () => {
-  const other = await visitor(browser, node);
+  const other = await newPage(browser, node);
   await other.goto("/login");
   await logIn(other, "admin", "something else entirely");
-  const said = await other.getByRole("alert").textContent();
-  assert.match(said, /incorrect username or password/i);
+  const text = await other.getByRole("alert").textContent();
+  assert.match(text, /incorrect username or password/i);
   await other.context().close();
 });
 
 test("login does not redirect to another origin", async () => {
-  const other = await visitor(browser, node);
+  const other = await newPage(browser, node);
   await other.goto("/login?to=//example.org/");
   await logIn(other, "admin");
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();

@@ -1,15 +1,23 @@
 // Users, the profile page and settings, against a real node.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { PASSWORD, ask, launch, logIn, open, setUp, visitor } from "./browser.mjs";
-import { startNode } from "./node.mjs";
+import {
+  PASSWORD,
+  apiRequest,
+  launchBrowser,
+  logIn,
+  openPage,
+  completeSetup,
+  newPage,
+} from "./fixtures/browser.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
 let node, browser, page;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
 });
 after(async () => {
   await browser?.close();
@@ -18,21 +26,21 @@ after(async () => {
 
 const dialog = () => page.getByRole("dialog");
 
-async function act(name, action) {
+async function action(name, action) {
   await page.getByRole("button", { name: `Actions for ${name}` }).click();
   await page.getByRole("menuitem", { name: action }).click();
   await dialog().waitFor();
 }
 
 test("a new user can log in", async () => {
-  await open(page, "/people");
+  await openPage(page, "/people");
   await page.getByRole("button", { name: "Add user" }).click();
   await dialog().getByLabel("Username").fill("ann");
   await dialog().getByRole("textbox", { name: "Password" }).fill(PASSWORD);
   await dialog().getByLabel("Role").selectOption("Editor");
   await dialog().getByRole("button", { name: "Add", exact: true }).click();
   await page.locator('[data-row="ann"]').waitFor();
-  const other = await visitor(browser, node);
+  const other = await newPage(browser, node);
   await other.goto("/login");
   await logIn(other, "ann");
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
@@ -40,9 +48,9 @@ test("a new user can log in", async () => {
 });
 
 test("D2: a conflicting user edit shows the other change and loses nothing", async () => {
-  await open(page, "/people");
-  await act("ann", "Edit");
-  const first = await ask(page, "GET", "/api/users/ann");
+  await openPage(page, "/people");
+  await action("ann", "Edit");
+  const first = await apiRequest(page, "GET", "/api/users/ann");
   await page.evaluate(async (etag) => {
     const me = await (await fetch("/api/me")).json();
     await fetch("/api/users/ann", {
@@ -55,27 +63,27 @@ test("D2: a conflicting user edit shows the other change and loses nothing", asy
   await dialog().getByRole("button", { name: "Save", exact: true }).click();
   await dialog().getByText("Someone else changed this while you were editing").waitFor();
   await dialog().getByRole("cell", { name: "Ann Lee" }).waitFor();
-  assert.equal((await ask(page, "GET", "/api/users/ann")).full_name, "Ann Lee");
+  assert.equal((await apiRequest(page, "GET", "/api/users/ann")).full_name, "Ann Lee");
   await dialog().getByRole("button", { name: "Overwrite with mine" }).click();
   await dialog().waitFor({ state: "hidden" });
-  const now = await ask(page, "GET", "/api/users/ann");
+  const now = await apiRequest(page, "GET", "/api/users/ann");
   assert.deepEqual([now.email, now.role], ["ann@example.org", "Editor"]);
 });
 
 test("the delete dialog focuses Cancel, and the last administrator cannot be deleted", async () => {
-  await open(page, "/people");
-  await act("admin", "Delete");
+  await openPage(page, "/people");
+  await action("admin", "Delete");
   await page.waitForFunction(() => document.activeElement?.textContent === "Cancel");
   await dialog().getByRole("button", { name: "Delete" }).click();
   await dialog().getByText("last administrator").first().waitFor();
   await dialog().getByRole("button", { name: "Cancel" }).click();
-  await act("ann", "Delete");
+  await action("ann", "Delete");
   await dialog().getByRole("button", { name: "Delete" }).click();
   await page.locator('[data-row="ann"]').waitFor({ state: "detached" });
 });
 
 test("an API token is shown once and works until it is revoked", async () => {
-  await open(page, "/profile");
+  await openPage(page, "/profile");
   await page.getByRole("button", { name: "Create token" }).click();
   await dialog().getByLabel("Name").fill("reports");
   await dialog().getByRole("button", { name: "Generate token" }).click();
@@ -93,11 +101,11 @@ test("an API token is shown once and works until it is revoked", async () => {
 });
 
 test("a scoped token is limited to its scopes, and a single session can be ended", async () => {
-  const other = await visitor(browser, node);
+  const other = await newPage(browser, node);
   await other.goto("/login");
   await logIn(other, "admin");
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await open(page, "/profile");
+  await openPage(page, "/profile");
   await page
     .getByRole("button", { name: /^End session/ })
     .first()
@@ -119,11 +127,11 @@ test("a scoped token is limited to its scopes, and a single session can be ended
 });
 
 test("changing the password ends all other sessions", async () => {
-  const other = await visitor(browser, node);
+  const other = await newPage(browser, node);
   await other.goto("/login");
   await logIn(other, "admin");
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await open(page, "/profile");
+  await openPage(page, "/profile");
   await page.getByLabel("Current password").fill(PASSWORD);
   await page.getByLabel("New password").fill(`${PASSWORD} 2`);
   await page.getByRole("button", { name: "Change password" }).click();
@@ -131,18 +139,18 @@ test("changing the password ends all other sessions", async () => {
   await other.reload();
   await other.getByRole("heading", { name: "Log in" }).waitFor();
   await other.context().close();
-  assert.equal(await open(page, "/profile"), true);
+  assert.equal(await openPage(page, "/profile"), true);
   assert.equal(new URL(page.url()).pathname, "/profile");
 });
 
 test("D12, D13: settings keep exact numbers and never show secrets", async () => {
-  await open(page, "/settings?open=add");
+  await openPage(page, "/settings?open=add");
   await dialog().getByLabel("Name").fill("limit.most");
   await dialog().getByText("JSON", { exact: true }).click();
   await dialog().getByLabel("Value", { exact: true }).fill("9007199254740993");
   await dialog().getByRole("button", { name: "Save" }).click();
   await page.locator('[data-row="limit.most"]', { hasText: "9007199254740993" }).waitFor();
-  await open(page, "/settings?open=add");
+  await openPage(page, "/settings?open=add");
   await dialog().getByLabel("Name").fill("mail.password");
   await dialog().getByLabel("Value", { exact: true }).fill("swordfish-42");
   await dialog().getByRole("button", { name: "Save" }).click();
@@ -156,7 +164,7 @@ test("D12, D13: settings keep exact numbers and never show secrets", async () =>
 });
 
 test("Ctrl+K finds and opens a page", async () => {
-  await open(page, "/profile");
+  await openPage(page, "/profile");
   await page.keyboard.press("Control+k");
   await page.getByRole("dialog").waitFor();
   await page.keyboard.type("user");

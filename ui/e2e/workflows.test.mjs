@@ -1,11 +1,11 @@
 // The workflow list: authorship and bulk actions.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { ask, launch, open, setUp, visitor } from "./browser.mjs";
-import { startNode } from "./node.mjs";
+import { apiRequest, launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { startNode } from "./fixtures/node.mjs";
 
 const COUNT = 53;
-const nameOf = (at) => `bulk-${String(at).padStart(2, "0")}`;
+const workflowId = (index) => `bulk-${String(index).padStart(2, "0")}`;
 
 /** A valid workflow that is not started. */
 const bundle = (id) => ({
@@ -24,28 +24,28 @@ const bundle = (id) => ({
 let node, browser, page;
 before(async () => {
   node = await startNode();
-  browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
-  for (let at = 0; at < COUNT; at += 1)
-    await ask(page, "POST", "/api/workflows/import?replace=true", bundle(nameOf(at)));
-  await ask(page, "POST", "/api/workflows/import?replace=true", bundle("another"));
-  await ask(page, "POST", `/api/workflows/${nameOf(7)}/start`);
+  browser = await launchBrowser();
+  page = await newPage(browser, node);
+  await completeSetup(page, node);
+  for (let index = 0; index < COUNT; index += 1)
+    await apiRequest(page, "POST", "/api/workflows/import?replace=true", bundle(workflowId(index)));
+  await apiRequest(page, "POST", "/api/workflows/import?replace=true", bundle("another"));
+  await apiRequest(page, "POST", `/api/workflows/${workflowId(7)}/start`);
 });
 after(async () => {
   await browser?.close();
   await node?.stop();
 });
 
-const total = async () => (await ask(page, "GET", "/api/workflows?limit=1")).total;
+const total = async () => (await apiRequest(page, "GET", "/api/workflows?limit=1")).total;
 
 test("the list shows who updated a workflow and when", async () => {
-  await open(page, "/workflows?search=another");
+  await openPage(page, "/workflows?search=another");
   await page.getByRole("row", { name: "another" }).getByText("by admin").waitFor();
 });
 
 test("D16: selects the page and then all matches by keyboard, and reports every result", async () => {
-  await open(page, "/workflows?search=bulk");
+  await openPage(page, "/workflows?search=bulk");
   await page.getByRole("checkbox", { name: "Select all 50 on this page" }).focus();
   await page.keyboard.press("Space");
   await page.getByText("50 selected").waitFor();
@@ -56,12 +56,12 @@ test("D16: selects the page and then all matches by keyboard, and reports every 
   await dialog.getByRole("button", { name: "Delete" }).press("Enter");
   const report = page.getByTestId("report");
   await report.getByText(`Delete: ${COUNT - 1} succeeded, 1 skipped, 0 failed`).waitFor();
-  await report.getByText(`1 skipped (still enabled; stop first): ${nameOf(7)}`).waitFor();
+  await report.getByText(`1 skipped (still enabled; stop first): ${workflowId(7)}`).waitFor();
   assert.equal(await total(), 2);
 });
 
 test("D16: changing the search clears the selection", async () => {
-  await open(page, "/workflows");
+  await openPage(page, "/workflows");
   await page.getByRole("checkbox", { name: "Select another" }).click();
   await page.getByText("1 selected").waitFor();
   await page.getByRole("searchbox").fill("bulk");
@@ -72,11 +72,12 @@ test("D16: changing the search clears the selection", async () => {
 });
 
 test("stops several workflows and skips those already stopped", async () => {
-  await open(page, "/workflows");
-  for (const id of ["another", nameOf(7)]) await page.getByRole("checkbox", { name: `Select ${id}` }).click();
+  await openPage(page, "/workflows");
+  for (const id of ["another", workflowId(7)])
+    await page.getByRole("checkbox", { name: `Select ${id}` }).click();
   await page.getByRole("button", { name: "Stop", exact: true }).click();
   const dialog = page.getByRole("dialog", { name: "Stop 2 workflows?" });
   await dialog.getByRole("button", { name: "Stop" }).click();
   await page.getByTestId("report").getByText("Stop: 1 succeeded, 1 skipped, 0 failed").waitFor();
-  assert.equal((await ask(page, "GET", `/api/workflows/${nameOf(7)}`)).active, false);
+  assert.equal((await apiRequest(page, "GET", `/api/workflows/${workflowId(7)}`)).active, false);
 });
