@@ -1,8 +1,10 @@
 // Kills one of three nodes and checks its own page and the others', without reloading.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { launchBrowser, logIn, newPage } from "./fixtures/browser.mjs";
+import { apiRequest, auditPage, launchBrowser, logIn, newPage, openPage } from "./fixtures/browser.mjs";
 import { startCluster } from "./fixtures/cluster.mjs";
+import { startAcceptingService } from "./fixtures/mock-services.mjs";
+import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 
 let cluster, browser, page;
 before(async () => {
@@ -60,4 +62,55 @@ test("shows stale data while the page's own node is down, and recovers with it",
   await nodePage.getByText("3 of 3 nodes").waitFor();
   assert.equal(await wasNotReloaded(nodePage), true);
   await nodePage.context().close();
+});
+
+test("migrates a workflow to the cluster buffer and shows its group's replicas", async () => {
+  const service = await startAcceptingService();
+  await apiRequest(page, "POST", "/api/workflows/import", {
+    workflow: {
+      id: "orders",
+      buffer: { type: "file" },
+      nodes: [
+        { id: "in", type: "source", ref_id: "orders-in" },
+        { id: "out", type: "sink", ref_id: "orders-out" },
+      ],
+      edges: [{ id: "in-out", source_id: "in", target_id: "out" }],
+    },
+    sources: [{ id: "orders-in", type: "webhook", config: { path: "orders" } }],
+    sinks: [{ id: "orders-out", type: "http", config: { url: service.url } }],
+  });
+  await apiRequest(page, "POST", "/api/workflows/orders/start");
+  await waitForStatus(page, "orders", (status) => status.state === "running");
+  // With the sink down, these messages stay in the buffer and must survive the migration.
+  service.close();
+  await postWebhook(cluster.nodes[0], "orders", ['{"id":1}', '{"id":2}']);
+
+  await openPage(page, "/workflows/orders");
+  const migrate = page.getByRole("button", { name: "Move to cluster buffer" });
+  await migrate.click();
+  const { buffer } = await waitForStatus(
+    page,
+    "orders",
+    (status) => status.buffer?.type === "cluster" && status.sinks[0]?.backlog === 2,
+  );
+  await page.getByText(`cluster, group ${buffer.group}`).waitFor();
+  assert.equal(await migrate.count(), 0);
+
+  await openPage(page, "/cluster");
+  const group = page
+    .getByRole("table", { name: "Buffer groups" })
+    .getByRole("row")
+    .filter({ has: page.getByRole("link", { name: "orders" }) });
+  await group.getByText(`Group ${buffer.group}`).waitFor();
+  await group.getByText("healthy").waitFor({ timeout: 30_000 });
+  for (const name of cluster.names) await group.getByText(`${name}: in sync`).waitFor();
+
+  await cluster.kill(2);
+  await group.getByText("under-replicated").waitFor({ timeout: 30_000 });
+  await group.getByText("n3: down").waitFor();
+  await page
+    .getByRole("table", { name: "Nodes" })
+    .getByRole("row", { name: /^n3 unreachable/ })
+    .waitFor();
+  assert.deepEqual(await auditPage(page), []);
 });

@@ -72,7 +72,7 @@ test("the timeline lists the outage, restart, node loss and failover once each",
 test("the outage event shows the sink, start time and peak backlog", async () => {
   const { workflow, backlog, fromMs } = recorded.outage;
   const shown = await rows("sink_away").innerText();
-  assert.match(shown, new RegExp(`Sink ${sinkName(workflow)} in ${workflow}: Unreachable for \\d+ s\\. \\S`));
+  assert.match(shown, new RegExp(`Sink “${sinkName(workflow)}” in ${workflow} failing for \\d+ s\\. \\S`));
   assert.match(shown, new RegExp(`Peak backlog: ${backlog} messages\\.`));
   assert.match(shown, /Resolved at/);
   assertCloseTo(await startTime("sink_away"), fromMs, "the outage");

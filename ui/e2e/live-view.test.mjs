@@ -66,7 +66,7 @@ test("a failing sink is identified within two clicks from the dashboard", async 
   await headline.getByText("orders-http").first().waitFor();
   await headline.getByText("Connection refused").first().waitFor();
   await headline.getByRole("button", { name: "Show in graph" }).click();
-  await panel().getByText("Failing since").waitFor();
+  await panel().getByText("First failure").waitFor();
 });
 
 test("a live tap shows a message with its exact digits (D13)", async () => {

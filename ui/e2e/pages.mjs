@@ -120,7 +120,7 @@ const entries = (deadLetter) => [
 
   ["/dead-letters"],
   ["/dead-letters?workflow=payments"],
-  ["/dead-letters?workflow=payments", openSelect("Failed at"), options],
+  ["/dead-letters?workflow=payments", openSelect("Failed step"), options],
   ["/dead-letters?workflow=payments", button("Replay all"), dialog],
   ["/dead-letters?workflow=payments", button("Discard all"), dialog],
   [`/dead-letters?workflow=payments&open=${encodeURIComponent(deadLetter)}`, dialog],

@@ -120,12 +120,10 @@ function shortfallOf(
   connector: Connector | undefined,
   required: RequiredGuarantee | undefined,
 ): string | undefined {
-  const check = (provided: readonly string[], name: "repeats" | "confirms") => {
-    const [minimum, commonGuarantee] = [required?.[name], declared(connector, name)];
-    if (minimum === undefined || typeof commonGuarantee !== "string") return undefined;
-    return provided.indexOf(commonGuarantee) < provided.indexOf(minimum)
-      ? text.shortfall(minimum, commonGuarantee)
-      : undefined;
+  const check = (order: readonly string[], name: "repeats" | "confirms") => {
+    const [minimum, actual] = [required?.[name], declared(connector, name)];
+    if (minimum === undefined || typeof actual !== "string") return undefined;
+    return order.indexOf(actual) < order.indexOf(minimum) ? text.shortfall(minimum, actual) : undefined;
   };
   return check(REPEATS, "repeats") ?? check(CONFIRMS, "confirms");
 }

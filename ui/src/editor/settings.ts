@@ -145,7 +145,7 @@ function logBufferSchema(type: "file" | "cluster"): Schema {
     type: "object",
     properties: {
       type: { const: type },
-      bytes: { type: "integer", minimum: 67_108_864, "x-unit": "bytes" },
+      bytes: { type: "integer", minimum: 67_108_864, "x-unit": "bytes", description: text.bufferQuota },
       ...(type === "file" && {
         failover: { type: "string", enum: ["takeover", "wait"], description: text.failover },
       }),
@@ -183,9 +183,10 @@ const WORKFLOW: Schema = {
       description: text.require,
       properties: {
         repeats: {
+          description: text.requireRepeats,
           oneOf: [{ const: "at_least_once" }, { const: "idempotent" }, { const: "transactional" }],
         },
-        confirms: { oneOf: [{ const: "accepted" }, { const: "durable" }] },
+        confirms: { description: text.requireConfirms, oneOf: [{ const: "accepted" }, { const: "durable" }] },
       },
     },
     dead_letter_sink_id: { description: text.deadLetterSink },
@@ -198,9 +199,15 @@ const WORKFLOW: Schema = {
       "x-advanced": true,
       properties: {
         enabled: { type: "boolean", default: true },
-        window: { type: "string", default: "24h" },
-        max_keys: { type: "integer", minimum: 1, maximum: 100_000_000 },
-        id_field: { type: "string" },
+        window: { type: "string", default: "24h", description: text.idempotencyWindow },
+        max_keys: {
+          type: "integer",
+          minimum: 1,
+          maximum: 100_000_000,
+          default: 10_000_000,
+          description: text.idempotencyMaxKeys,
+        },
+        id_field: { type: "string", description: text.idempotencyIdField },
       },
     },
     keep: {

@@ -123,7 +123,11 @@ export function SchemaField(props: FieldProps) {
         </FieldGroup>
       );
     case "variants":
-      return <VariantsField {...props} discriminator={kind.discriminator} variants={kind.variants} />;
+      return (
+        <FieldGroup {...props}>
+          <VariantsField {...props} discriminator={kind.discriminator} variants={kind.variants} />
+        </FieldGroup>
+      );
     case "json":
       return <JsonField {...props} />;
   }

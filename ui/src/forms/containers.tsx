@@ -3,7 +3,6 @@ import {
   Box,
   Button,
   Collapse,
-  Fieldset,
   Group,
   NativeSelect,
   Stack,
@@ -249,32 +248,30 @@ export function VariantsField({
   const { value, onChange, pointer } = props;
   const selected = variants.find((variant) => variant.value === scalar(member(value, discriminator)));
   return (
-    <Fieldset legend={props.label} p="sm">
-      <Stack gap="sm">
-        <NativeSelect
-          id={childPointer(pointer, discriminator)}
-          label={discriminator}
-          disabled={readOnly}
-          value={selected?.value ?? ""}
-          onChange={(event) =>
-            onChange(
-              event.currentTarget.value === "" ? undefined : { [discriminator]: event.currentTarget.value },
-            )
-          }
-          data={[
-            { value: "", label: text.flag.unset },
-            ...variants.map((variant) => ({ value: variant.value, label: variant.value })),
-          ]}
+    <Stack gap="sm">
+      <NativeSelect
+        id={childPointer(pointer, discriminator)}
+        label={discriminator}
+        disabled={readOnly}
+        value={selected?.value ?? ""}
+        onChange={(event) =>
+          onChange(
+            event.currentTarget.value === "" ? undefined : { [discriminator]: event.currentTarget.value },
+          )
+        }
+        data={[
+          { value: "", label: text.flag.unset },
+          ...variants.map((variant) => ({ value: variant.value, label: variant.value })),
+        ]}
+      />
+      {selected && (
+        <ObjectField
+          {...props}
+          key={selected.value}
+          schema={withConstant(selected.schema, discriminator, selected.value)}
         />
-        {selected && (
-          <ObjectField
-            {...props}
-            key={selected.value}
-            schema={withConstant(selected.schema, discriminator, selected.value)}
-          />
-        )}
-      </Stack>
-    </Fieldset>
+      )}
+    </Stack>
   );
 }
 

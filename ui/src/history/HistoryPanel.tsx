@@ -64,9 +64,9 @@ export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }
     (event) => matchesNode(event.node) && (part === undefined || event.part === part),
   );
   return (
-    <Stack component="section" gap="xs" mb="lg" aria-label={text.title}>
+    <Stack component="section" gap="xs" mb="lg" aria-label={text.titleWithCharts}>
       <Group justify="space-between">
-        <Title order={2}>{text.title}</Title>
+        <Title order={2}>{text.titleWithCharts}</Title>
         <RangeSelect range={range} onChange={setRange} />
       </Group>
       <Loaded query={history}>

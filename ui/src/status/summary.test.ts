@@ -103,9 +103,11 @@ describe("workflow status summary", () => {
 
   test("dead letters are reported even without a backlog (D1)", () => {
     expect(summaryOf({ dead_letters: 0 })).toBe("Running: no backlog, no data lost");
-    expect(summaryOf({ dead_letters: 3 })).toBe("Running: no backlog, but 3 dead letters are undelivered");
+    expect(summaryOf({ dead_letters: 3 })).toBe(
+      "Running: no backlog, but 3 messages in the dead-letter queue",
+    );
     expect(summaryOf({ dead_letters: 1, source: source({ newest_ms: now - 720_000 }) })).toBe(
-      "Idle: no input for 12 min; no backlog, but 1 dead letter is undelivered",
+      "Idle: no input for 12 min; no backlog, but 1 message in the dead-letter queue",
     );
   });
 });

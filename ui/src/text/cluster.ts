@@ -25,6 +25,7 @@ export const cluster = {
   thisNode: "this node",
   role: "Role",
   voter: "voter",
+  unreachable: "unreachable",
   nonVoter: "non-voter",
   lastContact: "Last contact",
   address: "Address",
@@ -63,6 +64,8 @@ export const cluster = {
   drainDone: (name: string) => `Draining ${name}`,
   resumeDone: (name: string) => `${name} is accepting workflows again`,
   bufferGroups: "Buffer groups",
+  bufferGroupsHint:
+    "The cluster buffer is partitioned into Raft groups. The leader of each group runs its workflows.",
   bufferGroup: "Group",
   groupName: (group: number) => `Group ${group}`,
   groupState: {
@@ -93,7 +96,7 @@ export const cluster = {
   backlogsHint:
     "A stream is orphaned when its node is down or has been fenced. No data is lost as long as the disk is intact and the node comes back.",
   noBacklogs: "No backlogs",
-  noBacklogsHint: "No node has reported a stream.",
+  noBacklogsHint: "Backlogs that are stored on only one node are listed here.",
   stream: "Stream",
   messages: "Messages",
   reported: "Reported",

@@ -37,7 +37,7 @@ export const connectionText = {
   changeConnector: "Change connector",
   id: "ID",
   idHint:
-    "Used by workflows and cannot be changed later. Generated from the name by default. Allowed: letters, digits and - _ .",
+    "Workflows refer to this ID, so it cannot be changed later. Defaults to one derived from the name. Use letters, digits, hyphens, underscores and periods.",
   name: "Name",
   nameHint: "Display name.",
   config: "Configuration",

@@ -27,11 +27,11 @@ export const deadLetterText = {
   inWorkflow: "in",
   origin: (kind: string, name: string) =>
     kind === "log" ? `write-ahead log, ${name}` : `${kind === "node" ? "step" : kind} ${name}`.trim() || "–",
-  failedAt: "Failed at",
+  failedAt: "Failed step",
   kind: "Type",
   reason: "Reason",
   filter: "Filter",
-  filterBy: { origin: "Failed at", kind: "Type", node: "Node", contains: "Message contains" },
+  filterBy: { origin: "Failed step", kind: "Type", node: "Node", contains: "Message contains" },
   payload: "Payload",
   any: "All",
   includeClosed: "Include replayed and discarded",

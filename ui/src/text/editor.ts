@@ -9,7 +9,7 @@ export const guaranteeText = {
     },
     replicated: {
       short: "replicated",
-      long: "Messages are acknowledged to the source after a majority of the buffer's servers has stored them.",
+      long: "Messages are acknowledged to the source after a majority of the buffer's replicas has stored them.",
     },
     delivered: {
       short: "delivered",
@@ -83,24 +83,33 @@ export const optionText = {
   durable:
     "After the message is synced to this node's disk, or to a majority of the nodes with a `cluster` buffer.",
   replicated:
-    "After a majority of the buffer's servers has stored the message. Requires a `cluster`, `nats` or `kafka` buffer.",
+    "After a majority of the buffer's replicas has stored the message. Requires a `cluster`, `nats` or `kafka` buffer.",
   delivered: "After every sink has confirmed the message, or it is stored as a dead letter.",
+  requireRepeats: "How each sink must handle duplicates.",
+  requireConfirms:
+    "Whether a sink must have stored a message durably, or only accepted it, before it confirms.",
   require: "Minimum guarantee for every sink. Validation fails if a sink provides less.",
   deadLetterSink: "A sink that receives a copy of each open dead letter. It must not be used in the graph.",
   prioritizeDlq: "Whether to replay open dead letters on every start, before new messages.",
   retries: "Number of retries before a rejected message becomes a dead letter. Defaults to 0.",
   interval: "Initial retry backoff. Doubles on each retry.",
   keep: "Retains delivered messages so that you can inspect and resend them. They are deleted first when disk space runs low.",
-  idempotency: "A push request that repeats an earlier one's key and body is not stored again.",
+  idempotency:
+    "Deduplicates retried webhook, GraphQL and gRPC requests. A request with the same idempotency key and body as an earlier one is acknowledged but not stored again.",
+  idempotencyWindow: "How long each key is remembered.",
+  idempotencyMaxKeys:
+    "Number of keys to remember. Beyond this, the oldest are evicted before their window ends.",
+  idempotencyIdField: "Path of a field in the JSON body that holds the key, such as `event.id`.",
+  bufferQuota: "Disk quota for this workflow's buffer.",
   failover:
-    "After a crash in a cluster, whether the next owner delivers at once or waits for the crashed node's backlog.",
+    "After a crash in a cluster, whether the new owner starts delivering immediately (`takeover`) or waits for the crashed node's backlog (`wait`).",
   keepFor: "Retention period.",
   keepBytes: "Maximum retained size in bytes.",
   shardKey:
     "Enables parallel writes to each sink. Messages with the same shard key stay in order. Use a payload path such as `customer.id`, or `key` for the message key.",
   lanes: "Number of parallel writers per sink. Defaults to 4 with a `shard_key`. Sinks can override it.",
   buffer:
-    "Where messages are buffered until delivery. `file` survives a crash, and `ring` does not. `cluster` keeps a copy on three nodes and, like `nats` and `kafka`, survives the loss of a node and its disk.",
+    "Where messages are buffered until delivery. `file` survives a crash, and `ring` does not. `cluster` keeps a copy on three nodes and, like `nats` and `kafka`, survives the loss of a node and its disk. If not set, an existing workflow keeps its buffer, and a new one uses `file`, or `cluster` if it has a push source and the cluster has three or more nodes.",
   bufferSink: "A sink that connects to the buffer's server. It must not be used in the graph.",
   replicas: "Replication factor, used when the buffer is created.",
 } as const;
@@ -226,6 +235,7 @@ export const editorText = {
   edge: {
     title: (from: string, to: string) => `${from} → ${to}`,
     guarantee: "Delivery guarantee",
+    acknowledgment: "Acknowledgment level",
     tooWeak: "Weaker than the workflow requires",
     insert: "Insert step",
   },

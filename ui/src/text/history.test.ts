@@ -14,10 +14,10 @@ const outage = {
 test("an outage shows the sink, duration, cause and peak backlog", () => {
   const nameOf = () => "Orders DB";
   expect(describeEvent(outage, nameOf)).toBe(
-    "Sink Orders DB in orders: Unreachable for 29 min. Connection refused. Peak backlog: 18.2 k messages.",
+    "Sink “Orders DB” in orders failing for 29 min. Connection refused. Peak backlog: 18.2 k messages.",
   );
   expect(describeEvent({ ...outage, until_ms: null, workflow: "", workflows: 12 }, nameOf, 60_000)).toContain(
-    "in 12 workflows: Unreachable for 1 min 0 s (ongoing).",
+    "in 12 workflows failing for 1 min 0 s (ongoing).",
   );
 });
 
@@ -32,6 +32,12 @@ test("restarts and failovers name the nodes", () => {
     from: "n2",
   } as const;
   expect(describeEvent(overrides)).toBe("orders failed over from n2 to n1");
+});
+
+test("audit log actions read as sentences", () => {
+  const event = { at_ms: 0, kind: "administered", by: "ann", workflow: "orders" } as const;
+  expect(describeEvent({ ...event, text: "workflow.migrate" })).toBe("ann migrated the buffer of orders");
+  expect(describeEvent({ ...event, text: "workflow.other" })).toBe("ann performed workflow.other on orders");
 });
 
 test("only a finished interval has an end time", () => {

@@ -25,6 +25,17 @@ export const EVENT_STYLES: Readonly<Record<Kind, { readonly shape: string; reado
   alert: { shape: "!", color: "yellow" },
 };
 
+/** Audit log actions, as the verb between a user and the affected object. */
+const AUDIT_VERBS: Readonly<Record<string, string>> = {
+  "workflow.migrate": "migrated the buffer of",
+  "workflow.drain": "started draining",
+  "workflow.snapshot": "requested a snapshot for",
+  "worker.register": "registered worker",
+  "worker.drain": "started draining worker",
+  "worker.resume": "resumed worker",
+  "worker.delete": "deleted worker",
+};
+
 const asIs = (_: string, id: string) => id;
 
 /** Formats a server error as a sentence. A leading identifier such as `db:5432` keeps its case. */
@@ -66,9 +77,9 @@ export function describeEvent(
     case "workflow_completed":
       return `${workflow} completed`;
     case "source_away":
-      return `Source ${nameOf("source", part)}${workflowSuffix}: Unreachable ${outage()}`;
+      return `Source “${nameOf("source", part)}”${workflowSuffix} failing ${outage()}`;
     case "sink_away":
-      return `Sink ${nameOf("sink", part)}${workflowSuffix}: Unreachable ${outage()}`;
+      return `Sink “${nameOf("sink", part)}”${workflowSuffix} failing ${outage()}`;
     case "no_room":
       return `No capacity for new messages${workflowSuffix} ${outage()}`;
     case "workflow_published":
@@ -82,7 +93,7 @@ export function describeEvent(
     case "connection_changed":
       return `${by} updated ${text} ${part}`;
     case "administered":
-      return `${by}: ${text} ${part || workflow}`;
+      return `${by} ${AUDIT_VERBS[text] ?? `performed ${text} on`} ${part || workflow}`;
     case "alert":
       return `Alert firing ${durationText()}${reasonSuffix}`;
   }
@@ -102,6 +113,7 @@ export function describeEnd(
 /** Strings for the event history and metrics charts. */
 export const historyText = {
   title: "Events",
+  titleWithCharts: "Metrics and events",
   range: "Time range",
   ranges: { "1h": "1 hour", "12h": "12 hours", "2d": "2 days", "30d": "30 days" },
   inspect: (time: string) => `Inspect ${time}`,
@@ -119,10 +131,10 @@ export const historyText = {
   charts: {
     title: "Metrics",
     in: "Messages in per second",
-    out: (sink: string) => `Messages to ${sink} per second`,
+    out: (sink: string) => `Messages out per second: ${sink}`,
     outAll: "Messages out per second",
     backlog: "Backlog (slowest sink)",
-    lag: "Age of oldest waiting message",
+    lag: "Age of oldest pending message",
     latency: "End-to-end latency",
     errors: "Source, step and sink errors",
     noErrors: "No errors.",

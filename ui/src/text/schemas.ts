@@ -16,7 +16,8 @@ export const schemaText = {
   },
   field: {
     name: "Name",
-    nameHint: "Used by workflows and cannot be changed later. Allowed: letters, digits and - _ .",
+    nameHint:
+      "Workflows refer to this name, so it cannot be changed later. Use letters, digits, hyphens, underscores and periods.",
     type: "Format",
     text: "Schema",
     owner: "Owner",

@@ -28,7 +28,7 @@ export const summaryText = {
   paused: (names: readonly string[]) =>
     `${names.join(", ")} ${names.length === 1 ? "is" : "are"} paused by a user`,
   withDeadLetters: (summary: string, dead: number) =>
-    `${summary}, but ${plural(dead, "dead letter")} ${dead === 1 ? "is" : "are"} undelivered`,
+    `${summary}, but ${messages(dead)} in the dead-letter queue`,
   noReason: "no reason given",
   reconnecting: "reconnecting to sources and sinks",
   noInput: (duration: string) => `no input for ${duration}`,

@@ -4,6 +4,7 @@ import type { OverallOutcome, Divergence } from "../pages/workflow/trace/deliver
 /** Strings for the trace of a single message. */
 export const traceText = {
   title: (id: string) => `Message ${id}`,
+  deadLetterTitle: (id: string) => `Dead letter ${id}`,
   back: "Back to messages",
   received: "Received",
   sequenceNumber: "Sequence number",
@@ -12,8 +13,8 @@ export const traceText = {
   delivery: {
     delivered: { shape: "✓", label: "delivered" },
     filtered: { shape: "–", label: "not routed here" },
-    dead: { shape: "✕", label: "dead letter" },
-    pending: { shape: "◌", label: "waiting" },
+    dead: { shape: "✕", label: "dead-lettered" },
+    pending: { shape: "◌", label: "pending" },
     unknown: { shape: "?", label: "unknown" },
   },
   /** The message's overall outcome across its target sinks. */
@@ -38,7 +39,7 @@ export const traceText = {
   queuePosition: (messages: number) =>
     messages === 0 ? "next in line" : `${plural(messages, "message")} ahead`,
   deadLetter: (state: string, attempts: number, reason: string) =>
-    `${state}, ${plural(attempts, "attempt")}: ${reason}`,
+    `after ${plural(attempts, "attempt")}${state === "open" ? "" : ` (later ${state})`}: ${reason}`,
   viewDeadLetter: "View dead letter",
   traceTitle: (version: number) => `Trace through v${version}`,
   recomputed:

@@ -244,7 +244,7 @@ export const workflowText = {
     buffer: "Buffer",
     bufferGroup: (group: number) => `cluster, group ${group}`,
     migrate: "Move to cluster buffer",
-    migrateStarted: "The workflow moves to the cluster buffer with its backlog and dead letters",
+    migrateStarted: "Moving the workflow to the cluster buffer, including its backlog and dead letters",
     deadLetters: "Open dead letters",
   },
   sinks: {

@@ -50,15 +50,18 @@ export function ClusterPage() {
               <Section title={strings.nodes}>
                 <Nodes cluster={data} receivedAtMs={cluster.dataUpdatedAt} backlogs={backlogs.data?.data} />
               </Section>
+              {bufferGroups.length > 0 && (
+                <Section title={strings.bufferGroups}>
+                  <Text size="sm" c="dimmed">
+                    {strings.bufferGroupsHint}
+                  </Text>
+                  <BufferGroups groups={bufferGroups} />
+                </Section>
+              )}
               <NodeHistory members={data.members} />
             </>
           )}
         </Loaded>
-        {bufferGroups.length > 0 && (
-          <Section title={strings.bufferGroups}>
-            <BufferGroups groups={bufferGroups} />
-          </Section>
-        )}
         <Section title={strings.workers}>
           <Loaded query={hideError(workers)}>{(data) => <Workers workers={data.data} />}</Loaded>
         </Section>

@@ -9,6 +9,7 @@ import { ActionButton } from "../../components/Action";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
+import { isReachable } from "../dashboard/quorum";
 import { DiskSpace } from "./DiskSpace";
 import { hostsStore, totalMessages } from "./status";
 
@@ -49,9 +50,7 @@ export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
       label: strings.role,
       cell: (member) => (
         <Group gap={6}>
-          <Badge variant="outline" tt="none" color={ROLE_COLORS[member.role] ?? "gray"}>
-            {member.role}
-          </Badge>
+          <RoleBadge member={member} />
           {hostsStore(cluster) && (
             <Text span size="xs" c="dimmed">
               {member.voter ? strings.voter : strings.nonVoter}
@@ -122,6 +121,16 @@ export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
         />
       )}
     </>
+  );
+}
+
+/** A member's Raft role. The last known role of an unreachable voter would be misleading. */
+function RoleBadge({ member }: { member: Member }) {
+  const isDown = member.voter && !isReachable(member);
+  return (
+    <Badge variant="outline" tt="none" color={isDown ? "red" : (ROLE_COLORS[member.role] ?? "gray")}>
+      {isDown ? strings.unreachable : member.role}
+    </Badge>
   );
 }
 

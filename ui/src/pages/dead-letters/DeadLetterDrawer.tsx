@@ -111,7 +111,7 @@ function FailureDetails({ workflow, deadLetter }: { workflow: string; deadLetter
           ) : (
             strings.origin(at, id)
           )}
-          , {strings.afterAttempts(attemptsOf(deadLetter))} <Ago ms={deadLetter.at_ms} />
+          , {strings.afterAttempts(attemptsOf(deadLetter))}, <Ago ms={deadLetter.at_ms} />
         </Text>
         <LinkAnchor
           to="/workflows/$id"

@@ -122,7 +122,7 @@ export function PublishDialog({
           ) : (
             <Changes loaded={loaded} mine={mine} changes={changes} />
           )}
-          <Text size="sm">{isActive ? text.running : text.stopped}</Text>
+          {(hasChanges || !isActive) && <Text size="sm">{isActive ? text.running : text.stopped}</Text>}
           {!loaded && (
             <TextInput
               label={text.name}

@@ -198,6 +198,7 @@ function NodeInspector({
 
 function EdgeInspector({ workbench, view, readOnly, edge }: Props & { edge: GraphEdge }) {
   const guarantee = view.guarantees.get(edge.id);
+  const isFromSource = view.graph.nodes.some(({ id, type }) => id === edge.source_id && type === "source");
   return (
     <Inspector
       title={
@@ -210,7 +211,7 @@ function EdgeInspector({ workbench, view, readOnly, edge }: Props & { edge: Grap
     >
       <Stack gap="sm">
         <Title order={3} fz="sm">
-          {text.edge.guarantee}: {guarantee?.short}
+          {isFromSource ? text.edge.acknowledgment : text.edge.guarantee}: {guarantee?.short}
         </Title>
         <Text size="sm">{guarantee?.long}</Text>
         {guarantee?.error !== undefined && (

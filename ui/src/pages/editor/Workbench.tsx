@@ -53,7 +53,7 @@ export function Workbench({
 }) {
   const canEdit = useCan()("updateWorkflow");
   const workbench = useWorkbench(session);
-  const view = useGraph(session.draft);
+  const view = useGraph(session.draft, loaded?.view.status?.buffer?.type);
   const { document, graph, connectors, guarantees } = view;
   const [isPublishing, setPublishing] = useState(false);
   const savedState = session.saved();

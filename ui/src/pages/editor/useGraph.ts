@@ -17,8 +17,8 @@ export interface DraftView {
   readonly guarantees: ReadonlyMap<string, Guarantee>;
 }
 
-/** A draft's document and the state derived from it. */
-export function useGraph(draft: DraftStore): DraftView {
+/** A draft's document and the state derived from it. `liveBuffer` is the type of the running buffer. */
+export function useGraph(draft: DraftStore, liveBuffer: string | undefined): DraftView {
   const document = useStore(draft, (state) => state.document);
   const graph = positionedGraphOf(document);
   const { data: connectors = NONE } = useQuery(connectorsQuery);
@@ -29,7 +29,10 @@ export function useGraph(draft: DraftStore): DraftView {
     return guarantees({
       graph,
       acknowledge: optionalText(document["acknowledge"]),
-      buffer: optionalText(member(document["buffer"], "type")),
+      // Without a `buffer` key, a workflow that runs on the cluster buffer stays on it.
+      buffer:
+        optionalText(member(document["buffer"], "type")) ??
+        (liveBuffer === "cluster" ? liveBuffer : undefined),
       require: isObject(require)
         ? { repeats: optionalText(require["repeats"]), confirms: optionalText(require["confirms"]) }
         : undefined,
@@ -40,7 +43,7 @@ export function useGraph(draft: DraftStore): DraftView {
         );
       },
     });
-  }, [document, graph, connections, connectors]);
+  }, [document, graph, connections, connectors, liveBuffer]);
   return { document, graph, connectors, guarantees: edgeGuarantees };
 }
 

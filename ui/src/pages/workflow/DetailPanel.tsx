@@ -35,7 +35,15 @@ export function DetailPanel({ id, graph, store, search, onPath }: Props) {
   const deadLetter = journey === undefined ? undefined : parseDeadLetterRef(journey);
   if (deadLetter || message !== undefined) {
     return (
-      <Panel key={journey ?? message} title={traceText.title(message ?? journey ?? "")} onClose={close}>
+      <Panel
+        key={journey ?? message}
+        title={
+          journey === undefined
+            ? traceText.title(message ?? "")
+            : traceText.deadLetterTitle(journey.replace(":", "/"))
+        }
+        onClose={close}
+      >
         <RequirePermission operation="getDeadLetter" role="Editor">
           {deadLetter ? (
             <DeadLetterTrace id={id} graph={graph} {...deadLetter} onPath={onPath} />

@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { memo, type ReactNode } from "react";
 import { versionsQuery, type LoadedWorkflow } from "../../api/workflows";
 import { useLive } from "../../app/live";
-import { count, grouped, rate } from "../../format/numbers";
+import { count, rate } from "../../format/numbers";
 import { Ago, Timestamp } from "../../components/Time";
 import { workflowText } from "../../text/workflows";
 import { BufferFact } from "./BufferFact";
@@ -28,7 +28,7 @@ export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
       </>,
     ],
     [text.owner, view.owner ?? view.owner_id ?? "–"],
-    [text.epoch, grouped(view.epoch)],
+    [text.epoch, view.epoch ?? "–"],
     [text.lease, <Timestamp key="lease" ms={view.lease_until} />],
     [text.in, rate(metrics?.inRate)],
     [text.buffer, <BufferFact key="buffer" loaded={loaded} />],

@@ -74,7 +74,7 @@ function TapRate({ tap, isOpen }: { tap: Tap; isOpen: boolean }) {
     ? [text.connecting]
     : [
         currentRates && currentRates.seen > 0
-          ? text.rates(count(Math.round(currentRates.shown)), rate(currentRates.seen))
+          ? text.rates(rate(currentRates.shown), rate(currentRates.seen))
           : "",
         idleMs > 5_000 ? text.idle(formatDuration(idleMs)) : tap.lastMs === undefined ? text.listening : "",
         tap.dropped > 0 ? text.dropped(count(tap.dropped)) : "",

@@ -37,7 +37,8 @@ function DeadLetterLink({ id, deadLetter }: { id: string; deadLetter: DeadLetter
   const { node, seq, state, attempts, reason } = deadLetter;
   return (
     <>
-      , <ServerMessage>{text.deadLetter(state, attempts, reason)}</ServerMessage>{" "}
+      {" "}
+      <ServerMessage>{text.deadLetter(state, attempts, reason)}</ServerMessage>{" "}
       <LinkAnchor
         inherit
         underline="always"
