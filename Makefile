@@ -163,7 +163,7 @@ bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open 
 	@scripts/servers e2e
 	@scripts/ui
 	$(CARGO) build --release --bin hermod
-	@cd ui && HERMOD_BIN=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/hermod npm run --silent figures
+	@cd ui && HERMOD_BIN=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/hermod npm run --silent bench
 
 # Without NEMESIS, one node is killed CYCLES times. With it, three nodes behind a load balancer run ROUNDS rounds, or
 # for MINUTES. The long form is `make chaos NEMESIS=all RUNS=50 MINUTES=10`; its progress output names the FIRST to
