@@ -16,8 +16,23 @@ pub(crate) fn is_group_format(bytes: &[u8]) -> bool {
     bytes.first().is_some_and(|format| format & GROUP_FLAG != 0)
 }
 
+/// Returns the size of a value's encoding, without reading its byte strings.
+pub(crate) fn encoded_len<T: Serialize>(value: &T) -> io::Result<usize> {
+    let bytes = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
+    Ok(1 + bytes.map_err(io::Error::other)?)
+}
+
+pub(crate) fn encode_into<T: Serialize>(value: &T, buffer: &mut Vec<u8>) -> io::Result<()> {
+    buffer.push(GROUP_FLAG | VERSION);
+    postcard::to_io(value, buffer).map_err(io::Error::other)?;
+    Ok(())
+}
+
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
-    postcard::to_extend(value, vec![GROUP_FLAG | VERSION]).map_err(io::Error::other)
+    // Growing the buffer would copy the payload again.
+    let mut buffer = Vec::with_capacity(encoded_len(value)?);
+    encode_into(value, &mut buffer)?;
+    Ok(buffer)
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {

@@ -92,6 +92,9 @@ fn is_due(replica: &Replica, metrics: &GroupMetrics) -> bool {
 }
 
 async fn pre_vote(replica: &Replica, membership: &GroupMembership) -> io::Result<PreVote> {
+    if !replica.may_campaign().await? {
+        return Ok(PreVote::Rejected);
+    }
     let client = &replica.client;
     // The longest log is the best candidate. Mixing in the group spreads ties over the nodes.
     let rank = |last_log, replica: u64| (last_log, replica ^ client.group.0);

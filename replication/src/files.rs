@@ -10,6 +10,7 @@ mod backup;
 mod checkpoint;
 mod receive;
 mod replace;
+mod reset;
 mod verify;
 
 use std::{
@@ -34,6 +35,7 @@ use crate::{
 };
 pub(crate) use backup::BackupPin;
 pub(crate) use receive::SegmentChunk;
+pub(crate) use reset::ignore_missing;
 
 const SEGMENT_PREFIX: &str = "segment-";
 const INDEX_PREFIX: &str = "index-";
@@ -73,8 +75,6 @@ pub(crate) struct ReplicaFiles {
     /// Number of backups in progress. While there are any, no segment is deleted and the Raft log is
     /// not purged.
     backups: AtomicUsize,
-    /// Number of chunks that other replicas have received from this one.
-    pub(crate) chunks_sent: AtomicU64,
 }
 
 /// The state that changes with every entry.
@@ -98,7 +98,11 @@ impl ReplicaFiles {
         // A crash may have left the checkpoint visible but not durable.
         disk.sync_dir(&dir)?;
         let state = checkpoint::read(&*disk, &dir)?;
-        Ok(Self {
+        Ok(Self::with_state(disk, dir, state))
+    }
+
+    fn with_state(disk: Arc<dyn Disk>, dir: PathBuf, state: GroupState) -> Self {
+        Self {
             disk,
             dir,
             current: Mutex::new(CurrentFiles {
@@ -112,8 +116,7 @@ impl ReplicaFiles {
             bytes_since_checkpoint: AtomicU64::new(0),
             damage: DamageReports::default(),
             backups: AtomicUsize::new(0),
-            chunks_sent: AtomicU64::new(0),
-        })
+        }
     }
 
     /// Returns the state after the last applied entry.
@@ -281,10 +284,7 @@ impl ReplicaFiles {
             let number = file_number(&file.name, SEGMENT_PREFIX)
                 .or_else(|| file_number(&file.name, INDEX_PREFIX));
             if number.is_some_and(|number| segments.contains(&number)) {
-                match self.disk.remove(&self.dir.join(&file.name)) {
-                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                    _ => {}
-                }
+                self.remove_if_present(&self.dir.join(&file.name))?;
             }
         }
         Ok(())

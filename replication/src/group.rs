@@ -12,9 +12,12 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::{
     election,
     error::ReplicationError,
-    keepalive, membership,
+    keepalive, maintenance, membership,
     replica::{Replica, ReplicaSetup},
+    restore::Restoration,
+    retirement,
     rpc::{GroupClient, ProbeResponse},
+    scrub,
     session::{GroupSession, ResignRequest, SessionDriver},
     status::{self, GroupStatus},
     type_config::{GroupId, GroupMember, is_voter, members, quorum_value},
@@ -182,6 +185,8 @@ impl BufferGroup {
 enum ReplicaExit {
     Stopped,
     RecoveryRequested,
+    /// It is no longer a member of the group.
+    Removed,
     Failed(io::Error),
 }
 
@@ -195,26 +200,34 @@ async fn supervise(
 ) {
     let group = shared.client.group;
     let (mut as_sole_voter, mut last_reason) = (false, String::new());
+    let mut restoration = Restoration::default();
     loop {
         let exit = match Replica::start(&setup, std::mem::take(&mut as_sole_voter)).await {
-            Ok(replica) => run_replica(&shared, Arc::new(replica), &mut resignations, &stop).await,
+            Ok(replica) => {
+                restoration = Restoration::default();
+                run_replica(&shared, &setup, Arc::new(replica), &mut resignations, &stop).await
+            }
             Err(error) => ReplicaExit::Failed(error),
         };
         match exit {
             ReplicaExit::Stopped => return,
             ReplicaExit::RecoveryRequested => as_sole_voter = true,
+            ReplicaExit::Removed => {}
             ReplicaExit::Failed(error) => {
+                let is_damaged = error.kind() == io::ErrorKind::InvalidData;
                 let reason = describe_failure(&setup.dir, error).to_string();
                 if reason != last_reason {
                     tracing::error!(%group, reason, "this node's replica of a buffer group has stopped; retrying");
                 }
                 last_reason.clone_from(&reason);
                 drop(shared.replica.send_replace(Err(reason)));
-                if stop
-                    .run_until_cancelled(sleep(RESTART_DELAY))
-                    .await
-                    .is_none()
-                {
+                let prepare_restart = async {
+                    sleep(RESTART_DELAY).await;
+                    if is_damaged && let Err(error) = restoration.attempt(&setup).await {
+                        tracing::debug!(%group, %error, "cannot rebuild a damaged replica; retrying");
+                    }
+                };
+                if stop.run_until_cancelled(prepare_restart).await.is_none() {
                     return;
                 }
             }
@@ -224,6 +237,7 @@ async fn supervise(
 
 async fn run_replica(
     shared: &GroupShared,
+    setup: &ReplicaSetup,
     replica: Arc<Replica>,
     resignations: &mut mpsc::Receiver<ResignRequest>,
     stop: &CancellationToken,
@@ -241,9 +255,12 @@ async fn run_replica(
         () = shared.recovery_requested.notified() => ReplicaExit::RecoveryRequested,
         error = replica.core_stopped() => ReplicaExit::Failed(error),
         Err(error) = election::run(&replica) => ReplicaExit::Failed(error),
-        Err(error) = replica.maintain() => ReplicaExit::Failed(error),
+        Err(error) = replica.log.overlap.failure() => ReplicaExit::Failed(error),
+        Err(error) = maintenance::run(&replica) => ReplicaExit::Failed(error),
         never = sessions.run() => match never {},
         never = keepalive::run(&replica) => match never {},
+        never = scrub::run(&replica, setup.scrub_interval) => match never {},
+        () = retirement::wait_until_removed(&replica) => ReplicaExit::Removed,
     };
     drop(
         shared
@@ -251,6 +268,11 @@ async fn run_replica(
             .send_replace(Err("the replica has stopped".to_owned())),
     );
     replica.stop().await;
+    if let ReplicaExit::Removed = exit
+        && let Err(error) = retirement::delete_data(&replica).await
+    {
+        return ReplicaExit::Failed(error);
+    }
     exit
 }
 

@@ -17,6 +17,7 @@ use crate::{
     repair,
     replica::Replica,
     rpc::{AppendResponse, GroupMessage, GroupRequest},
+    survey,
     sync::blocking,
 };
 
@@ -38,17 +39,16 @@ impl ReplicationRpcHandler {
             metadata_store,
         }
     }
+}
 
-    fn find_replica(&self, request: &GroupRequest) -> Result<Arc<Replica>, String> {
-        let host = self.host.upgrade().ok_or("the node is stopping")?;
-        // A node that lost its directory must not answer for the replica that it used to be.
-        if host.member().replica != request.replica {
-            return Err("the replica no longer exists on this node".to_owned());
-        }
-        let group = host.group(request.group);
-        let group = group.ok_or("this node has not started the buffer group")?;
-        group.replica().map_err(|error| error.to_string())
+fn find_replica(host: &ReplicaHost, request: &GroupRequest) -> Result<Arc<Replica>, String> {
+    // A node that lost its directory must not answer for the replica that it used to be.
+    if host.member().replica != request.replica {
+        return Err("the replica no longer exists on this node".to_owned());
     }
+    let group = host.group(request.group);
+    let group = group.ok_or("this node has not started the buffer group")?;
+    group.replica().map_err(|error| error.to_string())
 }
 
 #[async_trait]
@@ -58,8 +58,16 @@ impl RpcHandler for ReplicationRpcHandler {
             return self.metadata_store.handle(call, timeout).await;
         }
         let request: GroupRequest = codec::decode(&call.body).map_err(|error| error.to_string())?;
-        let replica = self.find_replica(&request)?;
-        let response = respond(&replica, request.message).await;
+        let host = self.host.upgrade().ok_or("the node is stopping")?;
+        let response = if let GroupMessage::Survey = request.message {
+            let replicas = host.groups().into_iter().flat_map(|group| group.replica());
+            let reports = replicas.map(|replica| survey::report(&replica, call.from));
+            codec::encode(&reports.collect::<Vec<_>>())
+        } else {
+            let replica = find_replica(&host, &request)?;
+            drop(host);
+            respond(&replica, request.message).await
+        };
         response.map(Bytes::from).map_err(|error| error.to_string())
     }
 }
@@ -68,10 +76,7 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
     let (raft, files) = (&replica.raft, Arc::clone(&replica.files));
     match message {
         GroupMessage::Append(request) => {
-            let result = raft
-                .append_entries(request)
-                .await
-                .map_err(io::Error::other)?;
+            let result = replica.append_entries(request).await?;
             if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
                 replica.liveness.record_leader();
             }
@@ -86,6 +91,9 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
             if replica.liveness.is_bound_to_leader() {
                 return Err(bound());
             }
+            if request.last_log_id < replica.log.vote_floor()? {
+                return Err(io::Error::other("the candidate's log is outdated"));
+            }
             let response = raft.vote(request).await.map_err(io::Error::other)?;
             if response.vote_granted && !replica.liveness.try_grant(response.vote) {
                 return Err(bound());
@@ -96,6 +104,9 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
             codec::encode(&(replica.metrics().vote == vote && replica.liveness.try_confirm(vote)))
         }
         GroupMessage::Probe => codec::encode(&replica.probe().await?),
+        GroupMessage::Elect if !replica.may_campaign().await? => {
+            Err(io::Error::other("the replica has not caught up"))
+        }
         GroupMessage::Elect => {
             codec::encode(&raft.trigger().elect().await.map_err(io::Error::other)?)
         }
@@ -103,10 +114,7 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
             codec::encode(&blocking(move || files.prepare_transfer(&state)).await?)
         }
         GroupMessage::Chunk(chunk) => {
-            if !blocking(move || files.receive(&chunk)).await? {
-                return Err(io::Error::other("the chunk is outdated or out of order"));
-            }
-            codec::encode(&())
+            codec::encode(&blocking(move || files.receive(&chunk)).await?)
         }
         GroupMessage::Install { vote, state } => {
             let snapshot = state.to_snapshot()?;
@@ -117,5 +125,10 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
             codec::encode(&installed.map_err(io::Error::other)?)
         }
         GroupMessage::Read(range) => codec::encode(&repair::read_range(replica, range).await?),
+        GroupMessage::Checkpoint => {
+            let checkpoint = files.checkpoints().borrow().clone();
+            codec::encode(&(checkpoint, replica.metrics().vote))
+        }
+        GroupMessage::Survey => Err(io::Error::other("a survey is answered by the host")),
     }
 }

@@ -1,6 +1,7 @@
 //! All replicas on one node, and the directory that holds them.
 
 mod backup;
+mod quarantine;
 mod rebuild;
 
 use std::{
@@ -25,8 +26,10 @@ use crate::{
     replica::ReplicaSetup,
     rpc::{GroupClient, NodeDirectory},
     shared_wal::SharedWal,
+    status::RepairStats,
     sync::{blocking, lock},
     timing::boot_time,
+    transfer::TransferPacer,
     type_config::{GroupId, GroupMember},
 };
 
@@ -59,6 +62,8 @@ pub struct ReplicaHostOptions {
     /// The clock on which leases expire. Defaults to the time since boot, including time spent
     /// suspended (I5); only a simulation needs another.
     pub clock: fn() -> Duration,
+    /// How often each sealed segment is verified. Defaults to an hour.
+    pub scrub_interval: Duration,
 }
 
 impl ReplicaHostOptions {
@@ -77,6 +82,19 @@ impl ReplicaHostOptions {
             directory,
             disk: Arc::new(NativeDisk),
             clock: boot_time,
+            scrub_interval: Duration::from_hours(1),
+        }
+    }
+
+    fn client(&self, group: GroupId, replica: u64) -> GroupClient {
+        GroupClient {
+            group,
+            local: GroupMember {
+                replica,
+                node: self.node,
+            },
+            channel: Arc::clone(&self.channel),
+            directory: Arc::clone(&self.directory),
         }
     }
 }
@@ -91,19 +109,32 @@ pub struct ReplicaHost {
     /// The Raft logs of all groups.
     wal: Arc<SharedWal>,
     groups: Mutex<BTreeMap<GroupId, BufferGroup>>,
+    pacer: Arc<TransferPacer>,
+    /// Whether it replaced a host whose Raft log was corrupt.
+    is_rebuilt: bool,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
 
 impl ReplicaHost {
     /// Opens or creates the directory. No replica runs until it is [started](Self::start_group).
+    ///
+    /// If the Raft log is corrupt and all groups have a quorum without this node, the replicas are
+    /// quarantined, and the host starts empty under a new replica ID.
     pub async fn open(options: ReplicaHostOptions) -> Result<Self, ReplicationError> {
-        let (disk, dir, segment_bytes) = (
-            Arc::clone(&options.disk),
-            options.dir.clone(),
-            options.segment_bytes,
-        );
-        let opened = blocking(move || open_raft_wal(disk, &dir, segment_bytes)).await;
+        let open = || {
+            let (disk, dir) = (Arc::clone(&options.disk), options.dir.clone());
+            let segment_bytes = options.segment_bytes;
+            blocking(move || open_raft_wal(disk, &dir, segment_bytes))
+        };
+        let (mut opened, mut is_rebuilt) = (open().await, false);
+        if matches!(&opened, Err(error) if error.kind() == io::ErrorKind::InvalidData) {
+            match quarantine::try_quarantine(&options).await {
+                Ok(true) => (opened, is_rebuilt) = (open().await, true),
+                Ok(false) => {}
+                Err(error) => opened = Err(error),
+            }
+        }
         let (wal, replica) = opened.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => ReplicationError::Damaged {
                 path: options.dir.clone(),
@@ -122,6 +153,8 @@ impl ReplicaHost {
             options,
             wal: Arc::new(wal),
             groups: Mutex::default(),
+            pacer: Arc::default(),
+            is_rebuilt,
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         })
@@ -138,20 +171,19 @@ impl ReplicaHost {
     pub fn start_group(&self, id: GroupId, founders: &[GroupMember]) -> BufferGroup {
         let start = || {
             let setup = ReplicaSetup {
-                client: GroupClient {
-                    group: id,
-                    local: self.member,
-                    channel: Arc::clone(&self.options.channel),
-                    directory: Arc::clone(&self.options.directory),
-                },
+                client: self.options.client(id, self.member.replica),
                 wal: Arc::clone(&self.wal),
                 disk: Arc::clone(&self.options.disk),
-                // The replica ID is part of the name, so that files which outlive the Raft log are
-                // never mistaken for a new replica's.
-                dir: (self.options.dir).join(format!("group-{id}-{:016x}", self.member.replica)),
+                dir: (self.options.dir).join(group_directory(id, self.member.replica)),
                 founders: founders.to_vec(),
                 segment_bytes: self.options.segment_bytes,
                 clock: self.options.clock,
+                scrub_interval: self.options.scrub_interval,
+                pacer: Arc::clone(&self.pacer),
+                repairs: Arc::new(Mutex::new(RepairStats {
+                    rebuilds: self.is_rebuilt.into(),
+                    ..RepairStats::default()
+                })),
             };
             BufferGroup::spawn(setup, &self.tasks, self.stop.clone())
         };
@@ -163,9 +195,13 @@ impl ReplicaHost {
         lock(&self.groups).get(&id).cloned()
     }
 
+    pub(crate) fn groups(&self) -> Vec<BufferGroup> {
+        lock(&self.groups).values().cloned().collect()
+    }
+
     /// Closes all sessions, stops all replicas and closes the Raft log.
     pub async fn close(&self) {
-        let groups: Vec<_> = lock(&self.groups).values().cloned().collect();
+        let groups = self.groups();
         let resigned = join_all(groups.iter().map(BufferGroup::resign)).await;
         self.stop.cancel();
         self.tasks.close();
@@ -182,6 +218,12 @@ impl Drop for ReplicaHost {
     fn drop(&mut self) {
         self.stop.cancel();
     }
+}
+
+/// Returns the name of a replica's directory. It includes the replica ID, so that files which
+/// outlive the Raft log are never mistaken for a new replica's.
+fn group_directory(group: GroupId, replica: u64) -> String {
+    format!("group-{group}-{replica:016x}")
 }
 
 /// Opens the shared Raft log and returns it with the replica ID, which is generated on first use.

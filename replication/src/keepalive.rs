@@ -18,6 +18,7 @@ use crate::{
 
 pub(crate) async fn run(replica: &Replica) -> Infallible {
     loop {
+        replica.wait_until_leader().await;
         sleep(HEARTBEAT_INTERVAL).await;
         let metrics = replica.metrics();
         if metrics.state.is_leader() && !replica.are_heartbeats_paused() {

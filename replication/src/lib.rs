@@ -15,7 +15,7 @@
 //! - The Raft logs of all groups on a node share one write-ahead log, and so one fsync.
 //! - A leader writes within a [`GroupSession`]. The session ends when a quorum has not confirmed the
 //!   leader for a fixed time, and a successor waits for that time to pass (I5).
-//! - Replicas have byte-identical segments, so a leader repairs a damaged one from a follower (I6).
+//! - Replicas have byte-identical segments, so each repairs its damaged ones from the others (I6).
 //!
 //! Consensus and replication are openraft's; its types do not leave this crate.
 
@@ -29,17 +29,22 @@ mod host;
 mod keepalive;
 mod leader_disk;
 mod liveness;
+mod maintenance;
 mod membership;
 mod network;
 mod raft_log;
 mod repair;
 mod replica;
+mod restore;
+mod retirement;
 mod rpc;
+mod scrub;
 mod session;
 mod shared_wal;
 mod state;
 mod state_machine;
 mod status;
+mod survey;
 mod sync;
 mod sync_times;
 mod timing;
@@ -55,5 +60,5 @@ pub use host::{
 };
 pub use rpc::{NodeAddress, NodeDirectory};
 pub use session::GroupSession;
-pub use status::{GroupStatus, ReplicaStatus};
+pub use status::{GroupStatus, RepairStats, ReplicaStatus};
 pub use type_config::{GroupId, GroupMember};

@@ -1,8 +1,11 @@
 //! Transport for Raft's own messages.
 
-use std::{iter, sync::Arc, time::Duration};
+use std::{
+    io, iter,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
-use hermod_storage::channel::RpcError;
 use openraft::{
     Snapshot,
     error::{
@@ -19,10 +22,11 @@ use openraft::{
 use crate::{
     files::ReplicaFiles,
     liveness::{FollowerAck, PeerLiveness},
+    raft_log::GroupRaftLog,
     rpc::{AppendResponse, GroupClient, GroupMessage},
-    timing::MAX_STALL,
-    transfer,
-    type_config::{GroupMember, GroupTypes, GroupVote, ReplicaNode, next_index},
+    timing::{HEARTBEAT_INTERVAL, MAX_STALL},
+    transfer::{self, TransferPacer},
+    type_config::{GroupLogId, GroupMember, GroupTypes, GroupVote, ReplicaNode, next_index},
 };
 
 /// Backoff before retrying an unreachable replica.
@@ -36,6 +40,8 @@ pub(crate) struct GroupNetwork {
     pub(crate) client: GroupClient,
     pub(crate) liveness: Arc<PeerLiveness>,
     pub(crate) files: Arc<ReplicaFiles>,
+    pub(crate) log: GroupRaftLog,
+    pub(crate) pacer: Arc<TransferPacer>,
 }
 
 impl RaftNetworkFactory<GroupTypes> for GroupNetwork {
@@ -49,6 +55,7 @@ impl RaftNetworkFactory<GroupTypes> for GroupNetwork {
                 node: host.node,
             },
             is_unresponsive: false,
+            accepted: None,
         }
     }
 }
@@ -59,6 +66,28 @@ pub(crate) struct ReplicaClient {
     target: GroupMember,
     /// Whether the last request to append entries got no response.
     is_unresponsive: bool,
+    /// The last entry of the latest request that succeeded, and when that was sent.
+    accepted: Option<(Option<GroupLogId>, Duration)>,
+}
+
+impl ReplicaClient {
+    /// Returns whether a request would only announce a commit. openraft sends one after every
+    /// write, and the next write would wait for its response. That write or the next heartbeat
+    /// carries the same news.
+    fn is_redundant(&self, request: &AppendEntriesRequest<GroupTypes>) -> bool {
+        let is_recent = |(last, sent_at)| {
+            last == request.prev_log_id
+                && self.network.liveness.now() < sent_at + HEARTBEAT_INTERVAL / 2
+        };
+        request.entries.is_empty() && self.accepted.is_some_and(is_recent)
+    }
+
+    /// Returns whether a request's entries are waiting to be purged. openraft postpones that until
+    /// it has sent a whole range, so a slow follower would make the log grow (I9).
+    fn delays_purge(&self, request: &AppendEntriesRequest<GroupTypes>) -> bool {
+        let end = self.network.log.purge_requested.load(Ordering::Relaxed);
+        (request.entries.first()).is_some_and(|entry| entry.log_id.index < end)
+    }
 }
 
 /// Returns whether a request's entries are those that follow its previous entry in its leader's
@@ -75,7 +104,7 @@ fn is_consistent(request: &AppendEntriesRequest<GroupTypes>) -> bool {
 }
 
 /// Reports every failure as unreachable, which makes openraft back off before it retries.
-fn unreachable(error: &RpcError) -> RaftRpcError {
+fn unreachable(error: &(impl std::error::Error + 'static)) -> RaftRpcError {
     Unreachable::new(error).into()
 }
 
@@ -86,27 +115,42 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
         let GroupNetwork {
-            client, liveness, ..
+            client,
+            liveness,
+            log,
+            ..
         } = &self.network;
         let vote = request.vote;
-        if !is_consistent(&request) {
-            let error = std::io::Error::other("the log changed while it was read");
-            return Err(Unreachable::new(&error).into());
+        if !is_consistent(&request) || self.delays_purge(&request) {
+            return Err(unreachable(&io::Error::other(
+                "the log changed while it was read",
+            )));
+        }
+        if self.is_redundant(&request) {
+            return Ok(AppendEntriesResponse::Success);
         }
         // Stays set if the call is canceled.
         if std::mem::replace(&mut self.is_unresponsive, true) {
-            // A leader that can send but not receive would keep the others from electing a new one.
+            // A leader that cannot receive, or whose disk hangs, must not keep the others from
+            // electing a new one.
+            let synced = log.overlap.synced().await;
+            synced.map_err(|error| unreachable(&error))?;
             let probed = client.probe(self.target).await;
             probed.map_err(|error| unreachable(&error))?;
         }
-        let sent_at = liveness.now();
+        let (sent_at, synced) = (liveness.now(), log.overlap.synced());
+        let last = request.entries.last().map(|entry| entry.log_id);
+        let last = last.or(request.prev_log_id);
         let response = client.call(
             self.target,
             GroupMessage::Append(request),
             option.hard_ttl(),
         );
         let response: AppendResponse = response.await.map_err(|error| unreachable(&error))?;
+        // I1: the response may commit entries, so the local copy must be durable too.
+        synced.await.map_err(|error| unreachable(&error))?;
         self.is_unresponsive = false;
+        self.accepted = response.result.is_success().then_some((last, sent_at));
         if !matches!(response.result, AppendEntriesResponse::HigherVote(_)) {
             let ack = FollowerAck {
                 vote,
@@ -137,11 +181,10 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<u64>, StreamingError<GroupTypes, Fatal<u64>>> {
-        let GroupNetwork { client, files, .. } = &self.network;
         let data = snapshot.snapshot.into_inner();
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            sent = transfer::send_snapshot(client, files, self.target, vote, &data) => {
+            sent = transfer::send_snapshot(&self.network, self.target, vote, &data) => {
                 sent.map_err(|error| Unreachable::new(&error).into())
             }
         }
@@ -153,7 +196,7 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         _request: InstallSnapshotRequest<GroupTypes>,
         _option: RPCOption,
     ) -> Result<InstallSnapshotResponse<u64>, RaftRpcError<InstallSnapshotError>> {
-        let error = std::io::Error::from(std::io::ErrorKind::Unsupported);
+        let error = io::Error::from(io::ErrorKind::Unsupported);
         Err(NetworkError::new(&error).into())
     }
 

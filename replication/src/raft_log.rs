@@ -1,12 +1,17 @@
-//! A group's Raft log: one stream and two registers in the write-ahead log that all groups on a
+//! A group's Raft log: one stream and its registers in the write-ahead log that all groups on a
 //! node share.
+
+mod overlap;
 
 use std::{
     collections::VecDeque,
     fmt::Debug,
     io,
     ops::{Bound, Range, RangeBounds},
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -29,9 +34,10 @@ use crate::{
     sync_times::SyncTimes,
     type_config::{
         GroupCommand, GroupEntry, GroupId, GroupLogId, GroupTypes, GroupVote, SegmentOp,
-        StorageError, StorageIoError,
+        StorageError, StorageIoError, next_index,
     },
 };
+use overlap::SyncOverlap;
 
 /// Maximum bytes of entries sent to a follower at once, unless a single entry is larger.
 const MAX_REPLICATION_BYTES: usize = 1 << 20;
@@ -41,6 +47,9 @@ const MAX_CACHE_BYTES: usize = 4 << 20;
 
 /// An upper bound on what a record adds to a batch besides its payload.
 const RECORD_OVERHEAD_BYTES: usize = 128;
+
+/// Follows the group's ID in the name of its stream.
+pub(crate) const STREAM_SUFFIX: &str = "/entries";
 
 /// The Raft log of one group. Clones refer to the same log.
 #[derive(Clone)]
@@ -53,6 +62,11 @@ pub(crate) struct GroupRaftLog {
     /// Canceled when the state machine fails.
     failed: CancellationToken,
     pub(crate) sync_times: Arc<SyncTimes>,
+    pub(crate) overlap: Arc<SyncOverlap>,
+    /// The index after the last entry that has been queued for applying.
+    pub(crate) committed: Arc<AtomicU64>,
+    /// The index after the last entry that is to be purged, once no request needs it.
+    pub(crate) purge_requested: Arc<AtomicU64>,
 }
 
 /// The newest entries, which are usually the ones being replicated and applied.
@@ -108,7 +122,7 @@ impl GroupRaftLog {
         failed: CancellationToken,
         clock: fn() -> Duration,
     ) -> io::Result<Self> {
-        let stream = wal.stream(&format!("{group}/entries"));
+        let stream = wal.stream(&format!("{group}{STREAM_SUFFIX}"));
         Ok(Self {
             stream: stream.map_err(io::Error::other)?,
             wal,
@@ -117,6 +131,9 @@ impl GroupRaftLog {
             checkpoints,
             failed,
             sync_times: Arc::new(SyncTimes::new(clock)),
+            overlap: Arc::default(),
+            committed: Arc::default(),
+            purge_requested: Arc::default(),
         })
     }
 
@@ -134,6 +151,35 @@ impl GroupRaftLog {
         self.register("purged")
     }
 
+    /// Returns where the log ended when it was last [discarded](Self::discard). This replica votes
+    /// for no candidate with less, including itself, just as if it still had those entries (I1).
+    pub(crate) fn vote_floor(&self) -> io::Result<Option<GroupLogId>> {
+        self.register("discarded")
+    }
+
+    /// Deletes all entries but keeps the vote. The log must then be opened again.
+    pub(crate) async fn discard(&self) -> io::Result<()> {
+        let Some(floor) = self.last_log_id().await?.max(self.vote_floor()?) else {
+            return Ok(());
+        };
+        let floor = codec::encode(&floor)?;
+        let discard = self.write_reserved(|batch| {
+            batch.remove(self.stream);
+            batch.unset(&self.register_name("purged"));
+            batch.set(&self.register_name("discarded"), &floor);
+        });
+        discard.await
+    }
+
+    /// Advances the stored vote to another replica's, so that earlier leaders are rejected.
+    pub(crate) async fn raise_vote(&mut self, to: GroupVote) -> io::Result<()> {
+        let stored: Option<GroupVote> = self.register("vote")?;
+        if stored.is_none_or(|stored| stored.leader_id < to.leader_id) {
+            self.save_vote(&to).await.map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+
     /// Returns the size of the stored entries.
     pub(crate) fn stored_bytes(&self) -> u64 {
         self.wal.stream_bytes(self.stream).unwrap_or(0)
@@ -145,9 +191,11 @@ impl GroupRaftLog {
         bounds.map_or(0..0, |bounds| bounds.first.0..bounds.next.0)
     }
 
-    async fn enqueue(&self, build: impl Fn(&mut Batch)) -> io::Result<AppendTicket> {
+    async fn enqueue(&self, bytes: usize, build: impl Fn(&mut Batch)) -> io::Result<AppendTicket> {
+        // I7: nothing may follow an entry that openraft wrongly believes to be durable.
+        self.overlap.synced().await?;
         loop {
-            let mut batch = Batch::new();
+            let mut batch = Batch::with_capacity(bytes);
             build(&mut batch);
             match self.wal.append(batch) {
                 Err(AppendError::Busy) => self.wal.wait_for_capacity().await,
@@ -158,7 +206,7 @@ impl GroupRaftLog {
 
     /// Writes a small batch durably. It may use the space reserved for a full disk (I8).
     async fn write_reserved(&self, build: impl Fn(&mut Batch)) -> io::Result<()> {
-        let ticket = self.enqueue(|batch| {
+        let ticket = self.enqueue(2 * RECORD_OVERHEAD_BYTES, |batch| {
             build(batch);
             batch.reserved();
         });
@@ -173,37 +221,39 @@ impl GroupRaftLog {
         let max_bytes = self.wal.batch_bytes_max();
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for entry in entries {
-            let encoded = codec::encode(&entry)?;
-            let size = encoded.len() + RECORD_OVERHEAD_BYTES;
+            let size = codec::encoded_len(&entry)? + RECORD_OVERHEAD_BYTES;
             if !batch.is_empty() && bytes + size > max_bytes {
                 // Only a small disk has segments that are too small for a whole request.
-                let ticket = self.append_batch(std::mem::take(&mut batch)).await?;
+                let ticket = self.append_batch(std::mem::take(&mut batch), bytes).await?;
                 ticket.await.map_err(io::Error::other)?;
                 bytes = 0;
             }
             bytes += size;
-            batch.push((entry, encoded));
+            batch.push(entry);
         }
-        self.append_batch(batch).await
+        self.append_batch(batch, bytes).await
     }
 
-    async fn append_batch(&self, entries: Vec<(GroupEntry, Vec<u8>)>) -> io::Result<AppendTicket> {
+    async fn append_batch(
+        &self,
+        entries: Vec<GroupEntry>,
+        bytes: usize,
+    ) -> io::Result<AppendTicket> {
         let next = self.stored_range().end;
-        let first = entries
-            .first()
-            .map_or(next, |(entry, _)| entry.log_id.index);
-        let ticket = self.enqueue(|batch| {
+        let first = entries.first().map_or(next, |entry| entry.log_id.index);
+        let ticket = self.enqueue(bytes, |batch| {
             if first != next {
                 // Only an empty stream may start at another index; the log rejects a hole.
                 batch.start_at(self.stream, Seq(first));
             }
-            for (_, encoded) in &entries {
-                batch.append(self.stream, encoded);
+            for entry in &entries {
+                // Encoding cannot fail, because measuring the entry did not.
+                batch.append_with(self.stream, |out| drop(codec::encode_into(entry, out)));
             }
         });
         let ticket = ticket.await?;
         let mut cache = lock(&self.cache);
-        for (entry, _) in entries {
+        for entry in entries {
             cache.push(entry);
         }
         Ok(ticket)
@@ -251,11 +301,19 @@ impl GroupRaftLog {
         Ok(entries)
     }
 
+    /// Returns the ID of a stored entry.
+    pub(crate) async fn log_id(&self, index: u64) -> io::Result<Option<GroupLogId>> {
+        let entry = self.read(index..index + 1, 1).await?.pop();
+        Ok(entry.map(|entry| entry.log_id))
+    }
+
     /// Returns the ID of the last entry, even if it has been purged.
     pub(crate) async fn last_log_id(&self) -> io::Result<Option<GroupLogId>> {
         let end = self.stored_range().end;
-        let last = self.read(end.saturating_sub(1)..end, 1).await?.pop();
-        Ok(last.map(|entry| entry.log_id).or(self.purged()?))
+        match self.log_id(end.saturating_sub(1)).await? {
+            None => self.purged(),
+            last => Ok(last),
+        }
     }
 
     async fn purge_through(&mut self, id: GroupLogId) -> io::Result<()> {
@@ -335,6 +393,7 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
     }
 
     async fn save_vote(&mut self, vote: &GroupVote) -> Result<(), StorageError> {
+        self.overlap.disable();
         let name = self.register_name("vote");
         let value = codec::encode(vote).map_err(|error| write_error(&error))?;
         let saved = self.write_reserved(|batch| batch.set(&name, &value)).await;
@@ -351,6 +410,12 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
         }))
     }
 
+    /// Not stored: a restarted replica learns it from the leader.
+    async fn save_committed(&mut self, id: Option<GroupLogId>) -> Result<(), StorageError> {
+        self.committed.store(next_index(id), Ordering::Relaxed);
+        Ok(())
+    }
+
     async fn append<I>(
         &mut self,
         entries: I,
@@ -361,13 +426,24 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<_> = entries.into_iter().collect();
-        if entries.is_empty() {
+        let Some(last) = entries.last().map(|entry| entry.log_id) else {
             callback.log_io_completed(Ok(()));
             return Ok(());
-        }
+        };
+        let overlaps = self.overlap.admit(&entries);
         let ticket = self.append_entries(entries).await;
         let ticket = ticket.map_err(|error| write_error(&error))?;
         let (sync_times, started_at) = (Arc::clone(&self.sync_times), self.sync_times.now());
+        if overlaps {
+            let overlap = Arc::clone(&self.overlap);
+            overlap.start(last);
+            ticket.on_durable(move |outcome| {
+                sync_times.record(started_at);
+                overlap.finish(outcome.map(drop));
+            });
+            callback.log_io_completed(Ok(()));
+            return Ok(());
+        }
         // I1: an entry counts toward the quorum only after the group commit's fsync.
         ticket.on_durable(move |outcome| {
             sync_times.record(started_at);

@@ -1,8 +1,8 @@
-//! Repairs a leader's damaged segments from its followers, whose files are byte-identical (I6).
+//! Repairs damaged segments from the other replicas, whose files are byte-identical (I6).
 //!
-//! Damage ends the session at once, so the log cannot record any message as lost. The next session
-//! replaces the file before it opens the log. Only if no intact copy can be had does the log get to
-//! report the loss.
+//! Damage that a leader's log finds ends the session at once, so the log cannot record any message
+//! as lost. The next session replaces the file before it opens the log. Only if no intact copy can
+//! be had does the log get to report the loss.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,10 +14,11 @@ use std::{
 use tokio::{sync::watch, time::timeout};
 
 use crate::{
+    files::ignore_missing,
     replica::Replica,
     rpc::{GroupMessage, SegmentRange},
     state::GroupState,
-    sync::blocking,
+    sync::{blocking, lock},
     timing::APPEND_TIMEOUT,
     transfer::CHUNK_BYTES,
     type_config::{GroupMember, PaddedBytes, members, next_index},
@@ -68,60 +69,72 @@ impl DamageReports {
 
 /// Attempts all requested repairs. Nothing may be written to the group in the meantime.
 pub(crate) async fn repair_reported(replica: &Replica) -> io::Result<()> {
-    let (group, reports) = (replica.client.group, &replica.files.damage.0);
+    let reports = &replica.files.damage.0;
     let pending = reports.borrow().pending.clone();
     for segment in pending {
         let files = Arc::clone(&replica.files);
         let state = blocking(move || Ok(files.state())).await?;
-        let outcome = repair(replica, &state, segment).await;
-        let attempts = match outcome {
-            Ok(true) => 1,
-            Ok(false) => {
-                tracing::error!(%group, segment, "no replica has an intact copy of a damaged segment");
-                MAX_ATTEMPTS
-            }
-            Err(error) => {
-                tracing::error!(%group, segment, %error, "cannot repair a damaged segment");
-                1
-            }
+        let attempts = match repair(replica, &state, segment).await {
+            Ok(false) => MAX_ATTEMPTS,
+            Ok(true) | Err(_) => 1,
         };
         reports.send_modify(|reported| {
             reported.pending.remove(&segment);
             *reported.attempts.entry(segment).or_default() += attempts;
             (reported.attempts).retain(|segment, _| state.segments.contains_key(segment));
         });
-        let files = Arc::clone(&replica.files);
-        drop(tokio::task::spawn_blocking(move || files.discard_replacement()).await);
     }
     Ok(())
 }
 
-/// Returns whether the segment is intact afterward, and an error if another attempt might succeed.
-async fn repair(replica: &Replica, state: &GroupState, segment: u64) -> io::Result<bool> {
+/// Verifies a segment, which must not be written to meanwhile, and replaces it if it is damaged.
+/// Returns whether it is intact afterward, and an error if another attempt might succeed.
+pub(crate) async fn repair(
+    replica: &Replica,
+    state: &GroupState,
+    segment: u64,
+) -> io::Result<bool> {
+    let _only_repair = replica.repair_lock.lock().await;
     let files = Arc::clone(&replica.files);
     let needs_repair = move || {
-        // A file that cannot be read is replaced too.
-        let is_intact = files.is_intact(segment).unwrap_or(false);
-        if !is_intact && let Err(error) = files.quarantine(segment) {
+        // A file that cannot be read is replaced too, unless the group has just removed it.
+        let is_damaged = !files.is_intact(segment).unwrap_or(false)
+            && files.state().segments.contains_key(&segment);
+        if is_damaged && let Err(error) = ignore_missing(files.quarantine(segment)) {
             tracing::warn!(segment, %error, "cannot preserve a damaged segment");
         }
-        Ok(!is_intact)
+        Ok(is_damaged)
     };
     if !state.segments.contains_key(&segment) || !blocking(needs_repair).await? {
         return Ok(true);
     }
+    let (group, outcome) = (replica.client.group, replace(replica, state, segment).await);
+    match &outcome {
+        Ok(true) => {
+            lock(&replica.repairs).repaired_segments += 1;
+            tracing::warn!(%group, segment, "repaired a damaged segment from another replica; no messages were lost");
+        }
+        Ok(false) => {
+            tracing::error!(%group, segment, "no replica has an intact copy of a damaged segment");
+        }
+        Err(error) => tracing::error!(%group, segment, %error, "cannot repair a damaged segment"),
+    }
+    let files = Arc::clone(&replica.files);
+    drop(tokio::task::spawn_blocking(move || files.discard_replacement()).await);
+    outcome
+}
+
+/// Tries each other replica, and then each pair of them.
+async fn replace(replica: &Replica, state: &GroupState, segment: u64) -> io::Result<bool> {
     let metrics = replica.metrics();
     let mut peers: Vec<_> = members(metrics.membership_config.membership()).collect();
     peers.retain(|peer| *peer != replica.client.local);
-    // The group has no session meanwhile, so a replica that may not respond is asked last.
+    // The group may have no session meanwhile, so a replica that may not respond is asked last.
     peers.sort_by_key(|peer| !replica.liveness.is_following(peer.replica, metrics.vote));
     let mut outcome = Ok(false);
     for sources in peers.chunks(1).chain(peers.windows(2)) {
         match replace_from(replica, state, segment, sources).await {
-            Ok(true) => {
-                tracing::warn!(group = %replica.client.group, segment, "repaired a damaged segment from another replica; no messages were lost");
-                return Ok(true);
-            }
+            Ok(true) => return Ok(true),
             Ok(false) => {}
             Err(error) => outcome = Err(error),
         }
@@ -178,7 +191,7 @@ async fn replace_from(
     .await
 }
 
-/// Reads part of a segment for the leader, once this replica has applied as much as it has.
+/// Reads part of a segment for another replica, once this one has applied as much as it has.
 pub(crate) async fn read_range(replica: &Replica, range: SegmentRange) -> io::Result<PaddedBytes> {
     let mut updates = replica.raft.metrics();
     let applied = updates.wait_for(|metrics| next_index(metrics.last_applied) >= range.applied);
@@ -188,12 +201,6 @@ pub(crate) async fn read_range(replica: &Replica, range: SegmentRange) -> io::Re
             .map_err(io::Error::other)?,
     );
     let (files, bytes) = (Arc::clone(&replica.files), range.bytes.min(CHUNK_BYTES));
-    blocking(move || {
-        Ok(PaddedBytes::new(&files.read(
-            range.segment,
-            range.offset,
-            bytes,
-        )?))
-    })
-    .await
+    let read = move || files.read(range.segment, range.offset, bytes);
+    blocking(read).await.map(PaddedBytes::from)
 }

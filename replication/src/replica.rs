@@ -5,15 +5,19 @@ use std::{
     io,
     path::PathBuf,
     sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use hermod_wal::disk::Disk;
-use openraft::{CommittedLeaderId, EntryPayload, SnapshotPolicy, storage::RaftLogStorage as _};
-use tokio::time::{Instant, sleep};
+use openraft::{
+    CommittedLeaderId, EntryPayload, SnapshotPolicy,
+    raft::{AppendEntriesRequest, AppendEntriesResponse},
+    storage::RaftLogStorage as _,
+};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -24,22 +28,18 @@ use crate::{
     rpc::{GroupClient, ProbeResponse},
     shared_wal::SharedWal,
     state_machine::SegmentStateMachine,
+    status::RepairStats,
     sync::blocking,
     timing::{APPEND_TIMEOUT, VOTER_LEASE},
+    transfer::TransferPacer,
     type_config::{
-        GroupEntry, GroupLogId, GroupMember, GroupMembership, GroupMetrics, GroupRaft, GroupVote,
-        ReplicaNode, next_index,
+        GroupEntry, GroupLogId, GroupMember, GroupMembership, GroupMetrics, GroupRaft, GroupTypes,
+        GroupVote, ReplicaNode, next_index, quorum_value,
     },
 };
 
-/// Interval between checks of whether a checkpoint is due.
-const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(250);
-
-/// A checkpoint is written after one segment of data, or after this time.
-const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(5);
-
-/// How large the Raft log may grow during a snapshot transfer, in segments (I9).
-const MAX_TRANSFER_LOG_SEGMENTS: u64 = 4;
+/// A follower accepts no entries while more than this many are waiting to be applied (I9).
+const MAX_APPLY_QUEUE: u64 = 16;
 
 /// How far a forced reconfiguration advances the term, so that it exceeds any term that the lost
 /// replicas reached on their own.
@@ -55,6 +55,9 @@ pub(crate) struct ReplicaSetup {
     pub(crate) founders: Vec<GroupMember>,
     pub(crate) segment_bytes: u32,
     pub(crate) clock: fn() -> Duration,
+    pub(crate) scrub_interval: Duration,
+    pub(crate) pacer: Arc<TransferPacer>,
+    pub(crate) repairs: Arc<Mutex<RepairStats>>,
 }
 
 /// A running replica.
@@ -69,6 +72,10 @@ pub(crate) struct Replica {
     pub(crate) is_first_founder: bool,
     /// Locked while this leader sends no heartbeats, so that its followers may vote for a successor.
     pub(crate) heartbeat_pause: tokio::sync::Mutex<()>,
+    /// Locked while a segment is verified and repaired.
+    pub(crate) repair_lock: tokio::sync::Mutex<()>,
+    pub(crate) repairs: Arc<Mutex<RepairStats>>,
+    has_unanswered_append: AtomicBool,
     /// Free space on the local disk, less the headroom, as of the last maintenance.
     available_bytes: AtomicU64,
     failed: CancellationToken,
@@ -94,7 +101,12 @@ impl Replica {
         let mut log =
             GroupRaftLog::open(wal, client.group, checkpoints, failed.clone(), setup.clock)?;
         align_with_checkpoint(&mut log, checkpointed).await?;
-        if log.last_log_id().await?.is_none() && setup.founders.contains(&client.local) {
+        let is_empty = log.last_log_id().await?.is_none();
+        if is_empty && log.vote_floor()?.is_some() {
+            // The replica was removed from the group, and may have crashed while deleting its files.
+            let files = Arc::clone(&files);
+            blocking(move || files.delete_all()).await?;
+        } else if is_empty && setup.founders.contains(&client.local) {
             // Every founder starts with the same entry, so any majority of them can elect a leader.
             append_membership(&log, GroupLogId::default(), &setup.founders).await?;
         }
@@ -107,6 +119,8 @@ impl Replica {
             client: client.clone(),
             liveness: Arc::clone(&liveness),
             files: Arc::clone(&files),
+            log: log.clone(),
+            pacer: Arc::clone(&setup.pacer),
         };
         let machine = SegmentStateMachine {
             files: Arc::clone(&files),
@@ -124,6 +138,9 @@ impl Replica {
             segment_bytes: setup.segment_bytes,
             is_first_founder: setup.founders.first() == Some(&setup.client.local),
             heartbeat_pause: tokio::sync::Mutex::default(),
+            repair_lock: tokio::sync::Mutex::default(),
+            repairs: Arc::clone(&setup.repairs),
+            has_unanswered_append: AtomicBool::new(false),
             available_bytes: space.available_bytes.into(),
             failed,
         })
@@ -141,6 +158,10 @@ impl Replica {
         self.available_bytes.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn set_available_bytes(&self, bytes: u64) {
+        self.available_bytes.store(bytes, Ordering::Relaxed);
+    }
+
     /// Returns this replica's view of the group.
     pub(crate) async fn probe(&self) -> io::Result<ProbeResponse> {
         let is_leader = self.liveness.holds_lease(&self.metrics());
@@ -154,65 +175,64 @@ impl Replica {
 
     /// Waits until the Raft core stops, and returns the reason.
     pub(crate) async fn core_stopped(&self) -> io::Error {
-        let mut metrics = self.raft.metrics();
-        let stopped = metrics.wait_for(|metrics| metrics.running_state.is_err());
-        let fatal = stopped
-            .await
-            .ok()
-            .and_then(|metrics| metrics.running_state.clone().err());
-        // A panic only closes the channel.
-        fatal.map_or_else(
+        // The core closes this channel. Unlike the full metrics, it does not change with each entry.
+        drop(self.raft.server_metrics().wait_for(|_| false).await);
+        // A panic leaves no reason.
+        self.metrics().running_state.err().map_or_else(
             || io::Error::other("the Raft core panicked"),
             io::Error::other,
         )
     }
 
-    /// Writes checkpoints, purges the Raft log and deletes obsolete segments, until that fails.
-    pub(crate) async fn maintain(&self) -> io::Result<std::convert::Infallible> {
-        let (mut last_checkpoint, mut last_checkpoint_at) = (None, Instant::now());
-        let mut chunks_sent = 0;
-        loop {
-            sleep(MAINTENANCE_INTERVAL).await;
-            let (snapshot, applied) = {
-                let metrics = self.metrics();
-                (metrics.snapshot, metrics.last_applied)
-            };
-            let is_new_checkpoint = snapshot != last_checkpoint;
-            if is_new_checkpoint {
-                last_checkpoint_at = Instant::now();
-                // A replica that is receiving a snapshot needs the entries after it, or it would need
-                // another snapshot.
-                let sent = self.files.chunks_sent.load(Ordering::Relaxed);
-                let is_transferring = std::mem::replace(&mut chunks_sent, sent) != sent
-                    && self.log.stored_bytes()
-                        < MAX_TRANSFER_LOG_SEGMENTS * u64::from(self.segment_bytes);
-                // The entries since the previous checkpoint are kept for followers that lag.
-                if let Some(previous) = std::mem::replace(&mut last_checkpoint, snapshot)
-                    && !is_transferring
-                    && !self.files.is_being_backed_up()
-                {
-                    let purged = self.raft.trigger().purge_log(previous.index).await;
-                    purged.map_err(io::Error::other)?;
-                }
-            }
-            let max_bytes = u64::from(self.segment_bytes);
-            let is_due = self.files.bytes_since_checkpoint() >= max_bytes
-                || last_checkpoint_at.elapsed() >= CHECKPOINT_INTERVAL;
-            if is_due && applied > snapshot {
-                let triggered = self.raft.trigger().snapshot().await;
-                triggered.map_err(io::Error::other)?;
-            }
-            let files = Arc::clone(&self.files);
-            let space = blocking(move || {
-                if is_new_checkpoint {
-                    files.delete_obsolete()?;
-                }
-                files.ensure_open()?;
-                files.usable_space()
+    /// Waits until this replica is the leader, or its core has stopped.
+    pub(crate) async fn wait_until_leader(&self) {
+        let mut roles = self.raft.server_metrics();
+        drop(roles.wait_for(|role| role.state.is_leader()).await);
+    }
+
+    /// Passes a leader's request to the Raft core, whose queues are unbounded, once they have room
+    /// for its entries (I9).
+    pub(crate) async fn append_entries(
+        &self,
+        request: AppendEntriesRequest<GroupTypes>,
+    ) -> io::Result<AppendEntriesResponse<u64>> {
+        if !request.entries.is_empty() {
+            let committed = self.log.committed.load(Ordering::Relaxed);
+            let mut updates = self.raft.metrics();
+            let applied = updates.wait_for(|metrics| {
+                next_index(metrics.last_applied) + MAX_APPLY_QUEUE >= committed
             });
-            let available = space.await?.available_bytes;
-            self.available_bytes.store(available, Ordering::Relaxed);
+            drop(timeout(APPEND_TIMEOUT, applied).await?);
         }
+        // Stays set if the leader gives up. Its retries must not pile up behind a disk that hangs.
+        if self.has_unanswered_append.swap(true, Ordering::Relaxed) {
+            let drained = timeout(APPEND_TIMEOUT, self.raft.with_raft_state(|_| ())).await?;
+            drained.map_err(io::Error::other)?;
+        }
+        let response = self.raft.append_entries(request).await;
+        self.has_unanswered_append.store(false, Ordering::Relaxed);
+        response.map_err(io::Error::other)
+    }
+
+    /// Lets this leader replicate entries during its own fsync, unless it is the only voter.
+    pub(crate) fn overlap_syncs(&self) {
+        if self.log.overlap.is_enabled() {
+            return;
+        }
+        let (overlap, local) = (Arc::clone(&self.log.overlap), self.client.local.replica);
+        self.raft.external_request(move |state| {
+            let membership = state.membership_state.effective().membership();
+            if state.server_state.is_leader()
+                && quorum_value(membership, |voter| voter == local) == Some(false)
+            {
+                overlap.enable(state.vote_ref().leader_id);
+            }
+        });
+    }
+
+    /// Returns whether the log is at least as recent as any that this replica has discarded.
+    pub(crate) async fn may_campaign(&self) -> io::Result<bool> {
+        Ok(self.log.last_log_id().await? >= self.log.vote_floor()?)
     }
 
     /// Stops the Raft core, and waits until nothing writes to the files any more.
@@ -220,6 +240,8 @@ impl Replica {
         self.failed.cancel();
         // An error only repeats why the core has already stopped.
         drop(self.raft.shutdown().await);
+        // The next instance assumes that the entries in the log are durable.
+        drop(self.log.overlap.synced().await);
         let files = Arc::clone(&self.files);
         drop(tokio::task::spawn_blocking(move || files.close()).await);
     }
@@ -241,7 +263,7 @@ fn openraft_config() -> openraft::Config {
         heartbeat_interval: APPEND_TIMEOUT.as_millis() as u64,
         election_timeout_min: voter_lease_ms,
         election_timeout_max: voter_lease_ms + 1,
-        // Checkpoints and purges are triggered by `Replica::maintain`.
+        // Checkpoints and purges are triggered by the `maintenance` module.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX / 2,
         ..openraft::Config::default()
@@ -257,13 +279,18 @@ async fn align_with_checkpoint(
         let reason = "its checkpoint is missing or older than its Raft log";
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
-    match checkpointed {
-        // The replica stopped between installing a snapshot and purging the log.
-        Some(id) if log.last_log_id().await? < checkpointed => {
-            log.purge(id).await.map_err(io::Error::other)
-        }
-        _ => Ok(()),
+    let Some(id) = checkpointed else {
+        return Ok(());
+    };
+    let stored = log.log_id(id.index).await?;
+    if stored == checkpointed || log.purged()? == checkpointed {
+        return Ok(());
     }
+    // The checkpoint came from another replica, and supersedes the log.
+    if stored.is_some() {
+        log.truncate(id).await.map_err(io::Error::other)?;
+    }
+    log.purge(id).await.map_err(io::Error::other)
 }
 
 /// Appends a membership of one in a new term. Every entry in the local log then commits, including

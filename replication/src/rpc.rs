@@ -27,6 +27,12 @@ pub struct NodeAddress {
 pub trait NodeDirectory: Send + Sync + 'static {
     /// Returns a node's address, or `None` if it is not a member of the cluster.
     fn address(&self, node: u64) -> Option<NodeAddress>;
+
+    /// Returns the IDs of all members of the cluster. Without them, a damaged replica is not
+    /// rebuilt, and a removed one keeps its files.
+    fn nodes(&self) -> Vec<u64> {
+        Vec::new()
+    }
 }
 
 /// A request to one replica of one group.
@@ -60,9 +66,13 @@ pub(crate) enum GroupMessage {
     Read(SegmentRange),
     /// Returns whether the replica confirms this leader, without waiting for its disk.
     Keepalive(GroupVote),
+    /// Returns a `ReplicaReport` for each of the node's running replicas, whichever is addressed.
+    Survey,
+    /// Returns the replica's latest checkpoint, and its vote.
+    Checkpoint,
 }
 
-/// Part of a segment that the leader needs for a repair.
+/// Part of a segment that a replica needs for a repair.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct SegmentRange {
     /// The index after the last entry that the replica must have applied.

@@ -13,6 +13,7 @@ use crate::{
     leader_disk::{LeaderDisk, MAX_ENTRY_BYTES, Proposal},
     membership, repair,
     replica::Replica,
+    shared_wal::log_options,
     sync::blocking,
     timing::{HEARTBEAT_INTERVAL, SESSION_EXPIRY, TAKEOVER_DELAY},
     type_config::{CommandOutcome, GroupCommand, GroupVote},
@@ -106,9 +107,16 @@ impl SessionDriver<'_> {
             if self.replica.liveness.holds_lease(&metrics) {
                 return metrics.vote;
             }
+            // A follower's metrics change with every entry, so it waits for its role instead.
+            let changed = async {
+                self.replica.wait_until_leader().await;
+                tokio::select! {
+                    Ok(()) = updates.changed() => {}
+                    () = sleep(HEARTBEAT_INTERVAL) => {}
+                }
+            };
             tokio::select! {
-                Ok(()) = updates.changed() => {}
-                () = sleep(HEARTBEAT_INTERVAL) => {}
+                () = changed => {}
                 // There is no session to close, which dropping the request tells its sender.
                 Some(_) = self.resignations.recv() => {}
             }
@@ -171,11 +179,10 @@ impl SessionDriver<'_> {
         guard: &mut SessionGuard<'_>,
     ) -> io::Result<ResignRequest> {
         let options = LogOptions {
-            segment_bytes: self.replica.segment_bytes,
             // Leaves room for the entry's own header, so that a group commit is one entry.
             group_bytes_max: MAX_ENTRY_BYTES - (8 << 10),
             spare_segments: 1,
-            ..LogOptions::new(&self.replica.files.dir)
+            ..log_options(&self.replica.files.dir, self.replica.segment_bytes)
         };
         let open = move || Log::open_on(options, Arc::new(disk)).map_err(io::Error::other);
         let log = guard.log.insert(blocking(open).await?).clone();
@@ -248,6 +255,7 @@ async fn propose_all(
     mut queue: mpsc::Receiver<Proposal>,
 ) -> io::Error {
     while let Some(Proposal { ops, applied }) = queue.recv().await {
+        replica.overlap_syncs();
         let written = replica
             .raft
             .client_write(GroupCommand::Write { session, ops });

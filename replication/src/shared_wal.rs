@@ -25,13 +25,7 @@ impl SharedWal {
     /// # Errors
     /// `InvalidData` if it is damaged.
     pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, segment_bytes: u32) -> io::Result<Self> {
-        let options = LogOptions {
-            // An entry must fit in a segment, and can hold a whole small segment of a group.
-            segment_bytes: segment_bytes.max(segment_bytes.saturating_mul(4).min(1 << 20)),
-            pending_bytes_max: 64 << 20,
-            spare_segments: 2,
-            ..LogOptions::new(dir)
-        };
+        let options = raft_log_options(dir, segment_bytes);
         Ok(Self {
             log: Mutex::new(open_intact(&options, &disk)?),
             options,
@@ -46,13 +40,41 @@ impl SharedWal {
         if let LogWriteState::Poisoned { .. } = log.state() {
             // The error only repeats that it is poisoned.
             log.close().unwrap_or_default();
-            *log = open_intact(&self.options, &self.disk)?;
+            let reopened = open_intact(&self.options, &self.disk);
+            *log = reopened.map_err(|error| match error.kind() {
+                // The replicas need a new ID, which they only get when the host is opened.
+                io::ErrorKind::InvalidData => {
+                    io::Error::other(format!("{error}; restart the node to rebuild its replicas"))
+                }
+                _ => error,
+            })?;
         }
         Ok(log.clone())
     }
 
     pub(crate) fn close(&self) -> io::Result<()> {
         lock(&self.log).close().map_err(io::Error::other)
+    }
+}
+
+/// Returns the default options for a log, with a reserve of at most one segment.
+pub(crate) fn log_options(dir: &Path, segment_bytes: u32) -> LogOptions {
+    let defaults = LogOptions::new(dir);
+    LogOptions {
+        segment_bytes,
+        reserve_bytes: defaults.reserve_bytes.min(segment_bytes.into()),
+        ..defaults
+    }
+}
+
+/// Returns the options of the shared log, given the segment size of the groups' logs.
+pub(crate) fn raft_log_options(dir: &Path, segment_bytes: u32) -> LogOptions {
+    // An entry must fit in a segment, and can hold a whole small segment of a group.
+    let segment_bytes = segment_bytes.max(segment_bytes.saturating_mul(4).min(1 << 20));
+    LogOptions {
+        pending_bytes_max: 64 << 20,
+        spare_segments: 2,
+        ..log_options(dir, segment_bytes)
     }
 }
 

@@ -24,6 +24,8 @@ pub(crate) struct GroupState {
     session: Option<SessionRecord>,
     /// The capacity of each segment, by number. Only the newest is ever written to.
     pub(crate) segments: BTreeMap<u64, u64>,
+    /// For each segment, the offset from which it has never held anything but zeros.
+    written: BTreeMap<u64, u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,8 +62,8 @@ impl GroupState {
                 self.session = None;
                 CommandOutcome::Applied
             }
-            EntryPayload::Normal(GroupCommand::Write { ops, .. }) => {
-                for op in &ops {
+            EntryPayload::Normal(GroupCommand::Write { mut ops, .. }) => {
+                for op in &mut ops {
                     self.track_segment(op);
                 }
                 return (CommandOutcome::Applied, ops);
@@ -70,14 +72,39 @@ impl GroupState {
         (outcome, Vec::new())
     }
 
-    fn track_segment(&mut self, op: &SegmentOp) {
-        match op {
+    /// Records an operation, and strips the zeros that it would write over zeros.
+    fn track_segment(&mut self, op: &mut SegmentOp) {
+        let (segment, offset, data) = match op {
             SegmentOp::Create {
-                segment, capacity, ..
-            } => drop(self.segments.insert(*segment, *capacity)),
-            SegmentOp::Remove { segment } => drop(self.segments.remove(segment)),
-            SegmentOp::Write { .. } => {}
+                segment,
+                capacity,
+                preamble,
+            } => {
+                self.segments.insert(*segment, *capacity);
+                (*segment, 0, preamble)
+            }
+            SegmentOp::Write {
+                segment,
+                offset,
+                data,
+            } => (*segment, *offset, data),
+            SegmentOp::Remove { segment } => {
+                self.segments.remove(segment);
+                self.written.remove(segment);
+                return;
+            }
+        };
+        let written = self.written.entry(segment).or_default();
+        let end = offset + data.bytes.len() as u64;
+        data.zeros = data.zeros.min(written.saturating_sub(end));
+        if !data.bytes.is_empty() {
+            *written = end.max(*written);
         }
+    }
+
+    /// Returns how many bytes at the start of a segment a copy needs. The rest are zeros.
+    pub(crate) fn written_bytes(&self, segment: u64) -> u64 {
+        self.written.get(&segment).copied().unwrap_or(0)
     }
 
     /// Returns the index of the first entry that has not been applied.

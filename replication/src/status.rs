@@ -4,6 +4,7 @@ use futures_util::future::join_all;
 
 use crate::{
     replica::Replica,
+    sync::lock,
     type_config::{GroupMember, is_voter, members, next_index, quorum_value},
 };
 
@@ -17,6 +18,23 @@ pub struct GroupStatus {
     pub has_quorum: bool,
     /// The replicas. Empty if this node has never been one of them.
     pub replicas: Vec<ReplicaStatus>,
+    /// The self-healing of this node's replica.
+    pub repairs: RepairStats,
+}
+
+/// The self-healing of one replica since its node started (I6).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RepairStats {
+    /// How many times the scrub has verified a segment.
+    pub scrubbed_segments: u64,
+    /// How many damaged segments were replaced with another replica's copy.
+    pub repaired_segments: u64,
+    /// How many segments the scrub currently knows to be damaged, and could not repair.
+    pub damaged_segments: u64,
+    /// How many times the replica was rebuilt, after losing a segment, its checkpoint or its Raft
+    /// log.
+    pub rebuilds: u64,
 }
 
 /// The status of one replica.
@@ -67,5 +85,6 @@ pub(crate) async fn gather(replica: &Replica) -> GroupStatus {
         term: metrics.current_term,
         has_quorum: quorum_value(membership, responded) == Some(true),
         replicas,
+        repairs: *lock(&replica.repairs),
     }
 }

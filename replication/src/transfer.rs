@@ -1,19 +1,19 @@
 //! Sends a snapshot to a replica that is too far behind for the Raft log.
 
-use std::{
-    io,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
-use hermod_wal::disk::FileAccessMode;
+use hermod_wal::disk::{DiskFile, FileAccessMode};
 use openraft::raft::SnapshotResponse;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep, timeout},
+};
 
 use crate::{
     codec,
-    files::{ReplicaFiles, SegmentChunk, read_exact},
-    rpc::{GroupClient, GroupMessage},
+    files::{SegmentChunk, read_exact},
+    network::GroupNetwork,
+    rpc::GroupMessage,
     state::GroupState,
     sync::blocking,
     timing::APPEND_TIMEOUT,
@@ -29,64 +29,83 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum pause between chunks.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
+/// How long a chunk waits for those of other groups, whose replica may have stalled (I13).
+const MAX_TURN_WAIT: Duration = Duration::from_millis(500);
+
+/// How many of a snapshot's oldest segments stay readable even if the group removes them.
+const MAX_PINNED_SEGMENTS: usize = 8;
+
+/// Limits all transfers of a node together to half of the time, which leaves the rest to ingest.
+#[derive(Default)]
+pub(crate) struct TransferPacer(Mutex<()>);
+
+impl TransferPacer {
+    /// Copies a chunk, then pauses for as long as that took.
+    pub(crate) async fn run(&self, copy: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+        let _turn = timeout(MAX_TURN_WAIT, self.0.lock()).await;
+        let started = Instant::now();
+        copy.await?;
+        sleep(started.elapsed().min(MAX_PAUSE)).await;
+        Ok(())
+    }
+}
+
+/// Returns the offset and size of each chunk of a segment, without the zeros at its end.
+pub(crate) fn chunks(
+    state: &GroupState,
+    segment: u64,
+) -> impl Iterator<Item = (u64, usize)> + use<> {
+    let end = state.written_bytes(segment);
+    let offsets = (0..end).step_by(CHUNK_BYTES);
+    offsets.map(move |offset| (offset, CHUNK_BYTES.min((end - offset) as usize)))
+}
+
 /// Copies the segments that a replica lacks, then has it install the encoded snapshot.
 pub(crate) async fn send_snapshot(
-    client: &GroupClient,
-    files: &Arc<ReplicaFiles>,
+    network: &GroupNetwork,
     to: GroupMember,
     vote: GroupVote,
     snapshot: &[u8],
 ) -> io::Result<SnapshotResponse<u64>> {
-    let state: GroupState = codec::decode(snapshot)?;
+    let (client, state) = (&network.client, codec::decode::<GroupState>(snapshot)?);
     let request = GroupMessage::MissingSegments(state.clone());
     let missing = client.call(to, request, APPEND_TIMEOUT).await;
     let missing: Vec<u64> = missing.map_err(io::Error::other)?;
     let (group, node) = (client.group, format!("{:016x}", to.node));
     tracing::info!(%group, node, segments = missing.len(), "copying segments to a replica");
-    // If the group removes a segment in the meantime, the transfer fails, and the next one resumes
-    // with a newer snapshot. The newest segments are the most likely to be in that one too.
+    // While the sinks keep up, every segment is removed before a transfer could finish.
+    let mut pinned = BTreeMap::new();
+    for segment in missing.iter().take(MAX_PINNED_SEGMENTS) {
+        pinned.insert(*segment, open_intact(network, *segment).await?);
+    }
+    // If the group removes any other segment in the meantime, the transfer fails, and the next one
+    // resumes with a newer snapshot. The newest segments are the most likely to be in that one too.
     for segment in missing.into_iter().rev() {
-        send_segment(client, files, to, &state, segment).await?;
+        let file = match pinned.remove(&segment) {
+            Some(file) => file,
+            None => open_intact(network, segment).await?,
+        };
+        for (offset, bytes) in chunks(&state, segment) {
+            let file = Arc::clone(&file);
+            let read = move || read_exact(&*file, offset, bytes).map(PaddedBytes::from);
+            let copy = async {
+                let chunk = SegmentChunk::new(&state, segment, offset, blocking(read).await?);
+                let sent = client.call::<()>(to, GroupMessage::Chunk(chunk), SYNC_TIMEOUT);
+                sent.await.map_err(io::Error::other)
+            };
+            network.pacer.run(copy).await?;
+        }
     }
     let installed = client.call(to, GroupMessage::Install { vote, state }, SYNC_TIMEOUT);
     installed.await.map_err(io::Error::other)
 }
 
-async fn send_segment(
-    client: &GroupClient,
-    files: &Arc<ReplicaFiles>,
-    to: GroupMember,
-    state: &GroupState,
-    segment: u64,
-) -> io::Result<()> {
-    let capacity = state.segments.get(&segment).copied().unwrap_or(0);
-    let local = Arc::clone(files);
-    if !blocking(move || local.is_intact(segment)).await? {
+async fn open_intact(network: &GroupNetwork, segment: u64) -> io::Result<Arc<dyn DiskFile>> {
+    let files = Arc::clone(&network.files);
+    if !blocking(move || files.is_intact(segment)).await? {
         // I6: damage is copied only if no replica can repair it.
-        files.damage.report_and_wait(segment).await;
+        network.files.damage.report_and_wait(segment).await;
     }
-    let (disk, path) = (Arc::clone(&files.disk), files.segment_path(segment));
-    let file = blocking(move || disk.open(&path, FileAccessMode::Read)).await?;
-    for offset in (0..capacity).step_by(CHUNK_BYTES) {
-        let started = Instant::now();
-        let (file, bytes) = (
-            Arc::clone(&file),
-            CHUNK_BYTES.min((capacity - offset) as usize),
-        );
-        let data = blocking(move || Ok(PaddedBytes::new(&read_exact(&*file, offset, bytes)?)));
-        let chunk = SegmentChunk {
-            snapshot: state.next_index(),
-            segment,
-            capacity,
-            is_sealed: state.is_sealed(segment),
-            offset,
-            data: data.await?,
-        };
-        let sent = client.call::<()>(to, GroupMessage::Chunk(chunk), SYNC_TIMEOUT);
-        sent.await.map_err(io::Error::other)?;
-        files.chunks_sent.fetch_add(1, Ordering::Relaxed);
-        // Pause as long as the chunk took, which leaves half of the disk and network to ingest.
-        sleep(started.elapsed().min(MAX_PAUSE)).await;
-    }
-    Ok(())
+    let files = Arc::clone(&network.files);
+    blocking(move || (files.disk).open(&files.segment_path(segment), FileAccessMode::Read)).await
 }

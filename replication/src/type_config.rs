@@ -109,13 +109,27 @@ pub(crate) struct PaddedBytes {
     pub(crate) zeros: u64,
 }
 
+/// Returns how many zeros end the data, in whole blocks.
+fn trailing_zeros(data: &[u8]) -> usize {
+    const BLOCK: [u8; 256] = [0; 256];
+    let blocks = data.rchunks(BLOCK.len());
+    blocks.take_while(|block| *block == BLOCK).count() * BLOCK.len()
+}
+
+impl From<Vec<u8>> for PaddedBytes {
+    fn from(mut data: Vec<u8>) -> Self {
+        let zeros = trailing_zeros(&data);
+        data.truncate(data.len() - zeros);
+        Self {
+            bytes: data.into(),
+            zeros: zeros as u64,
+        }
+    }
+}
+
 impl PaddedBytes {
     pub(crate) fn new(data: &[u8]) -> Self {
-        const BLOCK: [u8; 256] = [0; 256];
-        let zero_blocks = data
-            .rchunks(BLOCK.len())
-            .take_while(|block| *block == BLOCK);
-        let zeros = zero_blocks.count() * BLOCK.len();
+        let zeros = trailing_zeros(data);
         Self {
             bytes: Bytes::copy_from_slice(&data[..data.len() - zeros]),
             zeros: zeros as u64,

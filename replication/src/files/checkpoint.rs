@@ -1,6 +1,6 @@
 //! The checkpoint file: the state up to which a replica's segment files are durable.
 
-use std::{io, path::Path, sync::atomic::Ordering};
+use std::{collections::HashMap, io, path::Path, sync::atomic::Ordering};
 
 use hermod_wal::disk::{Disk, FileAccessMode};
 
@@ -10,31 +10,49 @@ use crate::{codec, state::GroupState, sync::lock};
 pub(super) const FILE: &str = "checkpoint";
 const TEMP_FILE: &str = "checkpoint.tmp";
 
+fn damaged(reason: String) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason)
+}
+
 /// Reads the checkpoint and checks that its segments exist. A new directory has the empty state.
 pub(super) fn read(disk: &dyn Disk, dir: &Path) -> io::Result<GroupState> {
-    let damaged = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
+    let state = read_unchecked(disk, dir)?;
+    match incomplete_segments(disk, dir, &state)?.first() {
+        None => Ok(state),
+        Some(segment) => Err(damaged(format!(
+            "`{}` is missing or truncated",
+            segment_name(*segment)
+        ))),
+    }
+}
+
+pub(super) fn read_unchecked(disk: &dyn Disk, dir: &Path) -> io::Result<GroupState> {
     let file = match disk.open(&dir.join(FILE), FileAccessMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(GroupState::default()),
         opened => opened?,
     };
     let mut bytes = Vec::new();
     file.read_into(&mut bytes, file.bytes()? as usize, 0)?;
-    let state: GroupState = match bytes.split_first_chunk::<4>() {
+    match bytes.split_first_chunk::<4>() {
         Some((checksum, body)) if *checksum == crc32fast::hash(body).to_le_bytes() => {
-            codec::decode(body)?
+            codec::decode(body)
         }
-        _ => return Err(damaged("the checkpoint has a wrong checksum".to_owned())),
-    };
-    let files = disk.list(dir)?;
-    let sizes: std::collections::HashMap<_, _> =
-        files.iter().map(|file| (&*file.name, file.bytes)).collect();
-    for (segment, capacity) in &state.segments {
-        let name = segment_name(*segment);
-        if sizes.get(&*name) < Some(capacity) {
-            return Err(damaged(format!("`{name}` is missing or truncated")));
-        }
+        _ => Err(damaged("the checkpoint has a wrong checksum".to_owned())),
     }
-    Ok(state)
+}
+
+/// Returns the segments of a state whose files are missing or truncated.
+pub(super) fn incomplete_segments(
+    disk: &dyn Disk,
+    dir: &Path,
+    state: &GroupState,
+) -> io::Result<Vec<u64>> {
+    let files = disk.list(dir)?;
+    let sizes: HashMap<_, _> = files.iter().map(|file| (&*file.name, file.bytes)).collect();
+    let segments = state.segments.iter();
+    let incomplete = segments
+        .filter(|(segment, capacity)| sizes.get(&*segment_name(**segment)) < Some(capacity));
+    Ok(incomplete.map(|(segment, _)| *segment).collect())
 }
 
 fn write(disk: &dyn Disk, dir: &Path, state: &GroupState) -> io::Result<()> {
@@ -66,7 +84,10 @@ impl ReplicaFiles {
         }
         let dirty = self.modify(|current| Ok(std::mem::take(&mut current.dirty)))?;
         self.bytes_since_checkpoint.store(0, Ordering::Relaxed);
-        let synced = dirty.values().try_for_each(|file| file.sync_data());
+        // Removed segments are deleted next, so messages that are delivered quickly need never
+        // reach the disk a second time.
+        let oldest = state.segments.keys().next().copied().unwrap_or(0);
+        let synced = (dirty.range(oldest..)).try_for_each(|(_, file)| file.sync_data());
         if let Err(error) = synced.and_then(|()| write(&*self.disk, &self.dir, &state)) {
             // I7: a second sync could succeed without writing anything. The replica restarts from
             // the previous checkpoint instead, which writes the same bytes again.

@@ -18,10 +18,26 @@ pub(crate) struct SegmentChunk {
     pub(crate) snapshot: u64,
     pub(crate) segment: u64,
     pub(crate) capacity: u64,
+    /// The offset at which the last chunk ends. The rest of the segment is zeros.
+    pub(crate) end: u64,
     /// Whether the segment is sealed, so that the copy also serves every later snapshot.
     pub(crate) is_sealed: bool,
     pub(crate) offset: u64,
     pub(crate) data: PaddedBytes,
+}
+
+impl SegmentChunk {
+    pub(crate) fn new(snapshot: &GroupState, segment: u64, offset: u64, data: PaddedBytes) -> Self {
+        Self {
+            snapshot: snapshot.next_index(),
+            segment,
+            capacity: snapshot.segments.get(&segment).copied().unwrap_or(0),
+            end: snapshot.written_bytes(segment),
+            is_sealed: snapshot.is_sealed(segment),
+            offset,
+            data,
+        }
+    }
 }
 
 /// The progress of incoming transfers.
@@ -98,14 +114,14 @@ impl ReplicaFiles {
         Ok(missing)
     }
 
-    /// Writes a chunk. Returns `false` if it is out of order or outdated, and was ignored.
-    pub(crate) fn receive(&self, chunk: &SegmentChunk) -> io::Result<bool> {
+    /// Writes a chunk. Fails if it is out of order or outdated, which leaves the files usable.
+    pub(crate) fn receive(&self, chunk: &SegmentChunk) -> io::Result<()> {
         let position = ChunkPosition {
             snapshot: chunk.snapshot,
             segment: chunk.segment,
             offset: chunk.offset,
         };
-        self.modify(|current| {
+        let is_written = self.modify(|current| {
             let is_expected = chunk.offset == 0 || current.incoming.expected == Some(position);
             // A deposed leader's copy could erase bytes that this replica has applied since.
             if !is_expected || chunk.snapshot <= current.state.next_index() {
@@ -118,7 +134,7 @@ impl ReplicaFiles {
             self.write_segment(current, chunk.segment, chunk.offset, &chunk.data)?;
             let offset = chunk.offset + chunk.data.padded_len();
             current.incoming.expected = Some(ChunkPosition { offset, ..position });
-            if offset >= chunk.capacity {
+            if offset >= chunk.end {
                 // Syncing each file bounds the dirty pages and open files of a large transfer (I9).
                 if let Some(file) = current.dirty.get(&chunk.segment) {
                     file.sync_data()?;
@@ -132,7 +148,9 @@ impl ReplicaFiles {
                 current.incoming.complete.insert(chunk.segment, served);
             }
             Ok(true)
-        })
+        })?;
+        let ignored = || io::Error::other("the chunk is outdated or out of order");
+        is_written.then_some(()).ok_or_else(ignored)
     }
 
     /// Adopts the state of a snapshot whose segments have all been received, and makes it durable.

@@ -5,7 +5,7 @@ use std::{io, sync::Arc};
 use hermod_wal::disk::{DiskFile, FileAccessMode};
 
 use super::{QUARANTINE_PREFIX, ReplicaFiles};
-use crate::state::GroupState;
+use crate::{state::GroupState, sync::lock};
 
 const TEMP_FILE: &str = "repair.tmp";
 
@@ -21,6 +21,8 @@ impl ReplicaFiles {
 
     /// Creates the empty file in which a replacement is assembled.
     pub(crate) fn create_replacement(&self) -> io::Result<Arc<dyn DiskFile>> {
+        // An abandoned repair may be between checking the previous file and renaming it.
+        let _replacing = lock(&self.checkpoint_lock);
         self.discard_replacement();
         (self.disk).open(&self.dir.join(TEMP_FILE), FileAccessMode::Fill)
     }
@@ -33,13 +35,14 @@ impl ReplicaFiles {
     /// Puts the synced replacement in a segment's place, unless it is damaged too. Returns whether
     /// it did. `state` is the state in which it was copied.
     pub(crate) fn replace(&self, state: &GroupState, segment: u64) -> io::Result<bool> {
+        let _replacing = lock(&self.checkpoint_lock);
         let replacement = self.dir.join(TEMP_FILE);
         if !self.is_intact_copy(state, segment, &replacement)? {
             return Ok(false);
         }
         self.modify(|current| {
             // The copy lacks anything that has been applied since.
-            if current.state.applied != state.applied {
+            if !state.is_sealed(segment) && current.state.applied != state.applied {
                 return Ok(false);
             }
             // An index that was built from the damaged file omits records. It may not exist.

@@ -17,12 +17,12 @@ use hermod_wal::{Log, LogOpenError, LogOptions, Seq, StreamDumpItem, disk::Nativ
 use openraft::storage::RaftLogStorage as _;
 use tokio_util::sync::CancellationToken;
 
-use super::{RAFT_LOG_DIRECTORY, open_raft_wal};
+use super::{RAFT_LOG_DIRECTORY, group_directory, open_raft_wal};
 use crate::{
     codec,
     error::ReplicationError,
     files::ReplicaFiles,
-    raft_log::GroupRaftLog,
+    raft_log::{GroupRaftLog, STREAM_SUFFIX},
     replica::force_sole_voter,
     timing::boot_time,
     type_config::{GroupEntry, GroupId, GroupLogId, GroupMember, GroupVote},
@@ -118,7 +118,7 @@ fn for_each_entry(
     let mut result = Ok(());
     let (dir, stream) = (
         host_dir.join(RAFT_LOG_DIRECTORY),
-        format!("{group}/entries"),
+        format!("{group}{STREAM_SUFFIX}"),
     );
     let dumped = hermod_wal::dump(dir, &stream, first, |item| {
         visit_item(item).unwrap_or_else(|error| {
@@ -168,7 +168,7 @@ impl ReplicaHostBuilder {
     /// replica's log is applied, because it may have been acknowledged (I1).
     pub async fn add_group(&self, source: &StoredReplica) -> Result<GroupId, ReplicationError> {
         let id = GroupId(rand::random());
-        let dir = (self.dir).join(format!("group-{id}-{:016x}", self.member.replica));
+        let dir = self.dir.join(group_directory(id, self.member.replica));
         let founded = self.found_group(id, dir.clone(), source).await;
         founded.map_err(|error| ReplicationError::Io { path: dir, error })?;
         Ok(id)
