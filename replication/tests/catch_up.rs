@@ -1,6 +1,10 @@
 //! Catching up from the Raft log and by segment transfer, with bounded disk use.
 
-use crate::sim::{Cluster, ClusterOptions, LinkQuality, Shutdown, millis, secs};
+use std::time::Duration;
+
+use crate::sim::{
+    APPEND, Cluster, ClusterOptions, INSTALL, LinkQuality, SEGMENT_BYTES, Shutdown, millis, secs,
+};
 
 /// Returns a cluster in which node 2 is down, and too far behind for the Raft log.
 fn with_stale_replica(options: ClusterOptions, batches: u64) -> Cluster {
@@ -105,4 +109,98 @@ fn i9_an_unreachable_replica_does_not_make_the_others_disks_grow() {
     assert!(sizes[7] <= sizes[2] + 5, "{sizes:?}");
     cluster.heal();
     cluster.assert_converges();
+}
+
+#[test]
+fn a_transfer_skips_the_empty_part_of_a_segment() {
+    let mut cluster = Cluster::ready_with(ClusterOptions {
+        segment_bytes: 16 << 20,
+        ..ClusterOptions::default()
+    });
+    // The first segment is small.
+    cluster.write_interval = Some(millis(20));
+    cluster.run_until("there is another", |cluster| {
+        cluster.segments(0, 0).len() > 1
+    });
+    cluster.write_interval = Some(millis(500));
+    cluster.run_for(secs(11));
+    cluster.restart(2, Shutdown::Wipe);
+    cluster.assert_converges();
+    assert_eq!(cluster.network.bulk_requests(), 2);
+}
+
+#[test]
+fn a_transfer_that_outlasts_several_checkpoints_is_not_repeated() {
+    let options = ClusterOptions {
+        segment_bytes: 256 << 10,
+        ..ClusterOptions::default()
+    };
+    let mut cluster = with_stale_replica(options, 400);
+    cluster.write_interval = Some(millis(200));
+    let delay = LinkQuality::with_delay(millis(10));
+    cluster.network.set_quality(delay);
+    cluster.start(2);
+    transfer(&mut cluster, 2);
+    cluster.disk(2).set_sync_time(Duration::MAX);
+    cluster.run_for(secs(17));
+    cluster.heal();
+    cluster.assert_converges();
+    assert_eq!(cluster.network.requests(0, INSTALL), 1);
+}
+
+#[test]
+fn i9_a_replica_that_catches_up_too_slowly_does_not_make_the_raft_log_grow() {
+    // It is stuck in a transfer, or receives entries more slowly than they are written.
+    for (is_stale, sync_time) in [(true, Duration::MAX), (false, millis(900))] {
+        let batches = if is_stale { 100 } else { 0 };
+        let mut cluster = with_stale_replica(ClusterOptions::default(), batches);
+        cluster.write_interval = Some(millis(20));
+        cluster.start(2);
+        cluster.wait_for_writes(5);
+        cluster.disk(2).set_sync_time(sync_time);
+        for _ in 0..20 {
+            cluster.wait_for_writes(50);
+            let mut segments = cluster.disk(0).sim.segments();
+            segments.retain(|path| path.starts_with("/buffer/raft"));
+            // Each is four times as large as a group's. Without a limit, there would be over 30.
+            let bytes = segments.len() as u32 * 4 * SEGMENT_BYTES;
+            assert!(bytes <= 2 << 20, "{bytes} bytes");
+        }
+        cluster.heal();
+        cluster.assert_converges();
+    }
+}
+
+#[test]
+fn i9_a_follower_that_cannot_apply_entries_stops_accepting_them() {
+    let mut cluster = Cluster::ready();
+    cluster.disk(2).set_apply_time(Duration::MAX);
+    cluster.wait_for_writes(50);
+    let replicas = cluster.status(0).unwrap().replicas;
+    let stuck = replicas.iter().find(|replica| replica.member.node == 2);
+    assert!(stuck.unwrap().lag >= Some(25), "{stuck:?}");
+    cluster.heal();
+    cluster.assert_converges();
+    assert_eq!(cluster.models[0].sessions, 1);
+}
+
+#[test]
+fn a_write_takes_one_request_per_follower_and_the_time_of_one_fsync() {
+    let mut cluster = Cluster::ready();
+    cluster.write_interval = Some(millis(20));
+    let requests = cluster.network.requests(0, APPEND);
+    cluster.wait_for_writes(100);
+    // Some entries create segments.
+    let requests = cluster.network.requests(0, APPEND) - requests;
+    assert!(requests <= 2 * 130, "{requests} requests");
+    cluster.write_interval = None;
+    cluster.run_for(secs(11));
+    for node in cluster.all() {
+        cluster.disk(node).set_sync_time(millis(100));
+    }
+    let mut batch = hermod_wal::Batch::new();
+    batch.set("cursor", b"1");
+    let ticket = cluster.session().unwrap().log.append(batch).unwrap();
+    let latency = cluster.run_until("it is acknowledged", |_| ticket.outcome().is_some());
+    assert!(latency < millis(200), "{latency:?}");
 }

@@ -8,7 +8,12 @@ use crate::sim::{Cluster, ClusterOptions, Shutdown, millis, secs};
 
 #[test]
 fn i1_a_batch_is_not_acknowledged_before_a_majority_has_fsynced_it() {
-    for (stalled, is_acknowledged) in [(&[1, 2][..], false), (&[0, 1], false), (&[2], true)] {
+    for (stalled, is_acknowledged) in [
+        (&[1, 2][..], false),
+        (&[0, 1], false),
+        (&[0, 2], false),
+        (&[2], true),
+    ] {
         let mut cluster = Cluster::ready();
         cluster.write_interval = None;
         cluster.run_for(millis(200));
@@ -125,4 +130,17 @@ fn i1_a_single_node_keeps_its_batches_across_power_losses() {
         cluster.wait_for_writes(20);
     }
     cluster.assert_converges();
+}
+
+#[test]
+fn i1_a_leader_that_became_the_only_voter_waits_for_its_own_fsync() {
+    let mut cluster = Cluster::ready();
+    cluster.set_voters(&[0]);
+    cluster.assert_converges();
+    cluster.wait_for_writes(3);
+    cluster.run_for(millis(50));
+    let acknowledged = cluster.models[0].acknowledged;
+    cluster.disk(0).set_sync_time(Duration::MAX);
+    cluster.run_for(secs(1));
+    assert_eq!(cluster.models[0].acknowledged, acknowledged);
 }

@@ -4,6 +4,7 @@
 mod catch_up;
 mod disks;
 mod durability;
+mod healing;
 mod membership;
 mod repair;
 mod sessions;

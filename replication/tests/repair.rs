@@ -8,7 +8,11 @@ use crate::sim::{Cluster, ClusterOptions, STREAM, Shutdown, millis, secs};
 
 /// Returns an idle cluster with a backlog of several segments, all of it checkpointed.
 fn with_backlog() -> Cluster {
-    let mut cluster = Cluster::ready();
+    with_backlog_and(ClusterOptions::default())
+}
+
+fn with_backlog_and(options: ClusterOptions) -> Cluster {
+    let mut cluster = Cluster::ready_with(options);
     cluster.write_interval = Some(millis(20));
     cluster.wait_for_writes(60);
     cluster.write_interval = None;
@@ -67,7 +71,7 @@ fn i6_damage_to_the_last_batch_is_not_mistaken_for_a_torn_write() {
     });
     cluster.write_interval = None;
     cluster.run_for(millis(50));
-    // The log marks its last batch as durable after 100 ms of real time without a write.
+    // The log marks its last batch as durable after 100 ms without a write.
     let path = cluster.segments(1, 0).pop().unwrap();
     let is_marked = |cluster: &Cluster| {
         let content = cluster.disk(1).sim.content(&path);
@@ -156,34 +160,50 @@ fn i6_a_transfer_does_not_spread_damage() {
     assert!(cluster.disk(1).sim.content(&path) == intact);
 }
 
-#[test]
-fn i6_a_replica_that_lost_a_segment_stops_and_says_why() {
-    let mut cluster = with_backlog();
-    cluster.stop(2, Shutdown::Kill);
-    cluster.disk(2).sim.delete(&cluster.segments(2, 0)[1]);
-    cluster.start(2);
-    cluster.write_interval = Some(millis(100));
-    cluster.wait_for_writes(5);
-    let error = cluster.status(2).unwrap_err().to_string();
-    assert!(error.contains("is missing or truncated"), "{error}");
-    cluster.restart(2, Shutdown::Wipe);
-    cluster.assert_converges();
+/// Returns a cluster with a backlog, whose replicas verify it every ten seconds. Node 1 leads.
+fn scrubbing() -> Cluster {
+    with_backlog_and(ClusterOptions {
+        scrub_interval: Some(secs(10)),
+        ..ClusterOptions::default()
+    })
 }
 
 #[test]
-fn i6_a_replica_with_a_corrupt_raft_log_never_starts_again() {
-    let mut cluster = Cluster::ready();
-    cluster.stop(2, Shutdown::Kill);
-    let disk = cluster.disk(2).clone();
-    let path = disk.sim.segments().pop().unwrap();
-    assert!(path.starts_with("/buffer/raft"));
-    let content = disk.sim.content(&path);
-    let entry = content.windows(8).position(|name| name == b"position");
-    disk.overwrite(&path, entry.unwrap(), b"P");
-    for _ in 0..2 {
-        let error = cluster.try_start(2).unwrap_err().to_string();
-        assert!(error.contains("its Raft log is corrupt"), "{error}");
-    }
-    cluster.restart(2, Shutdown::Wipe);
+fn i6_the_scrub_repairs_followers_and_the_leader_without_ending_the_session() {
+    let mut cluster = scrubbing();
+    let (sessions, path) = (cluster.models[0].sessions, corrupt(&cluster, 0, 1, 0));
+    let damaged = cluster.disk(0).sim.content(&path);
+    // The leader's log reads its oldest segment by itself.
+    corrupt(&cluster, 1, 3, 0);
+    cluster.disk(2).sim.delete(&cluster.segments(2, 0)[2]);
+    cluster.write_interval = Some(millis(200));
+    cluster.run_for(secs(40));
     cluster.assert_converges();
+    assert_eq!(cluster.models[0].sessions, sessions);
+    let quarantined = path.to_str().unwrap().replace("segment-", "damaged-");
+    assert!(cluster.disk(0).sim.content(quarantined.as_ref()) == damaged);
+    for node in cluster.all() {
+        let repairs = cluster.status(node).unwrap().repairs;
+        assert_eq!(
+            (repairs.repaired_segments, repairs.damaged_segments),
+            (1, 0)
+        );
+        assert!(repairs.scrubbed_segments > 10, "{repairs:?}");
+    }
+}
+
+#[test]
+fn i6_the_scrub_reports_damage_until_another_replica_is_reachable() {
+    let mut cluster = scrubbing();
+    corrupt(&cluster, 2, 1, 0);
+    cluster.isolate(2);
+    cluster.run_for(secs(60));
+    assert_eq!(cluster.status(2).unwrap().repairs.damaged_segments, 1);
+    cluster.heal();
+    cluster.run_for(secs(25));
+    let repairs = cluster.status(2).unwrap().repairs;
+    assert_eq!(
+        (repairs.repaired_segments, repairs.damaged_segments),
+        (1, 0)
+    );
 }

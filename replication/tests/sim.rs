@@ -4,9 +4,9 @@
 //! Time advances only while every runtime and every thread is idle, so a busy machine makes a test
 //! slower but causes no timeout in it.
 //!
-//! A seed fixes the faults, the load, the replica IDs and the generators of the network and the
-//! disks. It does not fix how the logs' threads interleave, their real-time timers, or the branch
-//! that `select!` polls first. A failing seed therefore fails often, but not always.
+//! A seed fixes the faults, the load, the replica IDs and the generators of the network, the disks
+//! and the thread scheduler. It does not fix the order of hash maps or the branch that `select!`
+//! polls first. A failing seed therefore fails often, but not always.
 //!
 //! `HERMOD_SWEEP_SEED` also changes the seed of the directed tests.
 //! `HERMOD_LOG=hermod=info` prints the nodes' logs with simulated timestamps.
@@ -14,14 +14,17 @@
 mod clock;
 mod cluster;
 mod disk;
+mod interpose;
 mod model;
 mod network;
 mod process;
+mod scheduler;
 
 pub(crate) use clock::{millis, now, secs};
 pub(crate) use cluster::{Cluster, ClusterOptions, Shutdown};
+pub(crate) use interpose::{kill_after, pin_to_cpu};
 pub(crate) use model::STREAM;
-pub(crate) use network::LinkQuality;
+pub(crate) use network::{APPEND, INSTALL, LinkQuality, PROBE};
 
 /// The segment size of the groups' logs, the smallest possible.
 pub(crate) const SEGMENT_BYTES: u32 = 64 << 10;

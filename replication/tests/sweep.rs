@@ -1,16 +1,20 @@
 //! Random fault schedules. `make sweep-replication` runs more of them.
 
-use std::{io::ErrorKind, time::Duration};
+mod parallel;
+
+use std::{io::ErrorKind, ops::RangeInclusive, time::Duration};
 
 use hermod_wal::disk::{SimDiskFault, SimFaultPlan};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
 
-use crate::sim::{Cluster, ClusterOptions, LinkQuality, SEGMENT_BYTES, Shutdown, millis, now};
+use crate::sim::{
+    Cluster, ClusterOptions, LinkQuality, SEGMENT_BYTES, Shutdown, millis, now, secs,
+};
 
 const NODES: usize = 4;
 
 /// Faults per seed. They accumulate until a [`Fault::Heal`].
-const FAULTS: usize = 12;
+const FAULTS: RangeInclusive<usize> = 3..=12;
 
 #[derive(Debug)]
 enum Fault {
@@ -19,6 +23,8 @@ enum Fault {
     PowerLossOfAll,
     /// Happens only if the group can survive it.
     Wipe(usize),
+    /// Deletes a segment, or else damages the checkpoint, if the group can survive it.
+    LoseFile(usize, Option<usize>),
     Pause(usize),
     Isolate(usize),
     Cut(usize, usize),
@@ -45,7 +51,7 @@ fn random_fault(rng: &mut StdRng, leader: Option<usize>) -> Fault {
         any
     };
     let how = *[Shutdown::Kill, Shutdown::PowerLoss].choose(rng).unwrap();
-    match rng.random_range(0..26) {
+    match rng.random_range(0..27) {
         0 => Fault::Stop(node, how),
         1 | 2 => Fault::Restart(node, how),
         3 => Fault::PowerLossOfAll,
@@ -67,6 +73,7 @@ fn random_fault(rng: &mut StdRng, leader: Option<usize>) -> Fault {
         15 | 16 => Fault::HandOver(other),
         17 => Fault::RemoveVoter(node),
         18 => Fault::Stall,
+        19 => Fault::LoseFile(node, rng.random::<bool>().then(|| rng.random_range(0..100))),
         _ => Fault::Heal,
     }
 }
@@ -105,7 +112,16 @@ fn inject(cluster: &mut Cluster, fault: &Fault) {
             let voters: Vec<_> = cluster.all().filter(|node| *node != removed).collect();
             cluster.set_voters(&voters);
         }
-        Fault::Wipe(_) | Fault::RemoveVoter(_) => {}
+        Fault::LoseFile(node, segment) if cluster.has_desired_voters() => {
+            cluster.stop(node, Shutdown::Kill);
+            let (disk, segments) = (&cluster.disk(node).sim, cluster.segments(node, 0));
+            match segment.filter(|_| !segments.is_empty()) {
+                Some(segment) => disk.delete(&segments[segment % segments.len()]),
+                None => disk.change(&cluster.checkpoint(node, 0), |file| file.push(1)),
+            }
+            cluster.start(node);
+        }
+        Fault::Wipe(_) | Fault::RemoveVoter(_) | Fault::LoseFile(..) => {}
         Fault::Pause(node) => cluster.set_paused(node, true),
         Fault::Isolate(node) => cluster.isolate(node),
         Fault::Cut(from, to) => cluster.network.cut(from, to),
@@ -142,7 +158,8 @@ fn run(seed: u64) {
     let mut cluster = Cluster::new(ClusterOptions {
         seed,
         nodes: NODES,
-        groups: rng.random_range(1..=2),
+        groups: 1 + usize::from(rng.random_bool(0.25)),
+        scrub_interval: Some(secs(10)),
         ..ClusterOptions::default()
     });
     cluster.write_interval = Some(millis(*[50, 100, 200].choose(&mut rng).unwrap()));
@@ -155,7 +172,7 @@ fn run(seed: u64) {
         ..LinkQuality::default()
     };
     cluster.network.set_quality(links);
-    for _ in 0..FAULTS {
+    for _ in 0..rng.random_range(FAULTS) {
         let longest = *[200, 2000, 4000].choose(&mut rng).unwrap();
         cluster.run_for(millis(rng.random_range(0..longest)));
         let fault = random_fault(&mut rng, cluster.leader());
@@ -167,16 +184,18 @@ fn run(seed: u64) {
     cluster.heal();
     cluster.assert_converges();
     let model = &cluster.models[0];
-    eprintln!(
-        "seed {seed} passed at {:.2?}: {} batches in {} sessions, {} chunks transferred",
+    let summary = format!(
+        "at {:.2?}: {} batches in {} sessions, {} chunks transferred",
         now(),
         model.acknowledged,
         model.sessions,
         cluster.network.bulk_requests()
     );
+    drop(cluster);
+    eprintln!("seed {seed} passed {summary}");
 }
 
 #[test]
 fn i1_i5_random_faults_lose_nothing_and_never_overlap_sessions() {
-    hermod_testkit::sweep_seeds(10).for_each(run);
+    parallel::sweep(hermod_testkit::sweep_seeds(20), run);
 }

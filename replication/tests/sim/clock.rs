@@ -1,25 +1,24 @@
-//! The simulated clock, and detection of the moment when it may advance.
+//! The simulated clock.
 
 use std::{
-    collections::HashMap,
-    ffi::OsString,
     fmt,
-    fs::{self, File},
-    os::unix::fs::FileExt as _,
     sync::{
-        Condvar, Mutex, MutexGuard, Once, PoisonError,
-        atomic::{AtomicUsize, Ordering},
+        Mutex, MutexGuard, Once, PoisonError,
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
 
 use tracing_subscriber::{EnvFilter, fmt::format::Writer};
 
+use super::{interpose::pin_to_cpu, scheduler};
+
 /// The clock's resolution.
 pub(super) const TICK: Duration = millis(10);
 
-static NOW: Mutex<Duration> = Mutex::new(Duration::ZERO);
-static TICKED: Condvar = Condvar::new();
+static NOW_MILLIS: AtomicU64 = AtomicU64::new(0);
+/// The earliest time at which a blocked thread must run again.
+static WAKE_AT_MILLIS: AtomicU64 = AtomicU64::new(u64::MAX);
 static PANICS: AtomicUsize = AtomicUsize::new(0);
 
 pub(crate) const fn millis(millis: u64) -> Duration {
@@ -32,40 +31,43 @@ pub(crate) const fn secs(secs: u64) -> Duration {
 
 /// Returns the time since the simulation started.
 pub(crate) fn now() -> Duration {
-    *NOW.lock().unwrap()
+    millis(NOW_MILLIS.load(Ordering::Relaxed))
 }
 
-/// Blocks until a condition holds. It is checked at each tick.
-pub(super) fn block_until(is_over: impl Fn(Duration) -> bool) {
-    drop(TICKED.wait_while(NOW.lock().unwrap(), |now| !is_over(*now)));
+/// Blocks until a time, which is computed again after each call to [`wake_blocked`].
+pub(super) fn block_until(time: impl Fn() -> Duration) {
+    loop {
+        let end = time();
+        if now() >= end {
+            return;
+        }
+        let end = u64::try_from(end.as_millis()).unwrap_or(u64::MAX);
+        WAKE_AT_MILLIS.fetch_min(end, Ordering::Relaxed);
+        scheduler::wait(WAKE_AT_MILLIS.as_ptr().addr(), None, || true);
+    }
 }
 
-/// Has blocked threads check their conditions.
 pub(super) fn wake_blocked() {
-    let _now = NOW.lock().unwrap();
-    TICKED.notify_all();
+    WAKE_AT_MILLIS.store(u64::MAX, Ordering::Relaxed);
+    scheduler::wake(WAKE_AT_MILLIS.as_ptr().addr(), usize::MAX);
 }
 
-/// Control of the clock. Only one exists at a time, because it watches all threads of the process.
+/// Control of the clock and the scheduler, of which a process has only one.
 pub(super) struct SimClock {
-    /// The `stat` file of each thread.
-    threads: HashMap<OsString, File>,
-    own_thread: OsString,
     _exclusive: MutexGuard<'static, ()>,
 }
 
 impl SimClock {
-    pub(super) fn acquire() -> Self {
+    pub(super) fn acquire(seed: u64) -> Self {
         static EXCLUSIVE: Mutex<()> = Mutex::new(());
         static INIT: Once = Once::new();
         let exclusive = EXCLUSIVE.lock().unwrap_or_else(PoisonError::into_inner);
         INIT.call_once(install_hooks);
-        *NOW.lock().unwrap() = Duration::ZERO;
+        pin_to_cpu(None);
+        scheduler::start_driver(seed);
+        NOW_MILLIS.store(0, Ordering::Relaxed);
         PANICS.store(0, Ordering::Relaxed);
-        let own_thread = fs::read_link("/proc/thread-self").unwrap();
         Self {
-            threads: HashMap::new(),
-            own_thread: own_thread.file_name().unwrap().to_owned(),
             _exclusive: exclusive,
         }
     }
@@ -75,42 +77,18 @@ impl SimClock {
     pub(super) fn tick(&self) {
         // A replica restarts after a panic, which would hide openraft's assertions.
         assert_eq!(PANICS.load(Ordering::Relaxed), 0, "a node panicked");
-        *NOW.lock().unwrap() += TICK;
-        TICKED.notify_all();
-    }
-
-    /// Waits until no other thread is running or waiting for a CPU.
-    pub(super) fn wait_for_threads(&mut self) {
-        while self.has_runnable_thread() {
-            std::thread::sleep(Duration::from_micros(30));
+        NOW_MILLIS.fetch_add(TICK.as_millis() as u64, Ordering::Relaxed);
+        scheduler::advance(TICK);
+        if now() >= millis(WAKE_AT_MILLIS.load(Ordering::Relaxed)) {
+            wake_blocked();
         }
     }
+}
 
-    fn has_runnable_thread(&mut self) -> bool {
-        let entries = fs::read_dir("/proc/self/task").unwrap().flatten();
-        let mut ids: Vec<_> = entries.map(|entry| entry.file_name()).collect();
-        ids.retain(|id| *id != self.own_thread);
-        if self.threads.len() > 2 * ids.len() {
-            self.threads.clear();
-        }
-        ids.iter().any(|id| {
-            // A thread that has just exited may have woken another.
-            self.thread_state(id).is_none_or(|state| state != b'S')
-        })
-    }
-
-    fn thread_state(&mut self, id: &OsString) -> Option<u8> {
-        if !self.threads.contains_key(id) {
-            let stat = File::open(format!("/proc/self/task/{}/stat", id.display())).ok()?;
-            self.threads.insert(id.clone(), stat);
-        }
-        // The file starts with `ID (NAME) STATE`, and only numbers follow.
-        let mut stat = [0; 40];
-        if self.threads[id].read_at(&mut stat, 0).is_err() {
-            self.threads.remove(id);
-        }
-        let name_end = stat.iter().rposition(|byte| *byte == b')')?;
-        stat.get(name_end + 2).copied()
+impl Drop for SimClock {
+    fn drop(&mut self) {
+        while scheduler::run_threads() {}
+        scheduler::exit();
     }
 }
 

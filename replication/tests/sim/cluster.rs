@@ -1,11 +1,6 @@
 //! The simulated cluster: its nodes, the loop that drives them, and the checks made at each step.
 
-use std::{
-    collections::BTreeMap,
-    path::PathBuf,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{cell::LazyCell, collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 use hermod_replication::{
@@ -22,6 +17,7 @@ use super::{
     model::GroupModel,
     network::SimNetwork,
     process::{DesiredVoters, Process, reconcile},
+    scheduler::run_threads,
 };
 
 /// The shape of a cluster.
@@ -32,6 +28,7 @@ pub(crate) struct ClusterOptions {
     pub(crate) nodes: usize,
     pub(crate) groups: usize,
     pub(crate) segment_bytes: u32,
+    pub(crate) scrub_interval: Option<Duration>,
 }
 
 impl Default for ClusterOptions {
@@ -41,6 +38,7 @@ impl Default for ClusterOptions {
             nodes: 3,
             groups: 1,
             segment_bytes: SEGMENT_BYTES,
+            scrub_interval: None,
         }
     }
 }
@@ -100,12 +98,12 @@ impl Cluster {
             member: GroupMember { replica: 0, node },
         };
         let mut cluster = Self {
-            clock: SimClock::acquire(),
+            clock: SimClock::acquire(options.seed),
             options,
             nodes: (0..options.nodes as u64).map(new_node).collect(),
             founders: Vec::new(),
             desired: Arc::default(),
-            network: SimNetwork::new(rng.random()),
+            network: SimNetwork::new(rng.random(), options.nodes),
             rng,
             models: (0..options.groups).map(|_| GroupModel::default()).collect(),
             write_interval: Some(millis(100)),
@@ -165,6 +163,7 @@ impl Cluster {
         options.disk = Arc::new(self.disk(node).clone());
         options.segment_bytes = self.options.segment_bytes;
         options.clock = now;
+        options.scrub_interval = (self.options.scrub_interval).unwrap_or(options.scrub_interval);
         let opened = self.run_on(node, ReplicaHost::open(options));
         let host = opened.inspect_err(|_| self.nodes[node].process = None)?;
         let previous = std::mem::replace(&mut self.nodes[node].member, host.member());
@@ -313,11 +312,12 @@ impl Cluster {
     /// Runs until a condition holds, and returns how long that took.
     #[track_caller]
     pub(crate) fn run_until(&mut self, what: &str, is_met: impl Fn(&Self) -> bool) -> Duration {
-        let (started, really_started) = (now(), Instant::now());
+        let started = now();
         while !is_met(self) {
-            // The log's retries after a full disk run on the real clock.
-            let is_overdue = now() > started + secs(90) && really_started.elapsed() > secs(5);
-            assert!(!is_overdue, "timed out waiting until {what}");
+            assert!(
+                now() <= started + secs(90),
+                "timed out waiting until {what}"
+            );
             self.step();
         }
         now().saturating_sub(started)
@@ -357,14 +357,7 @@ impl Cluster {
 
     /// Runs all nodes until nothing more can happen without time passing.
     fn settle(&mut self) {
-        loop {
-            if !self.drive_nodes() {
-                self.clock.wait_for_threads();
-                if !self.drive_nodes() {
-                    return;
-                }
-            }
-        }
+        while self.drive_nodes() || run_threads() {}
     }
 
     fn drive_nodes(&mut self) -> bool {
@@ -389,6 +382,12 @@ impl Cluster {
         segments
     }
 
+    /// Returns the path of a replica's checkpoint.
+    pub(crate) fn checkpoint(&self, node: usize, group: usize) -> PathBuf {
+        let (group, replica) = (GroupId(group as u64), self.member(node).replica);
+        format!("/buffer/group-{group}-{replica:016x}/checkpoint").into()
+    }
+
     /// Returns whether the desired voters have the same segment files, byte for byte.
     fn has_identical_replicas(&self, group: usize) -> bool {
         let contents = |voter: &GroupMember| -> BTreeMap<_, _> {
@@ -397,8 +396,13 @@ impl Cluster {
             let paths = self.segments(voter.node as usize, group);
             paths.into_iter().map(read).collect()
         };
-        let replicas: Vec<_> = self.desired_voters().iter().map(contents).collect();
-        replicas.windows(2).all(|pair| pair[0] == pair[1])
+        let count = |voter: &GroupMember| self.segments(voter.node as usize, group).len();
+        let voters = self.desired_voters();
+        let first = LazyCell::new(|| contents(&voters[0]));
+        voters
+            .windows(2)
+            .all(|pair| count(&pair[0]) == count(&pair[1]))
+            && voters[1..].iter().all(|voter| contents(voter) == *first)
     }
 
     /// Checks that the groups accept writes, reach the desired voters, end up with identical

@@ -24,6 +24,7 @@ pub(crate) struct NodeDisk {
 #[derive(Clone, Copy, Debug, Default)]
 struct DiskLimits {
     sync_time: Duration,
+    apply_time: Duration,
     capacity: Option<u64>,
 }
 
@@ -38,6 +39,12 @@ impl NodeDisk {
     /// Sets how long a file sync takes, including those in progress.
     pub(crate) fn set_sync_time(&self, time: Duration) {
         self.limits.lock().unwrap().sync_time = time;
+        clock::wake_blocked();
+    }
+
+    /// Sets how long a write to a group's file takes. The Raft log is not affected.
+    pub(crate) fn set_apply_time(&self, time: Duration) {
+        self.limits.lock().unwrap().apply_time = time;
         clock::wake_blocked();
     }
 
@@ -58,6 +65,7 @@ impl NodeDisk {
         self.sim.set_faults(SimFaultPlan::default());
         self.set_capacity(None);
         self.set_sync_time(Duration::ZERO);
+        self.set_apply_time(Duration::ZERO);
     }
 
     fn limits(&self) -> DiskLimits {
@@ -82,11 +90,22 @@ impl Disk for NodeDisk {
         Ok(Arc::new(NodeFile {
             file: self.sim.open(path, access)?,
             disk: self.clone(),
+            is_in_group: path.to_str().unwrap().starts_with("/buffer/group-"),
         }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.sim.rename(from, to)
+        if from.parent() == to.parent() {
+            return self.sim.rename(from, to);
+        }
+        // Only directories are moved elsewhere, and the simulated disk knows only files.
+        for file in self.sim.list(from)? {
+            let (from, to) = (from.join(&file.name), to.join(&file.name));
+            let content = self.sim.content(&from);
+            self.sim.change(&to, |moved| *moved = content);
+            self.sim.delete(&from);
+        }
+        Ok(())
     }
 
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -120,6 +139,7 @@ impl Disk for NodeDisk {
 struct NodeFile {
     file: Arc<dyn DiskFile>,
     disk: NodeDisk,
+    is_in_group: bool,
 }
 
 impl DiskFile for NodeFile {
@@ -132,12 +152,16 @@ impl DiskFile for NodeFile {
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        if self.is_in_group {
+            let started = clock::now();
+            clock::block_until(|| started.saturating_add(self.disk.limits().apply_time));
+        }
         self.file.write_at(bytes, offset)
     }
 
     fn sync_data(&self) -> io::Result<()> {
         let started = clock::now();
-        clock::block_until(|now| now >= started.saturating_add(self.disk.limits().sync_time));
+        clock::block_until(|| started.saturating_add(self.disk.limits().sync_time));
         self.file.sync_data()
     }
 

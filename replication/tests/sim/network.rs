@@ -56,6 +56,7 @@ enum Payload {
 pub(crate) struct SimNetwork(Arc<Mutex<NetworkState>>);
 
 struct NetworkState {
+    nodes: u64,
     rng: StdRng,
     quality: LinkQuality,
     /// The directions in which nothing arrives, each with whether the caller notices at once.
@@ -66,7 +67,8 @@ struct NetworkState {
     in_transit: BTreeMap<(Duration, u64), Packet>,
     sent: u64,
     bulk_requests: u64,
-    has_appended: bool,
+    /// The number of requests sent, by sender and kind of message.
+    requests: BTreeMap<(usize, u8), u64>,
     handover_delay: Duration,
     /// When the latest request to take over arrives.
     handover_at: Option<Duration>,
@@ -78,12 +80,15 @@ fn message_kind(request: &RpcRequest) -> u8 {
     message[0]
 }
 
-const APPEND: u8 = 0;
+pub(crate) const APPEND: u8 = 0;
+pub(crate) const PROBE: u8 = 2;
 const ELECT: u8 = 3;
+pub(crate) const INSTALL: u8 = 6;
 
 impl SimNetwork {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64, nodes: usize) -> Self {
         Self(Arc::new(Mutex::new(NetworkState {
+            nodes: nodes as u64,
             rng: StdRng::seed_from_u64(seed),
             quality: LinkQuality::default(),
             cuts: BTreeMap::new(),
@@ -91,7 +96,7 @@ impl SimNetwork {
             in_transit: BTreeMap::new(),
             sent: 0,
             bulk_requests: 0,
-            has_appended: false,
+            requests: BTreeMap::new(),
             handover_delay: Duration::ZERO,
             handover_at: None,
         })))
@@ -134,7 +139,19 @@ impl SimNetwork {
 
     /// Returns whether any node has acted as a leader yet.
     pub(crate) fn has_appended(&self) -> bool {
-        self.state().has_appended
+        self.state()
+            .requests
+            .keys()
+            .any(|(_, kind)| *kind == APPEND)
+    }
+
+    /// Returns how many requests of a kind a node has sent.
+    pub(crate) fn requests(&self, from: usize, kind: u8) -> u64 {
+        self.state()
+            .requests
+            .get(&(from, kind))
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Delays the requests with which a leader asks its successor to take over.
@@ -197,7 +214,10 @@ impl NetworkState {
         }
         let mut delay = (self.rng).random_range(self.quality.min_delay..=self.quality.max_delay);
         if let Payload::Request(request) = &payload {
-            self.has_appended |= message_kind(request) == APPEND;
+            *self
+                .requests
+                .entry((link.0, message_kind(request)))
+                .or_default() += 1;
             if message_kind(request) == ELECT {
                 delay += self.handover_delay;
                 self.handover_at = Some(now() + delay);
@@ -249,5 +269,9 @@ impl NodeDirectory for SimNetwork {
             cluster: 1,
             address: format!("node-{node}"),
         })
+    }
+
+    fn nodes(&self) -> Vec<u64> {
+        (0..self.state().nodes).collect()
     }
 }

@@ -62,7 +62,9 @@ impl Process {
         self.time += elapsed;
         let _span = self.span.enter();
         self.runtime.block_on(async {
-            tokio::time::advance(elapsed).await;
+            if !elapsed.is_zero() {
+                tokio::time::advance(elapsed).await;
+            }
             self.idle.notified().await;
         });
         true
