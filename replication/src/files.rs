@@ -26,6 +26,7 @@ use std::{
 
 use hermod_wal::disk::{Disk, DiskCapacity, DiskFile, FileAccessMode};
 use tokio::sync::watch;
+use tokio_util::task::TaskTracker;
 
 use crate::{
     repair::DamageReports,
@@ -75,6 +76,8 @@ pub(crate) struct ReplicaFiles {
     /// Number of backups in progress. While there are any, no segment is deleted and the Raft log is
     /// not purged.
     backups: AtomicUsize,
+    /// The transfers of these files to other replicas.
+    pub(crate) transfers: TaskTracker,
 }
 
 /// The state that changes with every entry.
@@ -116,6 +119,7 @@ impl ReplicaFiles {
             bytes_since_checkpoint: AtomicU64::new(0),
             damage: DamageReports::default(),
             backups: AtomicUsize::new(0),
+            transfers: TaskTracker::new(),
         }
     }
 

@@ -73,8 +73,9 @@ fn is_needed(replica: &Replica, metrics: &GroupMetrics, last: GroupLogId) -> boo
     let is_catching_up = |(follower, matched): (&u64, &Option<GroupLogId>)| {
         next_index(*matched) <= last.index && replica.liveness.is_following(*follower, metrics.vote)
     };
+    let has_recipient = !replica.files.transfers.is_empty()
+        || metrics.replication.iter().flatten().any(is_catching_up);
     let max_bytes = MAX_RETAINED_SEGMENTS * u64::from(replica.segment_bytes);
-    replica.files.is_being_backed_up()
-        || metrics.replication.iter().flatten().any(is_catching_up)
-            && replica.log.stored_bytes() < max_bytes.min(replica.available_bytes())
+    let has_room = replica.log.stored_bytes() < max_bytes.min(replica.available_bytes());
+    replica.files.is_being_backed_up() || (has_recipient && has_room)
 }

@@ -73,6 +73,7 @@ pub(crate) async fn send_snapshot(
     let missing: Vec<u64> = missing.map_err(io::Error::other)?;
     let (group, node) = (client.group, format!("{:016x}", to.node));
     tracing::info!(%group, node, segments = missing.len(), "copying segments to a replica");
+    let _in_progress = network.files.transfers.token();
     // While the sinks keep up, every segment is removed before a transfer could finish.
     let mut pinned = BTreeMap::new();
     for segment in missing.iter().take(MAX_PINNED_SEGMENTS) {

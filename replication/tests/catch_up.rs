@@ -136,7 +136,7 @@ fn a_transfer_that_outlasts_several_checkpoints_is_not_repeated() {
         ..ClusterOptions::default()
     };
     let mut cluster = with_stale_replica(options, 400);
-    cluster.write_interval = Some(millis(200));
+    cluster.write_interval = Some(millis(500));
     let delay = LinkQuality::with_delay(millis(10));
     cluster.network.set_quality(delay);
     cluster.start(2);

@@ -94,6 +94,10 @@ fn run_batch(cpu: usize, batch: &Range<u64>) -> Vec<u64> {
         .env(WORKER_VARIABLE, cpu.to_string())
         .env("HERMOD_SWEEP_FIRST", batch.start.to_string())
         .env("HERMOD_SWEEP_RUNS", (batch.end - batch.start).to_string())
+        // Only one thread runs at a time, and each seed reuses the memory of the last.
+        .env("MALLOC_ARENA_MAX", "1")
+        .env("MALLOC_TRIM_THRESHOLD_", (1 << 30).to_string())
+        .env("MALLOC_MMAP_THRESHOLD_", (1 << 24).to_string())
         .output()
         .unwrap();
     let log = String::from_utf8_lossy(&output.stderr);
