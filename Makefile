@@ -85,7 +85,7 @@ sweep-disks: ## Kills a workflow's owner and wipes its disk RUNS (100) times, wi
 	$(SWEEP) -p hermod-node --all-features --test main -- lost_disks --nocapture
 
 sweep-replication: ## Simulates the cluster buffer's groups under RUNS (100) seeded fault schedules; FIRST=n starts at a seed, SEED=n repeats one
-	$(SWEEP) -p hermod-replication --test main -- sweep:: --nocapture
+	$(SWEEP) --release -p hermod-replication --test main -- sweep:: --nocapture
 
 lint: ## Checks formatting, lints, API docs, licenses, banned crates and advisories
 	$(CARGO) fmt --all --check

@@ -24,7 +24,8 @@ use std::{
 use futures_util::future::join_all;
 use hermod_engine::Engine;
 use hermod_replication::{
-    BufferGroup, NodeAddress, NodeDirectory, ReplicaHost, ReplicaHostOptions, ReplicationRpcHandler,
+    BufferGroup, NodeAddress, NodeDirectory, RepairStats, ReplicaHost, ReplicaHostOptions,
+    ReplicationRpcHandler,
 };
 use hermod_storage::{
     RaftStore,
@@ -79,6 +80,8 @@ struct ClusterBufferState {
     /// Why this node cannot host replicas.
     host_error: Option<String>,
     /// The status of all groups at the latest check.
+    /// What this node's replica of each group had repaired at the latest check.
+    repairs: BTreeMap<usize, RepairStats>,
     observed: Vec<hermod_api::platform::BufferGroupStatus>,
 }
 
@@ -86,6 +89,11 @@ struct ClusterBufferState {
 struct MemberDirectory(Arc<RaftStore>);
 
 impl NodeDirectory for MemberDirectory {
+    fn nodes(&self) -> Vec<u64> {
+        let members = self.0.status().members;
+        members.iter().map(|member| member.id).collect()
+    }
+
     fn address(&self, node: u64) -> Option<NodeAddress> {
         Some(NodeAddress {
             cluster: self.0.cluster(),

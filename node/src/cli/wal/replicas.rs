@@ -16,8 +16,8 @@ use crate::{
     platform::CLUSTER_BUFFER_DIRECTORY,
 };
 
-const REBUILD_HINT: &str = "if `hermod cluster status` shows that the other replicas are healthy, stop this node and move \
-     its `cluster-buffer` directory away; it is rebuilt from them";
+const REBUILD_HINT: &str = "a running node repairs its replicas from the others if `hermod cluster status` shows that \
+     they are healthy; otherwise restore a backup";
 
 /// Returns the directories of the cluster buffer's logs, if it holds any data.
 pub(super) fn logs(data_dir: &Path) -> Vec<PathBuf> {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use futures_util::future::join_all;
 use hermod_api::platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus};
-use hermod_replication::GroupStatus;
+use hermod_replication::{GroupStatus, RepairStats};
 use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, registry::RegistryError};
 
 use super::{ClusterBuffer, Topology, group_of, placement, records};
@@ -71,6 +71,7 @@ impl ClusterBuffer {
         let desired = topology.desired_replicas(number);
         match gathered {
             Ok(gathered) => {
+                self.state().repairs.insert(number, gathered.repairs);
                 // A replica that has been removed from the group may never learn of that.
                 let mut replicas = gathered.replicas.iter();
                 let is_member = replicas.any(|replica| {
@@ -99,6 +100,11 @@ impl ClusterBuffer {
     /// Returns the status of all groups at the latest check.
     pub(crate) fn observed(&self) -> Vec<BufferGroupStatus> {
         self.state().observed.clone()
+    }
+
+    /// Returns what each of this node's replicas had repaired at the latest check.
+    pub(crate) fn repairs(&self) -> Vec<RepairStats> {
+        self.state().repairs.values().copied().collect()
     }
 
     /// Returns the disk space that this node's replicas use.

@@ -20,6 +20,7 @@ pub(super) struct BufferMonitor {
     under_replicated: IntGauge,
     full: IntGauge,
     damage: IntGauge,
+    repairs: IntGauge,
     disk_bytes: IntGauge,
     quorum: IntGaugeVec,
     leader: IntGaugeVec,
@@ -70,7 +71,12 @@ impl BufferMonitor {
             damage: gauge(
                 registry,
                 "hermod_cluster_buffer_damage",
-                "Corruptions detected in the buffer groups that this node leads (I6)",
+                "Corruptions in this node's replicas that could not be repaired (I6)",
+            )?,
+            repairs: gauge(
+                registry,
+                "hermod_cluster_buffer_repairs",
+                "Segments and replicas that this node has restored from other nodes since it started",
             )?,
             disk_bytes: gauge(
                 registry,
@@ -177,6 +183,12 @@ impl BufferMonitor {
             .filter(|log| matches!(log.log().state(), LogWriteState::Full { .. }));
         let damage: u64 = logs.iter().map(|log| log.log().stats().damage).sum();
         self.full.set(to_gauge(full.count()));
-        self.damage.set(to_gauge(damage));
+        let replicas = self.context.cluster_buffer.repairs();
+        let unrepaired: u64 = replicas.iter().map(|stats| stats.damaged_segments).sum();
+        let repairs = replicas
+            .iter()
+            .map(|stats| stats.repaired_segments + stats.rebuilds);
+        self.damage.set(to_gauge(damage + unrepaired));
+        self.repairs.set(to_gauge(repairs.sum::<u64>()));
     }
 }
