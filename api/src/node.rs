@@ -8,7 +8,8 @@ pub(crate) mod sse_poll;
 
 use std::future::Future;
 
-use hermod_sdk::PushProtocol;
+use bytes::Bytes;
+use hermod_sdk::{PushProtocol, PushRequest};
 use prometheus::Registry;
 
 use self::{
@@ -137,6 +138,17 @@ pub trait Node: Send + Sync + 'static {
         async { false }
     }
 
+    /// Returns whether a request has no second effect on any owner of its workflow, so that it can
+    /// be sent again after an unknown outcome.
+    fn can_resend(
+        &self,
+        _protocol: PushProtocol,
+        _request: &PushRequest<'_>,
+        _body: Bytes,
+    ) -> impl Future<Output = bool> + Send {
+        async { false }
+    }
+
     /// Forwards a request to the node that runs its source, and returns the outcome within
     /// `deadline_ms`.
     ///
@@ -189,7 +201,7 @@ pub trait Node: Send + Sync + 'static {
     }
 
     /// Returns whether the node is still loading its workflows directory, so that the paths of
-    /// those workflows may be unknown.
+    /// those workflows may be unknown, or its replicas are still catching up.
     fn is_starting(&self) -> bool {
         false
     }

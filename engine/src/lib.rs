@@ -48,6 +48,7 @@ mod validation;
 pub use buffer::migration::{MigrationError, MigrationSource, WorkflowManifest};
 pub use buffer::orphaned::{BufferBacklog, FencedBufferOutcome};
 pub use buffer::ownership::{OwnerFenced, PositionReplica, WorkflowOwnership};
+pub use buffer::remote::record::RemoteBufferRecord;
 #[doc(hidden)]
 pub use compat::*;
 pub use dead_letter::correction::DeadLetterCorrection;
@@ -57,7 +58,7 @@ pub use dead_letter::{
 pub use delivery::OBJECT_SINK_KIND;
 pub use graph::{StepTypeInfo, node_types};
 pub use import::{ImportOutcome, ImportRemark, ImportRemarkKind, import};
-pub use ingest::idempotency::IdempotencyStatus;
+pub use ingest::idempotency::{IdempotencyStatus, resend::ResendCheck};
 pub use ingest::ingress::{Ingress, SubmitError};
 pub use observe::counters::{EdgeCount, GraphCounts, LastError, StepCount};
 pub use observe::flow::{BreakerState, SinkFlow};

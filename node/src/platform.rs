@@ -61,6 +61,7 @@ use documents::compatibility;
 use metadata::{NodeMetadata, leases};
 use scheduler::{
     owner_outlook::{self, OwnerOutlook},
+    resend::ResendPolicy,
     rotation, source_resources,
     worker::{self, WorkerIdClaim, WorkflowWorker},
 };
@@ -154,7 +155,13 @@ async fn run(
     let leases = leases::LeaseKeeper::new(store, owner.clone(), ttl, &guid, registry);
     let engine = node::engine(config, &log, metrics, &guid);
     let has_worker = mode.has_worker();
-    let buffer = ClusterBuffer::new(&metadata, engine.clone(), directory.path(), has_worker, ttl);
+    let buffer = ClusterBuffer::new(
+        &metadata,
+        engine.clone(),
+        directory.path(),
+        has_worker,
+        config,
+    );
     let context = Arc::new(PlatformContext {
         cluster_buffer: Arc::new(buffer),
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
@@ -164,6 +171,7 @@ async fn run(
         key: OnceLock::new(),
         ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
+        stopping_since: OnceLock::new(),
         tasks: tasks.clone(),
         name,
         guid,
@@ -215,6 +223,7 @@ fn server_backend(
     let cluster = PlatformClusterContext {
         hold_queue: hold_queue.map_err(startup_error)?,
         outlook: OwnerOutlook::default(),
+        resend_policy: ResendPolicy::default(),
         forwarder: PushForwarder::new(context.clone(), context.paths.clone()),
         stream_proxy: StreamProxy::new(context.clone(), context.paths.clone()),
         context: context.clone(),
@@ -324,6 +333,10 @@ impl PlatformNode {
         buffer.init(self.context.metadata.has_peers()).await;
         self.tasks
             .spawn("cluster buffer", buffer.clone().run(self.tasks.clone()));
+        let (buffer, stop) = (buffer.clone(), self.tasks.cancelled().clone());
+        self.tasks.spawn("replica catch-up", async move {
+            stop.run_until_cancelled(buffer.catch_up()).await;
+        });
     }
 
     /// Spawns the tasks that renew leases for as long as this node may hold any.
@@ -475,6 +488,22 @@ impl PlatformNode {
         Ok(endpoints)
     }
 
+    /// Stops the worker and leaves the load balancer's rotation, once the buffer groups can do
+    /// without this node.
+    async fn stop_workflows(&self, deadline: &ShutdownDeadline) {
+        let context = &self.context;
+        // The last third is left for stopping the workflows and handing them over.
+        let limit = (context.drain_deadline() - tokio::time::Instant::now()) * 2 / 3;
+        if !limit.is_zero() && !self.tasks.cancelled().is_cancelled() {
+            context.cluster_buffer.wait_until_dispensable(limit).await;
+        }
+        let push_workflows = rotation::push_workflows(context);
+        self.stop_worker.cancel();
+        let (backend, stop_server) = (&self.backend, &self.stop_server);
+        let leave = rotation::leave(context, push_workflows, backend, stop_server, deadline);
+        tokio::join!(leave, self.worker_tasks.ended());
+    }
+
     /// Shuts down in a fixed order: ingest and workflows, then leases, the server, the store and
     /// the log.
     async fn shut_down(
@@ -482,10 +511,8 @@ impl PlatformNode {
         deadline: &ShutdownDeadline,
         signals: &mut SignalListener,
     ) -> ProcessExit {
-        self.stop_worker.cancel();
-        let leave = rotation::leave(&self.context, &self.backend, &self.stop_server, deadline);
         let forced = tokio::select! {
-            _ = async { tokio::join!(leave, self.worker_tasks.ended()) } => None,
+            () = self.stop_workflows(deadline) => None,
             // The worker reports each step to the store, which may be unreachable.
             () = deadline.worker_deadline() => {
                 tracing::warn!("timed out waiting for the worker to stop; its leases will expire");
@@ -501,6 +528,7 @@ impl PlatformNode {
                 Some(signal.number())
             }
         };
+        self.stop_worker.cancel();
         self.backend.stop();
         let buffer = &self.context.cluster_buffer;
         let handover =

@@ -93,7 +93,7 @@ async fn process<N: Node>(
     let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
     let result = ingest_or_wait(&*state.node, protocol, &ingress, &request, &body, reply);
     match result.await {
-        Err(problem) if forward::hold::is_ownerless(&problem) => {
+        Err(problem) if forward::hold::is_owner_lost(&problem) => {
             let request = forward::to_forwarded(protocol, &request, body);
             let holding = forward::hold::hold(&*state.node, request, problem, None);
             let response = Box::pin(holding).await?.into_response();

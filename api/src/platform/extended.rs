@@ -136,6 +136,10 @@ pub struct SourceStateExtension {
     /// unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_kind: Option<String>,
+    /// How far back repeated push requests are recognized, in seconds. This is less than the
+    /// configured window if keys were evicted early. Absent if the workflow stores no keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idempotency_window_seconds: Option<u64>,
 }
 
 /// A sink's status, as reported by its owner.

@@ -109,6 +109,7 @@ pub(crate) async fn import(
             schemas.clone()
         },
     });
+    context.platform.cluster.wait_for_new_members().await;
     let errors = errors_only(context.platform.workflows.validate(&combined));
     if !errors.is_empty() {
         return Err(invalid(errors));
@@ -116,7 +117,7 @@ pub(crate) async fn import(
     check_replaced(&context, &request, &connections, &id).await?;
     let _claim = super::endpoints::claim(&context, &combined, str::to_owned).await?;
     if !schemas.is_empty() {
-        ensure_cluster_support(&context)?;
+        ensure_cluster_support(&context).await?;
         let audit = request.audit("schema.import");
         import_schemas(&context.registry, &mut workflow, &schemas, &audit).await?;
     }

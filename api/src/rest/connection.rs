@@ -85,6 +85,8 @@ pub(crate) async fn prepare(
     }
     document.insert("id".to_owned(), id.into());
     let owner = ObjectKey::new(object_kind(direction), id);
+    // The defaults depend on what all members support.
+    context.platform.cluster.wait_for_new_members().await;
     let (platform, submitted_config) = (&context.platform, document.get("config").cloned());
     secret::prepare(platform, direction, &owner, &mut document, previous)?;
     if let Some(schema) = config_schema(context, direction, &document) {
@@ -107,6 +109,7 @@ pub(crate) async fn prepare(
     }
     resources::authorize_connection(context, request, direction, &document, previous).await?;
     let full_document = Value::Object(document.clone());
+    context.platform.cluster.wait_for_new_members().await;
     let errors = errors_only(
         context
             .platform

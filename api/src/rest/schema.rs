@@ -178,7 +178,8 @@ async fn with_latest_version(
 }
 
 /// Fails while any member has not been upgraded to a release that supports schemas.
-pub(crate) fn ensure_cluster_support(context: &ApiContext) -> Result<(), HttpProblem> {
+pub(crate) async fn ensure_cluster_support(context: &ApiContext) -> Result<(), HttpProblem> {
+    context.platform.cluster.wait_for_new_members().await;
     let blocker = context.platform.cluster.schemas_blocker();
     blocker.map_or(Ok(()), |reason| Err(conflict(reason)))
 }
@@ -203,7 +204,7 @@ pub(crate) async fn register(
     context: Arc<ApiContext>,
     mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    ensure_cluster_support(&context)?;
+    ensure_cluster_support(&context).await?;
     let new_schema = NewSchema::read(&request.take_object()).map_err(SchemaError::from)?;
     let audit = request.audit("schema.register");
     let registration = register_schema(&context.registry, &new_schema, &audit).await?;

@@ -173,6 +173,7 @@ pub(crate) async fn save(
         encrypt_secrets(&context, &owner, name, body.value, stored)?
     };
     alert::validate_setting(&context, name, &requested).await?;
+    context.platform.cluster.wait_for_new_members().await;
     if let Some(rejection) = context.platform.cluster.setting_blocker(name, &requested) {
         return Err(invalid_at("/value", rejection));
     }

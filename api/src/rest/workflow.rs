@@ -315,6 +315,10 @@ pub(crate) async fn delete(
     deleted.map_err(precondition_failed)?;
     // A new workflow with the same ID must not inherit the paused sinks.
     super::sink_control::clear_paused(&context, id, &audit).await;
+    let (workflows, discard) = (&context.platform.workflows, request.query_flag("discard"));
+    if let Err(error) = workflows.remove_data(id, discard).await {
+        tracing::warn!(workflow = id, %error, "cannot remove the data of a deleted workflow; create it and delete it again");
+    }
     Ok(ApiResponse::no_content())
 }
 
@@ -443,6 +447,7 @@ pub(crate) async fn validate(
             let schemas = context.registry.schemas_of(workflow).await?;
             bundle["schemas"] = schemas.into();
         }
+        context.platform.cluster.wait_for_new_members().await;
         let mut diagnostics = context.platform.workflows.validate(&bundle);
         diagnostics.extend(endpoints::conflicts(&context, &bundle).await);
         return Ok(validation_response(diagnostics));

@@ -9,6 +9,7 @@
 
 mod entry;
 mod fetcher;
+pub(crate) mod record;
 mod restore;
 mod segment_index;
 mod uploader;

@@ -41,6 +41,11 @@ impl DeadLetterRegistry {
         Ok(queue)
     }
 
+    /// Makes `queue` the workflow's queue, in place of one in a different log.
+    pub(crate) fn replace(&self, workflow: &Text, queue: DeadLetterQueue) {
+        self.lock().insert(workflow.clone(), queue);
+    }
+
     /// Drops the cached handle of a workflow that is moving to a different log.
     pub(crate) fn remove(&self, workflow: &str) {
         self.lock().remove(workflow);

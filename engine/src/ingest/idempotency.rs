@@ -14,6 +14,7 @@
 pub(crate) mod fingerprint;
 mod maintenance;
 mod records;
+pub(crate) mod resend;
 mod run;
 
 use std::{

@@ -122,6 +122,11 @@ impl WorkflowPlan {
         self.workflow_setting(BUFFER_SINK).is_some()
     }
 
+    /// Returns the ID of the sink that hosts the remote buffer.
+    pub(crate) fn remote_buffer_sink(&self) -> Option<&str> {
+        self.workflow_setting(BUFFER_SINK)?.as_str()
+    }
+
     /// Returns whether the workflow's data is replicated across the nodes of the cluster.
     pub fn uses_cluster_buffer(&self) -> bool {
         self.workflow_setting(CLUSTER_BUFFER).is_some()

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use hermod_wal::{Batch, Log};
+use tokio_util::sync::CancellationToken;
 
 use crate::{
     buffer::{migration, orphaned},
@@ -21,6 +22,8 @@ use crate::{
 pub struct ClusterLog {
     pub(crate) log: DataLog,
     pub(crate) dead_letter_queues: Arc<DeadLetterRegistry>,
+    /// Canceled when this node may no longer write to the log.
+    pub(crate) revoked: CancellationToken,
 }
 
 /// Reason why a workflow's data cannot be removed from the cluster buffer.
@@ -45,10 +48,11 @@ pub enum ClusterReleaseError {
 }
 
 impl ClusterLog {
-    pub(crate) fn new(log: Log) -> Self {
+    pub(crate) fn new(log: Log, revoked: CancellationToken) -> Self {
         Self {
             log: DataLog::new(log),
             dead_letter_queues: Arc::default(),
+            revoked,
         }
     }
 
@@ -90,6 +94,18 @@ impl ClusterLog {
     /// # Errors
     /// See [`ClusterReleaseError`].
     pub async fn release(&self, workflow: &str) -> Result<(), ClusterReleaseError> {
+        self.remove(workflow, false).await
+    }
+
+    /// Removes the data of a stopped workflow, including its backlog and dead letters.
+    ///
+    /// # Errors
+    /// Fails if the log rejects the removal.
+    pub async fn discard(&self, workflow: &str) -> Result<(), ClusterReleaseError> {
+        self.remove(workflow, true).await
+    }
+
+    async fn remove(&self, workflow: &str, may_discard: bool) -> Result<(), ClusterReleaseError> {
         let queue = self.dead_letters(workflow);
         let _guard = match &queue {
             Some(queue) => Some(queue.lock_updates().await),
@@ -97,7 +113,9 @@ impl ClusterLog {
         };
         let log = self.log();
         // An incomplete copy is worthless, and its original still exists.
-        if self.holds(workflow) || log.register(&keys::import_digest(workflow)).is_some() {
+        let is_complete =
+            self.holds(workflow) || log.register(&keys::import_digest(workflow)).is_some();
+        if is_complete && !may_discard {
             let messages = orphaned::backlog(log, workflow).map_or(0, |backlog| backlog.messages());
             let dead_letters = queue.as_ref().map_or(0, DeadLetterQueue::count);
             if messages > 0 || dead_letters > 0 {

@@ -1,5 +1,6 @@
 //! A node's engine: one write-ahead log, one set of metrics and any number of workflows.
 
+mod buffer_change;
 mod cluster;
 
 use std::{
@@ -20,7 +21,7 @@ use crate::{
     buffer::{
         orphaned::{self, BufferBacklog, FencedBufferOutcome},
         ownership::WorkflowOwnership,
-        remote::RemoteBufferLog,
+        remote::{RemoteBufferLog, record::RemoteBufferRecord},
     },
     dead_letter::{DeadLetterQueue, DeadLetterRegistry, crash_guard::CrashGuard},
     observe::{metrics::EngineMetrics, status::WorkflowRunState},
@@ -80,7 +81,7 @@ impl Engine {
     /// Returns [`StartError`] if the takeover fails. An unreachable source or sink is not an error:
     /// it is reported in the status and retried.
     pub async fn start(&self, plan: WorkflowPlan) -> Result<Workflow, StartError> {
-        self.take_over(plan, None, None).await
+        self.take_over(plan, None, None, None).await
     }
 
     /// Takes over a workflow under a lease from the metadata store. A local backlog that another
@@ -93,11 +94,26 @@ impl Engine {
         plan: WorkflowPlan,
         ownership: WorkflowOwnership,
     ) -> Result<Workflow, StartError> {
+        self.start_owned_after(plan, ownership, None).await
+    }
+
+    /// Like [`Engine::start_owned`], given the [remote buffer](Workflow::remote_buffer) that the
+    /// workflow last ran with.
+    ///
+    /// # Errors
+    /// Also returns [`StartError::Corrupt`] with the name of that buffer's stream, if it is not
+    /// empty and the plan uses another one.
+    pub async fn start_owned_after(
+        &self,
+        plan: WorkflowPlan,
+        ownership: WorkflowOwnership,
+        previous: Option<&RemoteBufferRecord>,
+    ) -> Result<Workflow, StartError> {
         if plan.uses_cluster_buffer() {
             // I1: it must not silently run on this node's log alone.
             return Err(StartError::NoLog);
         }
-        self.take_over(plan, Some(ownership), None).await
+        self.take_over(plan, Some(ownership), None, previous).await
     }
 
     async fn take_over(
@@ -105,6 +121,7 @@ impl Engine {
         mut plan: WorkflowPlan,
         ownership: Option<WorkflowOwnership>,
         cluster_log: Option<&ClusterLog>,
+        previous: Option<&RemoteBufferRecord>,
     ) -> Result<Workflow, StartError> {
         let lookups = plan.take_lookup_sources();
         let dead_letter_sink = plan.take_dead_letter_sink();
@@ -112,11 +129,21 @@ impl Engine {
             .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
         let buffer_sink = plan.take_buffer_sink();
         self.ensure_not_running(&plan.id)?;
-        let options = &self.inner.options;
+        self.ensure_ring_hides_nothing(&plan, ownership.as_ref())?;
+        let (options, has_store) = (&self.inner.options, ownership.is_some());
+        let remote_sink = buffer_sink.as_ref().map(|(sink, _)| sink.id.clone());
         let remote_buffer = match buffer_sink {
             Some((sink, replicas)) => Some(self.open_remote_buffer(&plan, sink, replicas).await?),
             None => None,
         };
+        let current = remote_buffer.as_ref();
+        let drained = self.ensure_remote_buffer_drained(&plan.id, previous, current, has_store);
+        if let Err(error) = drained {
+            if let Some(remote_buffer) = remote_buffer {
+                remote_buffer.close().await;
+            }
+            return Err(error);
+        }
         let shared_log = remote_buffer.as_ref().map(|buffer| &buffer.log);
         let shared_log = shared_log.or(cluster_log.map(|cluster_log| &cluster_log.log));
         // The previous owner left everything in a shared log, so nothing in it is fenced.
@@ -125,9 +152,6 @@ impl Engine {
             ..ownership
         });
         let log = shared_log.cloned().or_else(|| self.log());
-        let queues = cluster_log.map_or(&self.inner.dead_letter_queues, |cluster_log| {
-            &cluster_log.dead_letter_queues
-        });
         let dead_letters = match cluster_log {
             Some(cluster_log) => cluster_log.dead_letters(&plan.id),
             None => self.local_dead_letters(&plan.id),
@@ -147,6 +171,11 @@ impl Engine {
             }
             None => takeover::in_memory(&plan)?,
         };
+        if let Some(node_log) = self.log().filter(|_| !has_store) {
+            let stream = takeover.buffer.stream();
+            let record = remote_sink.map(|sink| RemoteBufferRecord::in_use(stream, &sink));
+            RemoteBufferRecord::write(record, &node_log, &plan.id).await?;
+        }
         takeover.versions.connect(&lookups);
         let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
             Some((sink, takeover::node_id(log).await?))
@@ -156,7 +185,14 @@ impl Engine {
             }
             None
         };
-        self.run(plan, takeover, log, queues, remote_buffer, dead_letter_sink)
+        self.run(
+            plan,
+            takeover,
+            log,
+            cluster_log,
+            remote_buffer,
+            dead_letter_sink,
+        )
     }
 
     /// Opens the log of a workflow that uses a remote buffer.
@@ -194,7 +230,7 @@ impl Engine {
             ))
         })?;
         tracing::info!(workflow = %workflow, sink = %sink.id, "{}", remote_buffer.guarantees.words);
-        self.inner.dead_letter_queues.remove(workflow);
+        self.move_dead_letters(plan, &remote_buffer).await?;
         remote_buffer.adopt_positions(&node_log, workflow).await?;
         Ok(remote_buffer)
     }
@@ -222,8 +258,7 @@ impl Engine {
         let takeover =
             takeover::take_over_orphan(&log, &plan, droppable_sinks, scope, epoch).await?;
         takeover.versions.connect(&lookups);
-        let queues = &self.inner.dead_letter_queues;
-        self.run(plan, takeover, Some(log), queues, None, None)
+        self.run(plan, takeover, Some(log), None, None, None)
     }
 
     /// Lists the buffers on this node's disk, both active and orphaned.
@@ -340,10 +375,18 @@ impl Engine {
         plan: WorkflowPlan,
         takeover: WorkflowTakeover,
         log: Option<DataLog>,
-        queues: &DeadLetterRegistry,
+        cluster_log: Option<&ClusterLog>,
         remote_buffer: Option<RemoteBufferLog>,
         dead_letter_sink: Option<(SinkPlan, u64)>,
     ) -> Result<Workflow, StartError> {
+        let queues = cluster_log.map_or(&self.inner.dead_letter_queues, |cluster_log| {
+            &cluster_log.dead_letter_queues
+        });
+        if let Some(remote_buffer) = &remote_buffer {
+            let queue = DeadLetterQueue::create(&remote_buffer.log, &plan.id)?;
+            queues.replace(&plan.id, queue);
+        }
+        let record_log = self.log().filter(|_| takeover.replica.is_none());
         let dead_letters = log.as_ref().map(|log| queues.get_or_create(log, &plan.id));
         let dead_letters = dead_letters.transpose()?;
         let options = self.inner.options.clone();
@@ -359,6 +402,9 @@ impl Engine {
         if let Some((sink, node_id)) = dead_letter_sink {
             pipeline.set_dead_letter_sink(sink, node_id);
         }
+        if let Some(cluster_log) = cluster_log {
+            pipeline.set_log_revoked(cluster_log.revoked.clone());
+        }
         let shared = pipeline.shared().clone();
         self.running().insert(shared.scope.clone(), shared.clone());
         if let Some(paused) = self.paused().get(&shared.plan.id) {
@@ -366,12 +412,18 @@ impl Engine {
         }
         let (dead_letters, workflow) = (
             self.inner.dead_letter_queues.clone(),
-            shared.plan.id.clone(),
+            Workflow::new(shared.clone()),
         );
         let cleanup = async move {
             if let Some(remote_buffer) = remote_buffer {
-                dead_letters.remove(&workflow);
+                let (id, record) = (workflow.id(), workflow.remote_buffer());
+                dead_letters.remove(id);
                 remote_buffer.close().await;
+                if let Some(node_log) = record_log
+                    && let Err(error) = RemoteBufferRecord::write(record, &node_log, id).await
+                {
+                    tracing::warn!(workflow = %id, %error, "cannot record what the remote buffer holds");
+                }
             }
         };
         self.inner.tasks.spawn("workflow", pipeline.run(cleanup));

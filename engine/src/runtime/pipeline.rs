@@ -130,6 +130,8 @@ pub(crate) struct Pipeline {
     operators: Vec<OperatorRunner>,
     position_tracker: Arc<IngestPositionTracker>,
     crash_registration: Option<CrashRegistration>,
+    /// Canceled when another node may take over the log, which then fails every write.
+    log_revoked: CancellationToken,
 }
 
 /// Handles to the running components and their results.
@@ -235,7 +237,13 @@ impl Pipeline {
             stop_reading: CancellationToken::new(),
             dead_letter_sink: None,
             crash_registration,
+            log_revoked: CancellationToken::new(),
         })
+    }
+
+    /// Makes the workflow stop instead of fail once `revoked` is canceled.
+    pub(crate) fn set_log_revoked(&mut self, revoked: CancellationToken) {
+        self.log_revoked = revoked;
     }
 
     /// Copies every dead letter to `sink`, labeled with this node's ID.
@@ -269,6 +277,10 @@ impl Pipeline {
         let (state, reason) = match panics::supervise("the workflow", self.run_to_end()).await {
             Ok(state) => (state, None),
             Err(StopReason::Cancelled) => (WorkflowRunState::Stopped, None),
+            Err(_) if self.log_revoked.is_cancelled() => {
+                self.shared.abort.cancel();
+                (WorkflowRunState::Stopped, None)
+            }
             Err(StopReason::Full { error } | StopReason::Failed { error }) => {
                 (WorkflowRunState::Failed, Some(error))
             }

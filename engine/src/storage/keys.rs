@@ -27,6 +27,7 @@
 //! | `idem-manifest/{workflow}` | register | the list of those runs |
 //! | `imported/{workflow}` | register | empty; in a replicated log, marks that the workflow's data is complete ([`crate::buffer::migration`]) |
 //! | `importing/{workflow}` | register | digest of a complete copy whose original has not been removed yet |
+//! | `remote/{workflow}` | register | without a store, what the workflow has left in a remote buffer, as JSON ([`crate::buffer::remote::record`]) |
 //! | `node` | register | the node's random ID, u64 |
 //!
 //! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
@@ -53,6 +54,10 @@ pub(crate) fn imported(workflow: &str) -> String {
 
 pub(crate) fn import_digest(workflow: &str) -> String {
     format!("importing/{workflow}")
+}
+
+pub(crate) fn remote_buffer(workflow: &str) -> String {
+    format!("remote/{workflow}")
 }
 
 pub(crate) fn level(scope: &str) -> String {

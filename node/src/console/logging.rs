@@ -2,6 +2,7 @@
 
 mod engine_failure;
 mod queue;
+mod revoked_log;
 mod ring;
 mod streams;
 
@@ -22,6 +23,7 @@ use crate::{
     error::CommandError,
 };
 use engine_failure::EngineFailureFilter;
+use revoked_log::RevokedLogFilter;
 use ring::RingLayer;
 use streams::StderrWriter;
 
@@ -65,6 +67,7 @@ pub(crate) fn start(config: &NodeConfig) -> LogRing {
     let started = tracing_subscriber::registry()
         .with(filter)
         .with(EngineFailureFilter)
+        .with(RevokedLogFilter)
         .with(lines)
         .with(RingLayer(ring.clone()))
         .try_init();

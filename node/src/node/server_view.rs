@@ -10,13 +10,14 @@ use std::{
 };
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use hermod_api::{
     EngineCounts, ForwardOutcome, ForwardedRequest, HoldQueue, LeaseState, LogState,
     PushSourceLocation, SsePollRequest, SsePollResponse, StoreState, WorkerCounts,
     poll_local_stream,
 };
 use hermod_engine::{Engine, Ingress, Workflow, WorkflowRunState};
-use hermod_sdk::PushProtocol;
+use hermod_sdk::{PushProtocol, PushRequest};
 use hermod_wal::Log;
 use prometheus::Registry;
 use tokio::time::Instant;
@@ -41,6 +42,17 @@ pub(crate) trait ClusterContext: Send + Sync {
 
     /// Returns whether the workflow that owns a path is likely to accept messages soon.
     async fn expects_owner(&self, protocol: PushProtocol, path: &str) -> bool;
+
+    /// Returns whether a request can be sent again after an unknown outcome.
+    async fn can_resend(
+        &self,
+        protocol: PushProtocol,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> bool;
+
+    /// Returns whether the node has just started, and its replicas are not in sync yet.
+    fn is_catching_up(&self) -> bool;
 
     /// Forwards a request to the node that runs its workflow.
     async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome;
@@ -196,6 +208,18 @@ impl hermod_api::Node for ServerBackend {
         }
     }
 
+    async fn can_resend(
+        &self,
+        protocol: PushProtocol,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> bool {
+        match &self.cluster {
+            Some(cluster) => cluster.can_resend(protocol, request, body).await,
+            None => false,
+        }
+    }
+
     async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
         match &self.cluster {
             Some(cluster) => cluster.forward(request).await,
@@ -244,7 +268,9 @@ impl hermod_api::Node for ServerBackend {
     }
 
     fn is_starting(&self) -> bool {
+        let cluster = self.cluster.as_ref();
         self.is_starting.load(Ordering::Acquire)
+            || cluster.is_some_and(|cluster| cluster.is_catching_up())
     }
 
     fn is_stopping(&self) -> bool {

@@ -9,15 +9,17 @@ pub(crate) mod backup;
 mod controller;
 mod leadership;
 pub(crate) mod placement;
+mod quota;
 pub(crate) mod rebuild;
 mod records;
+mod restart;
 mod status;
 mod topology;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -35,6 +37,7 @@ use hermod_storage::{
 use tokio::sync::{Notify, OnceCell, watch};
 
 use super::{base::assignment::WorkerShard, metadata::NodeMetadata};
+use crate::config::NodeConfig;
 pub(crate) use leadership::{GroupLease, LedGroup};
 pub(crate) use topology::Topology;
 
@@ -62,6 +65,9 @@ pub(crate) struct ClusterBuffer {
     /// Whether the node may host replicas, which it does only if it also runs workflows.
     has_worker: bool,
     lease_ttl: Duration,
+    /// The limit on the size of the replicas.
+    quota_bytes: Option<u64>,
+    is_catching_up: AtomicBool,
     /// Opened at startup in a cluster, and on first use on a single node.
     host: OnceCell<Arc<ReplicaHost>>,
     state: Mutex<ClusterBufferState>,
@@ -108,8 +114,9 @@ impl ClusterBuffer {
         engine: Engine,
         data_dir: &Path,
         has_worker: bool,
-        lease_ttl: Duration,
+        config: &NodeConfig,
     ) -> Self {
+        let has_replicas = has_worker && metadata.raft.is_some() && metadata.has_peers();
         Self {
             raft: metadata.raft.clone(),
             registry: metadata.registry.clone(),
@@ -118,7 +125,9 @@ impl ClusterBuffer {
             engine,
             dir: data_dir.join(DIRECTORY),
             has_worker,
-            lease_ttl,
+            lease_ttl: config.lease_ttl,
+            quota_bytes: config.data_quota,
+            is_catching_up: AtomicBool::new(has_replicas),
             host: OnceCell::new(),
             state: Mutex::default(),
             led: watch::Sender::default(),
@@ -136,12 +145,15 @@ impl ClusterBuffer {
         let raft = self.raft.as_ref().filter(|_| self.has_worker)?;
         let opened = self.host.get_or_try_init(|| async {
             let directory = Arc::new(MemberDirectory(raft.clone()));
-            let options = ReplicaHostOptions::new(
+            let mut options = ReplicaHostOptions::new(
                 self.dir.clone(),
                 raft.id(),
                 self.channel.clone(),
                 directory,
             );
+            if let Some(bytes) = self.quota_bytes {
+                options.disk = Arc::new(quota::QuotaDisk::new(self.dir.clone(), bytes));
+            }
             let host = Arc::new(ReplicaHost::open(options).await?);
             let handler = ReplicationRpcHandler::new(&host, raft.clone());
             self.router

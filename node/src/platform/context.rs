@@ -15,6 +15,7 @@ use hermod_storage::{
 };
 use hermod_wal::Log;
 use serde_json::{Map, Value};
+use tokio::time::Instant;
 
 use super::{
     base::{assignment::ShardingStrategy, node_id::hex},
@@ -54,6 +55,8 @@ pub(super) struct PlatformContext {
     pub(super) key: OnceLock<StoreKey>,
     pub(super) ttl: Duration,
     pub(super) drain_timeout: Duration,
+    /// When the node began to shut down.
+    pub(super) stopping_since: OnceLock<Instant>,
     pub(super) tasks: TaskGroup,
     pub(super) paths: Arc<EndpointDirectory>,
 }
@@ -103,6 +106,12 @@ impl PlatformContext {
 
     pub(super) fn store(&self) -> &Arc<dyn Store> {
         &self.metadata.store
+    }
+
+    /// Returns the time by which a node that is shutting down must have stopped delivering. The
+    /// first call starts the clock.
+    pub(super) fn drain_deadline(&self) -> Instant {
+        *self.stopping_since.get_or_init(Instant::now) + self.drain_timeout
     }
 
     /// Returns a workflow's lease from a local, possibly stale, read.

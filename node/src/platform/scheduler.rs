@@ -9,6 +9,8 @@ pub(crate) mod grpc_sources;
 mod handover;
 pub(crate) mod ordering;
 pub(crate) mod owner_outlook;
+pub(crate) mod remote_buffers;
+pub(crate) mod resend;
 pub(crate) mod rotation;
 pub(crate) mod source_resources;
 pub(crate) mod status;

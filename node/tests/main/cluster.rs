@@ -2,6 +2,7 @@
 //! failed node is not lost.
 
 mod buffer;
+mod buffer_lifecycle;
 mod buffer_operations;
 mod dead_letters;
 mod handover;

@@ -6,6 +6,8 @@ mod authentication;
 #[cfg(test)]
 mod bad_input;
 #[cfg(test)]
+mod buffer_change;
+#[cfg(test)]
 mod cdc_safety;
 #[cfg(test)]
 mod checkout;

@@ -196,7 +196,7 @@ impl<N: Node> GrpcIngressService<N> {
         let reply = |messages: &[Message]| messages.first().map(|message| message.id.to_string());
         // I1: respond only after the submit has succeeded.
         match ingest_or_wait(node, PushProtocol::Grpc, &ingress, &request, &body, reply).await {
-            Err(problem) if hold::is_ownerless(&problem) => {
+            Err(problem) if hold::is_owner_lost(&problem) => {
                 let request = to_forwarded(&request, body);
                 let reply = Box::pin(hold::hold(node, request, problem, deadline));
                 reply.await?.outcome().map(accepted)

@@ -56,6 +56,10 @@ pub trait ClusterService: Send + Sync + 'static {
         database: &StoreConnectionSettings,
     ) -> Result<DatabaseChange, PlatformError>;
 
+    /// Waits, for a few seconds at most, while it is unknown which features a new member supports.
+    /// Call it before validating anything that an older member might reject.
+    async fn wait_for_new_members(&self) {}
+
     /// Describes the cluster as seen by this node.
     async fn overview(&self) -> Result<ClusterOverview, PlatformError>;
 

@@ -60,6 +60,15 @@ pub trait WorkflowService: Send + Sync + 'static {
         None
     }
 
+    /// Has the replicated data of a workflow removed, after the workflow has been deleted. Its
+    /// backlog and dead letters are removed only if `discard` is set.
+    ///
+    /// # Errors
+    /// Fails if the metadata store does not accept the request. The data is then kept.
+    async fn remove_data(&self, _workflow: &str, _discard: bool) -> Result<(), PlatformError> {
+        Ok(())
+    }
+
     /// Returns messages that passed along an edge, from the node that runs the workflow. The first
     /// call starts the tap.
     ///

@@ -22,6 +22,7 @@ pub(super) async fn findings(
     let mut diagnostics = dangling_references(document, &bundle);
     // Dangling references have already been reported, so skip the validator's duplicates.
     let has_dangling = !diagnostics.is_empty();
+    context.platform.cluster.wait_for_new_members().await;
     for diagnostic in context.platform.workflows.validate(&bundle) {
         match diagnostic.pointer.strip_prefix("/workflow") {
             Some(pointer)

@@ -5,12 +5,14 @@ use std::sync::{MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use hermod_wal::{Batch, Log};
+use tokio_util::sync::CancellationToken;
 
 use super::Engine;
 use crate::{
     buffer::{
         migration::{self, MigrationError, WorkflowManifest},
         ownership::WorkflowOwnership,
+        remote::record::RemoteBufferRecord,
     },
     plan::WorkflowPlan,
     runtime::{cluster_log::ClusterLog, pipeline::Workflow, takeover::StartError},
@@ -19,8 +21,11 @@ use crate::{
 impl Engine {
     /// Registers a replicated log that this node may write to. Until it is detached, the dead
     /// letters of its workflows are available through this engine, even while they are stopped.
-    pub fn attach_cluster_log(&self, log: Log) -> ClusterLog {
-        let cluster_log = ClusterLog::new(log);
+    ///
+    /// `revoked` must be canceled before the log fails because another node may take it over. Its
+    /// workflows then stop instead of failing.
+    pub fn attach_cluster_log(&self, log: Log, revoked: CancellationToken) -> ClusterLog {
+        let cluster_log = ClusterLog::new(log, revoked);
         self.lock_cluster_logs().push(cluster_log.clone());
         cluster_log
     }
@@ -51,12 +56,13 @@ impl Engine {
     /// owner stopped.
     ///
     /// # Errors
-    /// See [`Engine::start_owned`].
+    /// See [`Engine::start_owned_after`].
     pub async fn start_replicated(
         &self,
         plan: WorkflowPlan,
         ownership: WorkflowOwnership,
         cluster_log: &ClusterLog,
+        previous: Option<&RemoteBufferRecord>,
     ) -> Result<Workflow, StartError> {
         // Dead letters from an earlier ownership with a file buffer would otherwise be hidden.
         let local = self.local_dead_letters(&plan.id);
@@ -67,7 +73,7 @@ impl Engine {
                 tracing::error!(workflow = %plan.id, %error, "cannot move this node's dead letters to the cluster buffer; they stay in its log");
             }
         }
-        self.take_over(plan, Some(ownership), Some(cluster_log))
+        self.take_over(plan, Some(ownership), Some(cluster_log), previous)
             .await
     }
 

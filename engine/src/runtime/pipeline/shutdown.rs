@@ -242,7 +242,9 @@ impl Pipeline {
         components.delivery_tasks.cancel();
         components.tasks.ended().await;
         components.delivery_tasks.ended().await;
-        if let Err(error) = self.checkpoint.write().await {
+        if let Err(error) = self.checkpoint.write().await
+            && !self.log_revoked.is_cancelled()
+        {
             tracing::warn!(workflow = %self.shared.plan.id, %error, "cannot checkpoint the sink cursors");
         }
         Err(stop)

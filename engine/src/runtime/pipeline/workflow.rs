@@ -11,6 +11,7 @@ use super::{
     outcome::{DrainOutcome, WorkflowOutcome},
 };
 use crate::{
+    buffer::remote::record::RemoteBufferRecord,
     buffer::{RingBuffer, WorkflowBuffer},
     dead_letter::{
         DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState,
@@ -76,6 +77,22 @@ impl Workflow {
     /// drained.
     pub fn scope(&self) -> &Text {
         &self.shared.scope
+    }
+
+    /// Describes the workflow's remote buffer, if it has one. What it holds is known only once the
+    /// workflow has ended.
+    pub fn remote_buffer(&self) -> Option<RemoteBufferRecord> {
+        let sink = self.shared.plan.remote_buffer_sink()?;
+        let mut record = RemoteBufferRecord::in_use(self.shared.buffer.stream(), sink);
+        let status = self.status();
+        if matches!(
+            status.state,
+            WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
+        ) {
+            record.messages = Some(status.buffered);
+            record.dead_letters = status.dead_letters.unwrap_or(0);
+        }
+        Some(record)
     }
 
     /// Returns the workflow's current status.

@@ -13,11 +13,12 @@ use crate::{
     error::CommandError,
 };
 
-const HEADERS: [&str; 7] = [
+const HEADERS: [&str; 8] = [
     "WORKFLOW",
     "STATE",
     "NODE",
     "VERSION",
+    "BUFFER",
     "BUFFERED",
     "DEAD LETTERS",
     "REASON",
@@ -155,6 +156,7 @@ fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
                 state,
                 cell(&status["node"]),
                 cell(&status["version"]),
+                cell(&status["buffer"]["type"]),
                 cell(&status["buffered"]),
                 cell(&status["dead_letters"]),
                 format_reason(status),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use hermod_api::platform::{BufferGroupState, BufferGroupStatus, PlatformError};
-use tokio::time::timeout;
+use tokio::{sync::oneshot, time::timeout};
 
 use super::{
     peers::{self, PeerNode},
@@ -14,6 +14,9 @@ use crate::platform::{base::error::from_registry_error, context::PlatformContext
 
 /// How long a node may take to ask the replicas of its groups.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long the removal of a node waits for it to hand over its groups.
+const VACATE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// One node's view of all groups.
 struct NodeView {
@@ -57,6 +60,39 @@ pub(crate) async fn all(
         group.workflows = workflows.remove(&number).unwrap_or_default();
     }
     Ok(groups)
+}
+
+/// Has a node that is about to be removed hand over its groups, if it is running. Afterward it could
+/// neither stop their workflows cleanly nor learn that it should.
+pub(crate) async fn vacate(context: &PlatformContext, node: &str) {
+    let vacate = async {
+        if node == context.name {
+            return hand_over_local(context).await;
+        }
+        let peers = peers::all(context).await;
+        if let Some(peer) = peers.iter().find(|peer| peer.name == node)
+            && let Err(error) =
+                call_peer::<()>(context, peer, NodeRuntimeRequest::HandOverGroups).await
+        {
+            tracing::debug!(node, %error, "removing a node without a handover");
+        }
+    };
+    timeout(VACATE_TIMEOUT, vacate).await.unwrap_or_default();
+}
+
+/// Hands over the groups that this node leads. That continues if the future is dropped, because an
+/// abandoned handover would leave a group without an owner.
+pub(crate) async fn hand_over_local(context: &PlatformContext) {
+    let (buffer, stop) = (
+        context.cluster_buffer.clone(),
+        context.tasks.cancelled().clone(),
+    );
+    let (done, finished) = oneshot::channel::<()>();
+    context.tasks.spawn("buffer group handover", async move {
+        stop.run_until_cancelled(buffer.hand_over_all()).await;
+        drop(done);
+    });
+    finished.await.unwrap_or_default();
 }
 
 async fn fetch(context: &PlatformContext, peer: &PeerNode) -> Option<NodeView> {

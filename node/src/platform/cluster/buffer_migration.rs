@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use hermod_api::platform::{PlatformError, PlatformErrorKind};
 use hermod_engine::{ClusterLog, MigrationError, MigrationSource, WorkflowManifest};
-use hermod_storage::ReadConsistency;
+use hermod_storage::{ObjectKind, ReadConsistency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -64,7 +64,11 @@ pub(crate) async fn move_in(
     };
     // A node that has left the cluster took its data with it.
     let exists = is_local || source.peer.is_some();
-    let imported = log.import(workflow, exists.then_some(&source as _)).await;
+    let mut imported = log.import(workflow, exists.then_some(&source as _)).await;
+    // The lease is that of a deleted workflow with the same ID, so its node need not be up.
+    if imported.is_err() && has_never_run(context, workflow).await {
+        imported = log.import(workflow, None).await;
+    }
     if let Err(error) = imported {
         let node = peers::node_name(context, lease.node).await;
         return Err(failed(format!(
@@ -74,6 +78,14 @@ pub(crate) async fn move_in(
     }
     tracing::info!(workflow, "moved the workflow's data to the cluster buffer");
     Ok(())
+}
+
+/// A workflow's first owner creates its checkpoint, which is deleted with it.
+async fn has_never_run(context: &PlatformContext, workflow: &str) -> bool {
+    let (registry, prefix) = (context.registry(), format!("{workflow}/"));
+    let checkpoints =
+        registry.list_by_prefix(ObjectKind::Checkpoint, &prefix, ReadConsistency::Latest);
+    checkpoints.await.is_ok_and(|all| all.is_empty())
 }
 
 /// Has the leader of a workflow's group remove its data, which it does only if nothing is lost.

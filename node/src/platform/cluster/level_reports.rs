@@ -15,7 +15,7 @@ use super::peers;
 use crate::platform::{
     base::node_id::hex,
     context::PlatformContext,
-    documents::compatibility::{FIRST, NEWEST, OutdatedMember},
+    documents::compatibility::{FIRST, NEWEST, OutdatedMember, REPORT_POLL_INTERVAL},
 };
 
 /// Key prefix of the reports; the member ID follows. Older versions treat these keys as internal
@@ -66,8 +66,13 @@ pub(crate) async fn init(context: &PlatformContext, will_provision: bool) {
 /// Tracks members as they join, leave and are upgraded.
 pub(crate) async fn follow(context: &PlatformContext, stop: CancellationToken) {
     loop {
+        let interval = if context.compatibility.is_awaiting_report() {
+            REPORT_POLL_INTERVAL
+        } else {
+            POLL_INTERVAL
+        };
         tokio::select! {
-            () = sleep(POLL_INTERVAL) => {}
+            () = sleep(interval) => {}
             () = stop.cancelled() => return,
         }
         // The store may have been unreachable at startup.

@@ -37,6 +37,9 @@ const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a suspect node has to show that it is responsive.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The same for a node that has been replaced as the owner, and has yet to respond to a request.
+const REPLACED_PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// A push request forwarded to another node.
 #[derive(Serialize, Deserialize)]
 struct ForwardedPushEnvelope {
@@ -117,7 +120,7 @@ impl PushForwarder {
         let response = tokio::select! {
             biased;
             response = self.context.metadata.channel.call(&peer.address, call, timeout) => response,
-            () = self.wait_until_replaced(&workflow, peer.id) => return ForwardOutcome::OutcomeUnknown,
+            () = self.wait_until_replaced(&workflow, &peer) => return ForwardOutcome::OutcomeUnknown,
         };
         if matches!(response, Ok(_) | Err(RpcError::Refused { .. })) {
             self.suspects().remove(&peer.id);
@@ -140,26 +143,31 @@ impl PushForwarder {
         if !self.suspects().contains(&peer.id) {
             return true;
         }
-        let workflow = workflow.to_owned();
-        let probe = NodeRuntimeRequest::Status { workflow };
-        let probe = call_peer::<IgnoredAny>(&self.context, peer, probe);
-        let is_responsive = matches!(timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(_)));
+        let is_responsive = self.probe(peer, workflow, PROBE_TIMEOUT).await;
         if is_responsive {
             self.suspects().remove(&peer.id);
         }
         is_responsive
     }
 
-    /// Waits until another node has taken a workflow from `owner`, which may be frozen and never
-    /// respond.
-    async fn wait_until_replaced(&self, workflow: &str, owner: u64) {
+    async fn probe(&self, peer: &PeerNode, workflow: &str, limit: Duration) -> bool {
+        let workflow = workflow.to_owned();
+        let probe = NodeRuntimeRequest::Status { workflow };
+        let probe = call_peer::<IgnoredAny>(&self.context, peer, probe);
+        matches!(timeout(limit, probe).await, Ok(Ok(_)))
+    }
+
+    /// Waits until another node has taken a workflow from `owner`, and `owner` is frozen or
+    /// unreachable. After a planned handover, its response is still on its way.
+    async fn wait_until_replaced(&self, workflow: &str, owner: &PeerNode) {
         loop {
             sleep(LEASE_CHECK_INTERVAL).await;
-            self.suspects().insert(owner);
+            self.suspects().insert(owner.id);
             let lease = self.context.lease(workflow).await;
-            if lease.is_some_and(|lease| lease.node != owner) {
-                // After a planned handover, the response may still be on its way.
-                return sleep(LEASE_CHECK_INTERVAL).await;
+            if lease.is_some_and(|lease| lease.node != owner.id)
+                && !self.probe(owner, workflow, REPLACED_PROBE_TIMEOUT).await
+            {
+                return;
             }
         }
     }

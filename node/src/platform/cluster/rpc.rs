@@ -68,6 +68,8 @@ pub(crate) enum NodeRuntimeRequest {
     History(NodeHistoryRequest),
     /// Returns the node's view of the buffer groups.
     BufferGroups,
+    /// Hands over the buffer groups that the node leads.
+    HandOverGroups,
     /// A step of moving a workflow into or out of the cluster buffer.
     BufferMigration(buffer::BufferMigrationRequest),
 }

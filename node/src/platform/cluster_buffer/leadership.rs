@@ -64,7 +64,9 @@ pub(super) async fn run(
         };
         let led = LedGroup {
             session: session.id,
-            log: buffer.engine.attach_cluster_log(session.log),
+            log: buffer
+                .engine
+                .attach_cluster_log(session.log, session.ended.clone()),
             ended: session.ended,
             users: TaskTracker::new(),
         };

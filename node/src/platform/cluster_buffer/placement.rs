@@ -4,14 +4,15 @@
 //! buffer that it has, and a new one with a push source gets the cluster buffer if that can survive
 //! the loss of a node.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 use hermod_api::platform::DocumentDiagnostic;
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
     registry::{MetadataRegistry, RegistryError},
 };
-use serde_json::{Map, Value};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 
 use crate::platform::base::{assignment, buffer_records::WORKFLOW_PREFIX as PREFIX};
 
@@ -39,16 +40,75 @@ fn key(workflow: &str) -> ObjectKey {
     ObjectKey::new(ObjectKind::Setting, format!("{PREFIX}{workflow}"))
 }
 
+/// The record of a workflow that has data in the cluster buffer.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct PlacementRecord {
+    /// Whether the workflow was deleted, and its group's leader has yet to remove the data.
+    #[serde(rename = "deleted")]
+    pub(crate) is_deleted: bool,
+    /// Whether that includes a backlog and open dead letters.
+    #[serde(rename = "discard")]
+    pub(crate) may_discard: bool,
+    /// The record's revision in the store.
+    #[serde(skip)]
+    revision: Option<Revision>,
+}
+
 /// Returns the workflows that have data in the cluster buffer.
-pub(crate) async fn placed_workflows(
+pub(crate) async fn records(
     registry: &MetadataRegistry,
-) -> Result<HashSet<String>, RegistryError> {
-    let records = registry.list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
-    let records = records.await?;
-    let ids = records
-        .iter()
-        .filter_map(|record| record.key.id.strip_prefix(PREFIX));
-    Ok(ids.map(str::to_owned).collect())
+) -> Result<HashMap<String, PlacementRecord>, RegistryError> {
+    let objects = registry.list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
+    let records = objects.await?.into_iter().filter_map(|object| {
+        let record = PlacementRecord {
+            revision: Some(object.version),
+            ..serde_json::from_slice(&object.document).unwrap_or_default()
+        };
+        Some((object.key.id.strip_prefix(PREFIX)?.to_owned(), record))
+    });
+    Ok(records.collect())
+}
+
+/// Requests the removal of a deleted workflow's data, if it has any in the cluster buffer.
+pub(crate) async fn mark_deleted(
+    registry: &MetadataRegistry,
+    workflow: &str,
+    may_discard: bool,
+) -> Result<(), RegistryError> {
+    let (key, store) = (key(workflow), registry.store());
+    let Some(placed) = store.get(&key, ReadConsistency::Latest).await? else {
+        return Ok(());
+    };
+    let previous: PlacementRecord = serde_json::from_slice(&placed.document).unwrap_or_default();
+    let record = PlacementRecord {
+        is_deleted: true,
+        may_discard: may_discard || previous.may_discard,
+        revision: None,
+    };
+    let unchanged = ObjectPrecondition::Version(placed.version);
+    // A new workflow with this ID may already be running.
+    let workflow = ObjectKey::new(ObjectKind::Workflow, workflow);
+    let transaction = StoreTransaction::new()
+        .check(workflow, ObjectPrecondition::Absent)
+        .put(key, unchanged, json!(record).to_string());
+    registry.commit(transaction).await.map(drop)
+}
+
+/// Ends a deletion. If the data was kept, a new workflow with the same ID gets it.
+pub(crate) async fn finish_deletion(
+    registry: &MetadataRegistry,
+    workflow: &str,
+    record: PlacementRecord,
+    is_data_kept: bool,
+) -> Result<(), RegistryError> {
+    let unchanged = (record.revision).map_or(ObjectPrecondition::Any, ObjectPrecondition::Version);
+    let transaction = if is_data_kept {
+        StoreTransaction::new().put(key(workflow), unchanged, "{}")
+    } else {
+        StoreTransaction::new().delete(key(workflow), unchanged)
+    };
+    registry.commit(transaction).await.map(drop)
 }
 
 /// Returns whether a workflow has data in the cluster buffer, according to this node's replica.

@@ -18,8 +18,8 @@ impl ClusterBuffer {
     pub(crate) async fn workflows_by_group(
         &self,
     ) -> Result<BTreeMap<usize, Vec<String>>, RegistryError> {
-        let placed = placement::placed_workflows(&self.registry).await?;
-        let mut placed = Vec::from_iter(placed);
+        let placed = placement::records(&self.registry).await?;
+        let mut placed = Vec::from_iter(placed.into_keys());
         placed.sort_unstable();
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for workflow in placed {
@@ -146,7 +146,7 @@ fn describe(
 }
 
 /// Adds up the file sizes below a directory, skipping files that are deleted meanwhile.
-fn directory_bytes(dir: &Path) -> u64 {
+pub(super) fn directory_bytes(dir: &Path) -> u64 {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => directory_bytes(&entry.path()),

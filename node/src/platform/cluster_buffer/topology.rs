@@ -89,6 +89,12 @@ impl Topology {
         hosts.any(|host| host.member == member && !host.is_draining)
     }
 
+    /// Returns whether a replica's worker is alive and not draining.
+    pub(super) fn accepts_workflows(&self, member: GroupMember) -> bool {
+        let mut hosts = self.hosts.iter();
+        hosts.any(|host| host.member == member && host.accepts_workflows)
+    }
+
     /// Returns the most preferred of the candidates that would run the group's workflows.
     pub(super) fn best_successor(
         &self,

@@ -17,7 +17,19 @@
 
 mod checks;
 
-use std::sync::{PoisonError, RwLock};
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError, RwLock},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep};
+
+/// How long a new member may take to report its level before it counts as outdated.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval between checks of whether a new member has reported.
+pub(crate) const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The level of this build.
 pub(crate) const NEWEST: u32 = 7;
@@ -60,9 +72,32 @@ pub(crate) struct OutdatedMember {
 pub(crate) struct ClusterCompatibility {
     /// `None` until the first refresh.
     outdated: RwLock<Option<Vec<OutdatedMember>>>,
+    /// When each member whose version is unknown was first seen, by name.
+    unreported: Mutex<HashMap<String, Instant>>,
+    /// The outdated members that were last logged.
+    logged: Mutex<Vec<OutdatedMember>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl ClusterCompatibility {
+    /// Returns whether a member has just joined or started, and is about to report its level.
+    /// Decisions that depend on the level should wait.
+    pub(crate) fn is_awaiting_report(&self) -> bool {
+        let unreported = lock(&self.unreported);
+        (unreported.values()).any(|since| since.elapsed() < REPORT_TIMEOUT)
+    }
+
+    /// Waits until no member is about to report its level.
+    pub(crate) async fn wait_for_reports(&self) {
+        let deadline = Instant::now() + REPORT_TIMEOUT;
+        while self.is_awaiting_report() && Instant::now() < deadline {
+            sleep(REPORT_POLL_INTERVAL).await;
+        }
+    }
+
     /// Returns whether all members are known to support a level.
     pub(crate) fn all_support(&self, level: u32) -> bool {
         let outdated = self.outdated.read().unwrap_or_else(PoisonError::into_inner);
@@ -80,25 +115,42 @@ impl ClusterCompatibility {
 
     /// Updates the outdated members, and logs any change.
     pub(crate) fn update(&self, found: Vec<OutdatedMember>) {
-        let mut outdated = self
-            .outdated
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
-        if outdated.as_ref() == Some(&found) {
+        // Held throughout, so that nobody sees an unreported member without waiting for it.
+        let mut unreported = lock(&self.unreported);
+        let unknown = found
+            .iter()
+            .filter(|member| member.level == FIRST && member.version.is_none());
+        let unknown = unknown.map(|member| {
+            let since = unreported.get(&member.name).copied();
+            (member.name.clone(), since.unwrap_or_else(Instant::now))
+        });
+        *unreported = unknown.collect();
+        let is_settled = |member: &&OutdatedMember| {
+            let since = unreported.get(&member.name);
+            since.is_none_or(|since| since.elapsed() >= REPORT_TIMEOUT)
+        };
+        self.log_change(found.iter().filter(is_settled).cloned().collect());
+        let outdated = self.outdated.write();
+        *outdated.unwrap_or_else(PoisonError::into_inner) = Some(found);
+    }
+
+    fn log_change(&self, outdated: Vec<OutdatedMember>) {
+        let mut logged = lock(&self.logged);
+        if *logged == outdated {
             return;
         }
-        if let Some(first) = found.first() {
+        if let Some(first) = outdated.first() {
             tracing::info!(
                 member = first.name,
                 version = first.version,
-                members = found.len(),
+                members = outdated.len(),
                 "a member runs an older version; features that it does not support are disabled \
                  until it is upgraded"
             );
-        } else if outdated.is_some() {
+        } else {
             tracing::info!("all members support the features of this version");
         }
-        *outdated = Some(found);
+        *logged = outdated;
     }
 }
 
@@ -112,5 +164,24 @@ mod tests {
         assert!(!compatibility.all_support(FIRST));
         compatibility.update(Vec::new());
         assert!(compatibility.all_support(NEWEST));
+    }
+
+    #[test]
+    fn waits_for_an_unreported_member_once_and_never_for_an_old_one() {
+        let member = |version: Option<&str>| OutdatedMember {
+            name: "n3".to_owned(),
+            level: FIRST,
+            version: version.map(str::to_owned),
+        };
+        let compatibility = ClusterCompatibility::default();
+        compatibility.update(vec![member(Some("0.1.0"))]);
+        assert!(!compatibility.is_awaiting_report());
+        compatibility.update(vec![member(None)]);
+        assert!(compatibility.is_awaiting_report() && !compatibility.all_support(NEWEST));
+        for since in lock(&compatibility.unreported).values_mut() {
+            *since -= REPORT_TIMEOUT;
+        }
+        compatibility.update(vec![member(None)]);
+        assert!(!compatibility.is_awaiting_report());
     }
 }

@@ -7,7 +7,7 @@ use hermod_storage::{AuditEntryDraft, ObjectKind, ObjectPrecondition, StoreTrans
 use serde_json::json;
 
 use super::{
-    handover,
+    handover, remote_buffers,
     worker::{ReportedDisk, lost_marker_key},
 };
 use crate::platform::{
@@ -73,6 +73,8 @@ pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>,
             });
         }
     }
+    let remote = remote_buffers::orphaned(context).await;
+    backlogs.extend(remote.map_err(|error| from_registry_error(&error))?);
     Ok(backlogs)
 }
 

@@ -1,12 +1,12 @@
 //! Decides for each workflow whether it runs on the cluster buffer.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 use hermod_storage::registry::RegistryError;
 
 use crate::platform::{
     base::assignment::ShardingStrategy,
-    cluster_buffer::placement::{self, RequestedBuffer},
+    cluster_buffer::placement::{self, PlacementRecord, RequestedBuffer},
     context::PlatformContext,
     documents::compatibility::CLUSTER_BUFFER,
 };
@@ -22,34 +22,45 @@ pub(super) struct BufferCandidate<'a> {
 
 /// The cluster-wide facts that determine a workflow's buffer.
 pub(super) struct BufferChooser {
-    placed: HashSet<String>,
-    is_default: bool,
+    placed: HashMap<String, PlacementRecord>,
+    /// Whether new push workflows get the cluster buffer; `None` until a new member has reported
+    /// whether it supports it.
+    is_default: Option<bool>,
 }
 
 impl BufferChooser {
     pub(super) async fn read(context: &PlatformContext) -> Result<Self, RegistryError> {
+        let topology = context.cluster_buffer.topology().await;
+        let compatibility = &context.compatibility;
+        // Checked on both sides, because a member may join or report in between.
+        let was_awaiting = compatibility.is_awaiting_report();
+        let is_default = compatibility.all_support(CLUSTER_BUFFER)
+            && context.sharding == ShardingStrategy::Live
+            && topology.is_highly_available();
+        let is_known = !was_awaiting && !compatibility.is_awaiting_report();
         Ok(Self {
-            placed: placement::placed_workflows(context.registry()).await?,
-            is_default: context.compatibility.all_support(CLUSTER_BUFFER)
-                && context.sharding == ShardingStrategy::Live
-                && context
-                    .cluster_buffer
-                    .topology()
-                    .await
-                    .is_highly_available(),
+            placed: placement::records(context.registry()).await?,
+            is_default: (is_known || !context.metadata.has_raft_store()).then_some(is_default),
         })
     }
 
-    /// Returns whether a workflow should run on the cluster buffer.
-    pub(super) fn chooses_cluster(&self, workflow: &BufferCandidate<'_>) -> bool {
+    /// Returns whether a workflow should run on the cluster buffer, or `None` if it must not start
+    /// yet.
+    pub(super) fn chooses_cluster(&self, workflow: &BufferCandidate<'_>) -> Option<bool> {
+        let placed = self.placed.get(workflow.id);
+        if placed.is_some_and(|record| record.is_deleted) {
+            // It must not get the data of the deleted workflow that had its ID.
+            return None;
+        }
         match workflow.requested {
-            RequestedBuffer::Cluster => true,
-            RequestedBuffer::Other => false,
-            RequestedBuffer::Unspecified => {
-                !workflow.is_pinned
-                    && (self.placed.contains(workflow.id)
-                        || (self.is_default && workflow.is_new_push_workflow))
+            RequestedBuffer::Cluster => Some(true),
+            RequestedBuffer::Unspecified if !workflow.is_pinned && placed.is_some() => Some(true),
+            RequestedBuffer::Unspecified
+                if !workflow.is_pinned && workflow.is_new_push_workflow =>
+            {
+                self.is_default
             }
+            RequestedBuffer::Unspecified | RequestedBuffer::Other => Some(false),
         }
     }
 }

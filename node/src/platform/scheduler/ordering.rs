@@ -95,9 +95,9 @@ async fn has_shared_buffer(
         is_pinned: false,
         is_new_push_workflow: has_push_source && !has_run,
     };
-    Ok(BufferChooser::read(context)
-        .await?
-        .chooses_cluster(&candidate))
+    let chooser = BufferChooser::read(context).await?;
+    // No warning is better than one about a buffer that the workflow may not get.
+    Ok(chooser.chooses_cluster(&candidate).unwrap_or(true))
 }
 
 fn orphaned_backlog_warning(sink: &str) -> DocumentDiagnostic {

@@ -31,6 +31,8 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
     });
     source.more.report = report(workflow);
     source.more.error_kind = workflow.source_error_kind().map(str::to_owned);
+    let window = workflow.idempotency().map(|keys| keys.effective_window);
+    source.more.idempotency_window_seconds = window.map(|window| window.as_secs());
     status.source = Some(source);
     let sink_details = workflow.delivered().into_iter().zip(workflow.flows());
     let sink_details = sink_details.zip(workflow.sink_error_kinds());

@@ -6,6 +6,7 @@
 
 mod backlog_status;
 mod claim;
+mod deleted;
 mod desired;
 mod limiter;
 mod orphans;
@@ -38,7 +39,7 @@ use crate::{
     platform::{
         context::{PlatformContext, workflow_lease_name},
         documents::paths::EndpointDirectory,
-        scheduler::handover,
+        scheduler::{handover, remote_buffers},
     },
 };
 use backlog_status::BacklogStatus;
@@ -222,6 +223,7 @@ impl WorkflowWorker {
                 self.stop_undesired(&desired);
                 self.drain_requested(&desired);
                 self.start_desired(desired);
+                self.remove_deleted().await;
                 self.orphans.tick(&self.active_ids()).await;
             }
             Err(error) => {
@@ -252,11 +254,20 @@ impl WorkflowWorker {
             let Some(running) = self.running.remove(&id) else {
                 continue;
             };
-            tracing::error!(
-                workflow = id,
-                epoch = running.epoch,
-                "lease lost; aborting workflow on this node"
-            );
+            let (epoch, group) = (running.epoch, running.desired.group.as_ref());
+            if group.is_some_and(|group| group.ended.is_cancelled()) {
+                tracing::info!(
+                    workflow = id,
+                    epoch,
+                    "stopping workflow because this node no longer leads its buffer group"
+                );
+            } else {
+                tracing::error!(
+                    workflow = id,
+                    epoch,
+                    "lease lost; aborting workflow on this node"
+                );
+            }
             running.workflow.abort();
             self.backend.remove(&running.workflow);
             self.reporter.forget(&id);
@@ -372,6 +383,7 @@ impl WorkflowWorker {
             };
             let _permit = limiter.lease().await;
             handover::record_stop(&context, &running.workflow, &running.lost).await;
+            remote_buffers::record_stop(&context, &running.workflow, &running.lost).await;
             reporter.report_end(&id, inactive).await;
             context.leases.release(&workflow_lease_name(&id)).await;
             context.engine.forget(&id);
@@ -531,6 +543,7 @@ impl WorkflowWorker {
         let (context, reporter) = (self.context.clone(), self.reporter.clone());
         self.spawn_task(id.clone(), async move {
             handover::record_stop(&context, &running.workflow, &running.lost).await;
+            remote_buffers::record_stop(&context, &running.workflow, &running.lost).await;
             if !has_failed {
                 reporter.report_end(&id, inactive).await;
             }
@@ -550,18 +563,17 @@ impl WorkflowWorker {
 
     /// Drains all workflows and releases their leases.
     async fn stop(&mut self) {
-        let deadline = Instant::now() + self.context.drain_timeout;
+        let deadline = self.context.drain_deadline();
+        let timeout = deadline.saturating_duration_since(Instant::now());
         self.reporter.leave();
         let running_workflows: Vec<_> = self.running.drain().collect();
         for (id, running) in running_workflows {
-            let timeout = self.context.drain_timeout;
             self.begin_stop(id, running, timeout);
         }
         loop {
             match tokio::time::timeout(RECONCILE_INTERVAL, self.tasks.join_next_with_id()).await {
                 Ok(None) => break,
                 Ok(Some(Ok((_, WorkerTaskOutcome::Started(id, running))))) => {
-                    let timeout = self.context.drain_timeout;
                     self.begin_stop(id, *running, timeout);
                 }
                 Ok(Some(outcome)) => self.on_task_done(outcome),

@@ -3,11 +3,12 @@
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use hermod_api::{
     ForwardOutcome, ForwardedRequest, HoldQueue, LeaseState, PushSourceLocation, SsePollRequest,
     SsePollResponse, StoreState, WorkerCounts,
 };
-use hermod_sdk::PushProtocol;
+use hermod_sdk::{PushProtocol, PushRequest};
 use hermod_storage::{
     ObjectKind, ReadConsistency, StoreRole,
     registry::{self, RegistryEntity},
@@ -21,7 +22,7 @@ use crate::{
             peers, push::PushForwarder, remote_metrics::RemoteMetrics, subscriptions::StreamProxy,
         },
         context::PlatformContext,
-        scheduler::owner_outlook::OwnerOutlook,
+        scheduler::{owner_outlook::OwnerOutlook, resend::ResendPolicy},
     },
 };
 
@@ -34,6 +35,7 @@ pub(crate) struct PlatformClusterContext {
     pub(crate) forwarder: PushForwarder,
     pub(crate) hold_queue: HoldQueue,
     pub(crate) outlook: OwnerOutlook,
+    pub(crate) resend_policy: ResendPolicy,
     pub(crate) stream_proxy: StreamProxy,
     pub(crate) remote_metrics: RemoteMetrics,
     pub(crate) leases_required: bool,
@@ -65,6 +67,20 @@ impl ClusterContext for PlatformClusterContext {
         self.outlook
             .expects_owner(&self.context, protocol, path)
             .await
+    }
+
+    async fn can_resend(
+        &self,
+        protocol: PushProtocol,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> bool {
+        let policy = &self.resend_policy;
+        policy.allows(&self.context, protocol, request, body).await
+    }
+
+    fn is_catching_up(&self) -> bool {
+        self.context.cluster_buffer.is_catching_up()
     }
 
     async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {

@@ -240,7 +240,9 @@ impl PlatformControlHandler {
 
     /// Removes a member.
     async fn remove(&self, name: &str) -> Result<Value, CommandError> {
-        let result = self.raft()?.remove(name).await;
+        let raft = self.raft()?;
+        buffer_groups::vacate(&self.context, name).await;
+        let result = raft.remove(name).await;
         result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
         self.cluster().await
     }

@@ -104,6 +104,10 @@ impl NodeRequestHandler {
                 selection,
             } => to_json(&retained::resend(context, &workflow, &selection).await?),
             NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
+            NodeRuntimeRequest::HandOverGroups => {
+                buffer_groups::hand_over_local(context).await;
+                to_json(&())
+            }
             NodeRuntimeRequest::BufferMigration(request) => {
                 buffer_migration::handle(context, request).await
             }

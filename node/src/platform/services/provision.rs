@@ -312,6 +312,7 @@ impl DocumentProvisioner<'_> {
                 InferredProvisionState::read(registry, self.id, self.legacy_ids).await?,
             ),
         };
+        self.context.compatibility.wait_for_reports().await;
         self.ensure_compatible()?;
         let current = registry.latest(ObjectKind::Workflow, self.id).await?;
         let deleted = current.is_none()

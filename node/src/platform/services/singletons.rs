@@ -34,7 +34,6 @@ impl SingletonLease {
 /// Spawns all singleton tasks, and this node's health reporter and buffer monitor.
 pub(crate) fn spawn_all(context: &Arc<PlatformContext>, vitals: VitalsReporter, tasks: &TaskGroup) {
     let stop = tasks.cancelled().clone();
-    let has_quota = vitals.has_quota();
     tasks.spawn("vitals", vitals.run(context.clone(), stop.clone()));
     if context.metadata.is_remote() {
         return;
@@ -43,7 +42,7 @@ pub(crate) fn spawn_all(context: &Arc<PlatformContext>, vitals: VitalsReporter, 
         Ok(monitor) => {
             let stop = stop.clone();
             tasks.spawn("buffer monitor", async move {
-                stop.run_until_cancelled(monitor.run(has_quota)).await;
+                stop.run_until_cancelled(monitor.run()).await;
             });
         }
         Err(error) => tracing::error!(%error, "cannot register the cluster buffer's metrics"),

@@ -39,7 +39,7 @@ impl ClusterScenario {
     }
 
     /// Sends the numbered messages one at a time, spread over the running nodes.
-    fn send_range(&mut self, numbers: std::ops::Range<usize>) {
+    pub(super) fn send_range(&mut self, numbers: std::ops::Range<usize>) {
         let nodes: Vec<_> = self
             .cluster
             .running_nodes()
@@ -51,7 +51,7 @@ impl ClusterScenario {
     }
 
     /// Waits for all messages, and checks that each first arrived after all earlier ones.
-    fn assert_delivered_in_order(&self) {
+    pub(super) fn assert_delivered_in_order(&self) {
         self.wait_for_delivery();
         let mut arrivals = self.service.received.lock().unwrap().clone();
         let mut seen = std::collections::BTreeSet::new();
@@ -59,7 +59,7 @@ impl ClusterScenario {
         assert!(arrivals.is_sorted(), "{arrivals:?}");
     }
 
-    fn get(&self, path: &str) -> Value {
+    pub(super) fn get(&self, path: &str) -> Value {
         let (_, node) = self.cluster.running_nodes().next().unwrap();
         self.cluster.get(node, path)
     }
@@ -72,7 +72,7 @@ impl ClusterScenario {
     }
 
     /// Has the sink reject the numbered messages.
-    fn dead_letter_range(&mut self, numbers: std::ops::Range<usize>) {
+    pub(super) fn dead_letter_range(&mut self, numbers: std::ops::Range<usize>) {
         self.service.rejecting.store(true, Ordering::SeqCst);
         let count = numbers.len();
         self.send_range(numbers);
@@ -80,14 +80,14 @@ impl ClusterScenario {
         self.service.rejecting.store(false, Ordering::SeqCst);
     }
 
-    fn wait_for_dead_letters(&self, count: usize) {
+    pub(super) fn wait_for_dead_letters(&self, count: usize) {
         wait_for("the dead letters", || {
             (self.get(DEAD_LETTERS)["total"] == count).then_some(())
         });
     }
 
     /// Kills the owner, wipes its disk, and lets an empty node join under its name.
-    fn replace_owner(&mut self) {
+    pub(super) fn replace_owner(&mut self) {
         let cluster = &mut self.cluster;
         let owner = cluster.wait_for_owner();
         cluster.nodes[owner].take().unwrap().kill();
@@ -183,7 +183,7 @@ fn i4_frozen_owner_delivers_nothing_after_its_successor() {
     });
     scenario.send_range(20..40);
     frozen.signal(Signal::CONT);
-    frozen.wait_for_log("lease lost; aborting workflow on this node");
+    frozen.wait_for_log("stopping workflow because this node no longer leads its buffer group");
     scenario.cluster.nodes[owner] = Some(frozen);
     scenario.service.unavailable.store(false, Ordering::SeqCst);
     scenario.send_range(40..60);

@@ -15,7 +15,11 @@ const NOON: i64 = 1_767_268_800_000;
 impl ClusterScenario {
     /// Starts three nodes with a workflow that counts messages per hour. The source defaults to a
     /// webhook.
-    fn with_hourly_count(workflow: &Value, source: Option<Value>, extra_sinks: &[Value]) -> Self {
+    pub(super) fn with_hourly_count(
+        workflow: &Value,
+        source: Option<Value>,
+        extra_sinks: &[Value],
+    ) -> Self {
         let cluster = NodeProcessCluster::start();
         cluster.wait_for_workers();
         let service = MockHttpService::default();
@@ -47,7 +51,7 @@ impl ClusterScenario {
         }
     }
 
-    fn send_numbers(&self, numbers: std::ops::Range<i64>) {
+    pub(super) fn send_numbers(&self, numbers: std::ops::Range<i64>) {
         for n in numbers {
             let (_, node) = self.cluster.running_nodes().nth(n as usize % 2).unwrap();
             let body = json!({"at": NOON + n, "n": n}).to_string();
@@ -58,7 +62,7 @@ impl ClusterScenario {
     }
 
     /// Closes the one-hour window and returns its aggregate.
-    fn close_window(&self) -> Value {
+    pub(super) fn close_window(&self) -> Value {
         let (_, node) = self.cluster.running_nodes().next().unwrap();
         let body = json!({"at": NOON + 3_600_000, "n": 0}).to_string();
         assert_eq!(post(node.address, "in", body.as_bytes()), 200);

@@ -362,7 +362,7 @@ impl DesiredStateReader {
             requested,
             is_pinned: pin.is_some(),
             is_new_push_workflow: !has_run && self.has_push_source(cached),
-        });
+        })?;
         let has_raft_store = self.context.metadata.has_raft_store();
         let unsupported = placement::unsupported_reason(has_raft_store, pin.is_some());
         if let Some(reason) = unsupported.filter(|_| is_replicated) {

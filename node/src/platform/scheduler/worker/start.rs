@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_engine::{Workflow, WorkflowOwnership};
+use hermod_engine::{Workflow, WorkflowOwnership, WorkflowPlan};
 use hermod_history::WorkflowStartRecord;
 use hermod_sdk::ConfigProblem;
 use hermod_storage::{
@@ -32,7 +32,7 @@ use crate::{
         metadata::leases::AcquiredLease,
         scheduler::{
             checkpoint::{StoredSourceCheckpoint, checkpoint_key},
-            handover, source_resources,
+            handover, remote_buffers, source_resources,
         },
     },
 };
@@ -193,19 +193,11 @@ impl WorkflowStarter {
                 epoch,
             ),
         };
-        let started = match &desired.group {
-            Some(group) => {
-                context
-                    .engine
-                    .start_replicated(plan, ownership, &group.log)
-                    .await
-            }
-            None => context.engine.start_owned(plan, ownership).await,
-        };
-        let workflow = started.map_err(|error| error.to_string())?;
+        let workflow = self.start_engine(id, plan, ownership, desired).await?;
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
         handover::record_start(context, &workflow, desired.document(), &acquired.lost).await?;
+        remote_buffers::record_start(context, &workflow).await?;
         self.backend.add(&workflow);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
@@ -223,6 +215,31 @@ impl WorkflowStarter {
             running.drain(context);
         }
         Ok(running)
+    }
+
+    async fn start_engine(
+        &self,
+        id: &str,
+        plan: WorkflowPlan,
+        ownership: WorkflowOwnership,
+        desired: &DesiredWorkflow,
+    ) -> Result<Workflow, String> {
+        let (context, engine, epoch) = (&self.context, &self.context.engine, ownership.epoch);
+        let previous = remote_buffers::previous(context, id).await;
+        let previous = previous.map_err(|error| error.to_string())?;
+        let after = previous.as_ref();
+        let started = match &desired.group {
+            Some(group) => {
+                engine
+                    .start_replicated(plan, ownership, &group.log, after)
+                    .await
+            }
+            None => engine.start_owned_after(plan, ownership, after).await,
+        };
+        if let Err(error) = &started {
+            remote_buffers::record_refusal(context, id, epoch, previous, error).await;
+        }
+        started.map_err(|error| error.to_string())
     }
 
     /// Spawns the tasks that report the workflow's end and abort it if its lease is lost.

@@ -63,6 +63,10 @@ impl ClusterService for ApiBackend {
         self.database.save(&self.context.metadata, target).await
     }
 
+    async fn wait_for_new_members(&self) {
+        self.context.compatibility.wait_for_reports().await;
+    }
+
     async fn overview(&self) -> Result<ClusterOverview, PlatformError> {
         Ok(members::cluster(&self.context).await)
     }
@@ -72,8 +76,9 @@ impl ClusterService for ApiBackend {
     }
 
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError> {
-        self.raft()?
-            .remove(node)
+        let raft = self.raft()?;
+        buffer_groups::vacate(&self.context, node).await;
+        raft.remove(node)
             .await
             .map_err(|error| from_store_error(&error))
     }

@@ -14,12 +14,13 @@ use serde_json::Value;
 
 use super::ApiBackend;
 use crate::platform::{
+    base::error::from_registry_error,
     cluster::rpc::{self, NodeRuntimeRequest},
     cluster_buffer::{self, placement},
     documents::{catalog, trace},
     scheduler::{
         cluster_status::{self, WorkflowOwner},
-        grpc_sources, ordering,
+        grpc_sources, ordering, remote_buffers,
     },
     services::{
         handler::{list_retained, send_source_command},
@@ -90,6 +91,14 @@ impl WorkflowService for ApiBackend {
     async fn buffer_group(&self, workflow: &str) -> Option<u32> {
         let is_placed = placement::is_placed(self.context.registry(), workflow).await;
         (is_placed.ok()?).then(|| cluster_buffer::group_of(workflow) as u32)
+    }
+
+    async fn remove_data(&self, workflow: &str, discard: bool) -> Result<(), PlatformError> {
+        let removal = async {
+            placement::mark_deleted(self.context.registry(), workflow, discard).await?;
+            remote_buffers::forget(&self.context, workflow).await
+        };
+        removal.await.map_err(|error| from_registry_error(&error))
     }
 
     async fn tap(

@@ -106,17 +106,11 @@ impl BufferMonitor {
         })
     }
 
-    /// Runs until the future is dropped. `has_quota` tells whether `data_quota` is set.
-    pub(super) async fn run(self, has_quota: bool) {
-        let (buffer, mut should_warn) = (&self.context.cluster_buffer, has_quota);
+    /// Runs until the future is dropped.
+    pub(super) async fn run(self) {
+        let buffer = &self.context.cluster_buffer;
         loop {
             if let Ok(groups) = buffer_groups::all(&self.context).await {
-                if !groups.is_empty() && std::mem::take(&mut should_warn) {
-                    tracing::warn!(
-                        "`data_quota` does not limit the cluster buffer; set `buffer.bytes` in the \
-                         workflows that use it"
-                    );
-                }
                 self.record_groups(&groups);
                 buffer.set_observed(groups);
             }

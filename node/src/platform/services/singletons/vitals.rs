@@ -46,10 +46,6 @@ impl VitalsReporter {
         }
     }
 
-    pub(super) fn has_quota(&self) -> bool {
-        self.quota.is_some()
-    }
-
     fn measure(&self, context: &PlatformContext) -> VitalsReport {
         let space = context.log.space().ok();
         let disk_percent = space.and_then(|space| {

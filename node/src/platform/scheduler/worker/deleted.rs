@@ -1,0 +1,91 @@
+//! Removes the data of deleted workflows from the buffer groups that this node leads.
+
+use std::time::Duration;
+
+use hermod_engine::ClusterReleaseError;
+use hermod_storage::{ReadConsistency, registry::RegistryError};
+
+use super::{WorkflowWorker, state::WorkerTaskOutcome};
+use crate::platform::{
+    cluster_buffer::{LedGroup, placement},
+    context::PlatformContext,
+};
+
+/// Delay before a failed removal is retried.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+impl WorkflowWorker {
+    /// Starts the pending removals. A workflow with the same ID cannot start here meanwhile.
+    pub(super) async fn remove_deleted(&mut self) {
+        let Ok(mut records) = placement::records(self.context.registry()).await else {
+            return;
+        };
+        records.retain(|id, record| {
+            record.is_deleted && !self.busy.contains(id) && !self.running.contains_key(id)
+        });
+        for id in records.into_keys() {
+            let Some(group) = self.context.cluster_buffer.led_group(&id) else {
+                continue;
+            };
+            let (context, limiter) = (self.context.clone(), self.limiter.clone());
+            self.spawn_task(id.clone(), async move {
+                let permit = limiter.lease().await;
+                let removed = remove(&context, &id, &group).await;
+                drop(permit);
+                if let Err(error) = removed {
+                    tracing::debug!(workflow = id, %error, "cannot remove the data of a deleted workflow; retrying");
+                    tokio::time::sleep(RETRY_DELAY).await;
+                }
+                WorkerTaskOutcome::Stopped(id)
+            });
+        }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum RemovalError {
+    #[error(transparent)]
+    Store(#[from] RegistryError),
+    #[error(transparent)]
+    Log(ClusterReleaseError),
+}
+
+async fn remove(
+    context: &PlatformContext,
+    workflow: &str,
+    group: &LedGroup,
+) -> Result<(), RemovalError> {
+    // I3: an earlier leader may have finished this, and then run a new workflow with the same ID.
+    let latest = context.store().lease("", ReadConsistency::Latest).await;
+    latest.map_err(RegistryError::from)?;
+    let record = placement::records(context.registry())
+        .await?
+        .remove(workflow);
+    let Some(record) = record.filter(|record| record.is_deleted) else {
+        return Ok(());
+    };
+    let removed = if record.may_discard {
+        group.log.discard(workflow).await
+    } else {
+        group.log.release(workflow).await
+    };
+    match &removed {
+        Ok(()) => tracing::info!(
+            workflow,
+            "removed a deleted workflow's data from the cluster buffer"
+        ),
+        Err(ClusterReleaseError::NotEmpty {
+            messages,
+            dead_letters,
+        }) => tracing::warn!(
+            workflow,
+            messages,
+            dead_letters,
+            "keeping the data of a deleted workflow in the cluster buffer; create the workflow \
+             again to deliver it, or to delete it with `discard=true`"
+        ),
+        Err(_) => return removed.map_err(RemovalError::Log),
+    }
+    let is_data_kept = removed.is_err();
+    Ok(placement::finish_deletion(context.registry(), workflow, record, is_data_kept).await?)
+}
