@@ -230,6 +230,7 @@ fn server_backend(
         remote_metrics: remote_metrics::RemoteMetrics::default(),
         leases_required: config.ready_leases_required,
         data_dir: config.data_dir.clone(),
+        last_writable: std::sync::Mutex::default(),
     };
     let (engine, log) = (context.engine.clone(), context.log.clone());
     Ok(ServerBackend::new(engine, log, Some(Box::new(cluster))))

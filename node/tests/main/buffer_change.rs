@@ -51,6 +51,15 @@ impl TestPlatform {
         })
     }
 
+    fn delete(&self, query: &str) -> u16 {
+        let workflow = self.call("GET", WORKFLOW, &Value::Null).json();
+        let (token, etag) = (&self.token, workflow["etag"].as_str().unwrap());
+        let headers = format!("authorization: Bearer {token}\r\nif-match: {etag}\r\n");
+        let mut client = TestHttpClient::connect(self.node.address).unwrap();
+        let response = client.request("DELETE", &format!("{WORKFLOW}{query}"), &headers, b"");
+        response.unwrap().status
+    }
+
     fn expect_refusal(&self, bundle: &Value, reason: &str) {
         let status = self.switch_to(bundle);
         let found = status["reason"].as_str().unwrap_or_default();
@@ -208,8 +217,8 @@ fn i8_data_quota_limits_the_cluster_buffer_and_deleting_a_workflow_frees_it() {
     assert!((16 << 20..=64 << 20).contains(&bytes), "{bytes}");
 
     platform.expect_success("POST", &format!("{WORKFLOW}/stop"), &json!({}));
-    assert_eq!(platform.call("DELETE", WORKFLOW, &Value::Null).status, 409);
-    platform.expect_success("DELETE", &format!("{WORKFLOW}?discard=true"), &Value::Null);
+    assert_eq!(platform.delete(""), 409);
+    assert_eq!(platform.delete("?discard=true"), 204);
     platform.expect_start(&bundle);
     wait_for("the disk space", || {
         (group_bytes(directory) < 12 << 20).then_some(())

@@ -19,7 +19,7 @@ impl ClusterBuffer {
         &self,
     ) -> Result<BTreeMap<usize, Vec<String>>, RegistryError> {
         let placed = placement::records(&self.registry).await?;
-        let mut placed = Vec::from_iter(placed.into_keys());
+        let mut placed: Vec<_> = placed.into_keys().collect();
         placed.sort_unstable();
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for workflow in placed {

@@ -1,6 +1,11 @@
 //! Gives the HTTP server access to other nodes, the metadata store and leases.
 
-use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -29,6 +34,10 @@ use crate::{
 /// How long `/readyz` waits for the store to list the leases.
 const LEASE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How long the Raft store may be without a leader before the node is not ready. Pushed messages
+/// keep flowing during an election, and a balancer would cut the requests of every remaining node.
+const ELECTION_GRACE: Duration = Duration::from_secs(3);
+
 /// The cluster context of a node with a metadata store.
 pub(crate) struct PlatformClusterContext {
     pub(crate) context: Arc<PlatformContext>,
@@ -40,6 +49,8 @@ pub(crate) struct PlatformClusterContext {
     pub(crate) remote_metrics: RemoteMetrics,
     pub(crate) leases_required: bool,
     pub(crate) data_dir: PathBuf,
+    /// When a probe last found the store writable.
+    pub(crate) last_writable: Mutex<Option<Instant>>,
 }
 
 #[async_trait]
@@ -93,6 +104,17 @@ impl ClusterContext for PlatformClusterContext {
 
     fn store_state(&self) -> StoreState {
         let mut health = self.context.store().health();
+        let metadata = &self.context.metadata;
+        if metadata.raft.is_some() && metadata.has_peers() {
+            let mut last = self
+                .last_writable
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            if health.writable {
+                *last = Some(Instant::now());
+            }
+            health.writable = last.is_some_and(|last| last.elapsed() < ELECTION_GRACE);
+        }
         // Until the reset is applied, the old password still works and the new one does not.
         if health.writable && PendingRecovery::exists(&self.data_dir) {
             health.writable = false;
