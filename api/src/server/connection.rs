@@ -48,8 +48,9 @@ use crate::{
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// How long an idle connection stays open after the server has stopped, because a request may
-/// already be on its way. The response to such a request tells the client to close.
-const IDLE_STOP_GRACE: Duration = Duration::from_millis(200);
+/// already be on its way. The response to such a request tells the client to close. A load
+/// balancer reuses idle connections until its health checks have failed, which takes it a second.
+const IDLE_STOP_GRACE: Duration = Duration::from_millis(1200);
 
 type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
