@@ -108,7 +108,7 @@ pub(crate) fn serve(
         WorkflowDirectory::read(config)?
     } else {
         if let Some(directory) = &config.workflows {
-            tracing::warn!(directory = %directory.display(), "ignoring the workflows directory: only nodes with a worker load workflow documents");
+            tracing::warn!(directory = %directory.display(), "the workflows directory is not loaded in mode `api` (the default); restart with `--mode=standalone` to run its workflows");
         }
         WorkflowDirectory::default()
     };
@@ -224,7 +224,7 @@ fn server_backend(
         hold_queue: hold_queue.map_err(startup_error)?,
         outlook: OwnerOutlook::default(),
         resend_policy: ResendPolicy::default(),
-        forwarder: PushForwarder::new(context.clone(), context.paths.clone()),
+        forwarder: Arc::new(PushForwarder::new(context.clone(), context.paths.clone())),
         stream_proxy: StreamProxy::new(context.clone(), context.paths.clone()),
         context: context.clone(),
         remote_metrics: remote_metrics::RemoteMetrics::default(),

@@ -53,8 +53,7 @@ pub(super) async fn create(deployment: &Deployment, bundle: &Value) -> anyhow::R
     .await
 }
 
-/// Posts a document. Repeats the request after a 503, and while the members of a new cluster have
-/// not reported their features.
+/// Posts a document. Repeats the request after a 503.
 pub(super) async fn post(deployment: &Deployment, path: &str, body: &Value) -> anyhow::Result<()> {
     let response = wait_for(path, async || {
         let mut connection = deployment.connect(0).await?;
@@ -62,9 +61,7 @@ pub(super) async fn post(deployment: &Deployment, path: &str, body: &Value) -> a
             .send(Method::POST, path, None, body.to_string().into())
             .await?;
         let text = String::from_utf8_lossy(&response.body);
-        let is_transient = response.status == StatusCode::SERVICE_UNAVAILABLE
-            || text.contains("has not reported whether it supports");
-        ensure!(!is_transient, "{text}");
+        ensure!(response.status != StatusCode::SERVICE_UNAVAILABLE, "{text}");
         Ok(response)
     })
     .await?;

@@ -151,18 +151,10 @@ pub(crate) fn encode(
             let (kind, sinks) = target.parts();
             put_names(kind, sinks.iter(), out);
         }
-        (None, Some(resume_point)) => {
-            put_names(
-                AFTER_STEP,
-                [&resume_point.node, &resume_point.branch].into_iter(),
-                out,
-            );
-        }
-        (Some(target), Some(resume_point)) => {
+        (None, Some(point)) => put_names(AFTER_STEP, [&point.node, &point.branch].into_iter(), out),
+        (Some(target), Some(point)) => {
             let (kind, sinks) = target.parts();
-            let names = [&resume_point.node, &resume_point.branch]
-                .into_iter()
-                .chain(sinks);
+            let names = [&point.node, &point.branch].into_iter().chain(sinks);
             put_names(AFTER_STEP + kind, names, out);
         }
     }

@@ -25,20 +25,8 @@ pub(crate) struct PeerNode {
 /// Returns all other nodes: the Raft members or the workers that share the database, plus remote
 /// workers.
 pub(crate) async fn all(context: &PlatformContext) -> Vec<PeerNode> {
-    let mut members = Vec::new();
+    let mut members = raft_members(context);
     let is_raft = context.metadata.raft.is_some();
-    if let Some(raft) = &context.metadata.raft {
-        let status = raft.status();
-        let others = status
-            .members
-            .into_iter()
-            .filter(|member| member.id != status.id);
-        members.extend(others.map(|member| PeerNode {
-            id: member.id,
-            name: member.name,
-            address: member.address,
-        }));
-    }
     // Without a membership list, a node that has been silent for a while is considered gone.
     let now_ms = context.store().now_ms();
     let workers = context.registry().workers().await.unwrap_or_default();
@@ -61,9 +49,32 @@ pub(crate) async fn all(context: &PlatformContext) -> Vec<PeerNode> {
     members
 }
 
+/// Returns the other members of the Raft group, if the store is one.
+fn raft_members(context: &PlatformContext) -> Vec<PeerNode> {
+    let Some(raft) = &context.metadata.raft else {
+        return Vec::new();
+    };
+    let status = raft.status();
+    let others = status
+        .members
+        .into_iter()
+        .filter(|member| member.id != status.id);
+    let peers = others.map(|member| PeerNode {
+        id: member.id,
+        name: member.name,
+        address: member.address,
+    });
+    peers.collect()
+}
+
 /// Returns the peer with the given ID.
 pub(crate) async fn find(context: &PlatformContext, id: u64) -> Option<PeerNode> {
-    all(context).await.into_iter().find(|peer| peer.id == id)
+    // Every forwarded request needs this, so the worker records are read only if necessary.
+    let member = raft_members(context).into_iter().find(|peer| peer.id == id);
+    match member {
+        Some(member) => Some(member),
+        None => all(context).await.into_iter().find(|peer| peer.id == id),
+    }
 }
 
 /// Builds a call to a peer.

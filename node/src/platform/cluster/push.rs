@@ -1,6 +1,9 @@
 //! Forwards push requests that arrive at a node that does not own their workflow. Each is sent to
 //! the owner over the cluster channel, and the client receives the owner's response (I1).
 
+mod batch;
+mod wire;
+
 use std::{
     collections::HashSet,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
@@ -9,10 +12,13 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_api::{ForwardOutcome, ForwardedRequest, PushSourceLocation, handle_forwarded};
+use futures_util::future::join_all;
+use hermod_api::{
+    ForwardOutcome, ForwardedRequest, ForwardedResponse, PushSourceLocation, handle_forwarded,
+};
 use hermod_sdk::PushProtocol;
 use hermod_storage::channel::{RpcError, RpcHandler, RpcRequest, RpcTopic};
-use serde::{Deserialize, Serialize, de::IgnoredAny};
+use serde::de::IgnoredAny;
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -23,13 +29,20 @@ use crate::{
     node::ServerBackend,
     platform::{
         context::{PlatformContext, workflow_lease_name},
-        documents::paths::{EndpointDirectory, WorkflowEndpoint},
+        documents::{
+            compatibility::CLUSTER_BUFFER,
+            paths::{EndpointDirectory, WorkflowEndpoint},
+        },
         metadata::leases::LeaseKeeper,
     },
 };
+use batch::PushBatcher;
+use wire::PushEnvelope;
 
-/// The `Retry-After` delay while a workflow has no owner.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// The outcome while a workflow has no owner.
+const OWNER_UNKNOWN: ForwardOutcome = ForwardOutcome::OwnerUnknown {
+    retry_after: Duration::from_secs(1),
+};
 
 /// Interval between checks of the lease while a forwarded request is unanswered.
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -40,16 +53,6 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for a node that has been replaced as the owner, and has yet to respond to a request.
 const REPLACED_PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A push request forwarded to another node.
-#[derive(Serialize, Deserialize)]
-struct ForwardedPushEnvelope {
-    workflow: String,
-    /// The ownership epoch that the request is addressed to (I5). A request delayed in the network
-    /// must not be accepted under a later ownership, because its sender has retried meanwhile.
-    epoch: u64,
-    request: ForwardedRequest,
-}
-
 /// Forwards push requests to other nodes.
 pub(crate) struct PushForwarder {
     context: Arc<PlatformContext>,
@@ -57,11 +60,13 @@ pub(crate) struct PushForwarder {
     /// The nodes that were slow or unreachable. They are probed before they get another request,
     /// because a request that was never sent can be passed to the next owner.
     suspects: Mutex<HashSet<u64>>,
+    batcher: PushBatcher,
 }
 
 impl PushForwarder {
     pub(crate) fn new(context: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
         Self {
+            batcher: PushBatcher::new(context.tasks.clone()),
             context,
             paths,
             suspects: Mutex::default(),
@@ -80,47 +85,68 @@ impl PushForwarder {
         self.paths.is_stopped(&endpoint)
     }
 
-    pub(crate) async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
-        let owner_unknown = ForwardOutcome::OwnerUnknown {
-            retry_after: RETRY_AFTER,
-        };
+    pub(crate) async fn forward(self: &Arc<Self>, request: ForwardedRequest) -> ForwardOutcome {
         let endpoint = WorkflowEndpoint::Path(request.protocol, request.path.clone());
         let Some(workflow) = self.paths.workflow(&endpoint) else {
             let is_stopped = self.paths.is_stopped(&endpoint);
             return if is_stopped {
-                owner_unknown
+                OWNER_UNKNOWN
             } else {
                 ForwardOutcome::Nobody
             };
         };
-        let Some(lease) = self.context.lease(&workflow).await else {
-            return owner_unknown;
+        let (forwarder, id) = (self.clone(), workflow.clone());
+        let send = move |requests: Vec<ForwardedRequest>| async move {
+            let count = requests.len();
+            match forwarder.send(&id, requests).await {
+                Ok(responses) => responses.into_iter().map(ForwardOutcome::Answer).collect(),
+                Err(failure) => vec![failure; count],
+            }
         };
-        let owner = lease.live_owner(self.context.store().now_ms());
-        let Some(owner) = owner.filter(|owner| owner.node != self.context.owner.node) else {
-            // The workflow is starting on this node, or has no owner.
-            return owner_unknown;
-        };
-        let Some(peer) = peers::find(&self.context, owner.node).await else {
-            return owner_unknown;
-        };
-        if !self.is_responsive(&peer, &workflow).await {
-            return ForwardOutcome::OwnerUnreachable;
+        // I13: a batch is answered as a whole, so a request that waits for a sink would delay the
+        // others. Earlier releases cannot read a batch.
+        if request.body.len() <= batch::BODY_BYTES_MAX
+            && !self.paths.awaits_delivery(&workflow)
+            && self.context.compatibility.all_support(CLUSTER_BUFFER)
+        {
+            return self.batcher.forward(&workflow, request, send).await;
         }
-        let timeout = Duration::from_millis(request.deadline_ms);
-        let envelope = ForwardedPushEnvelope {
-            workflow: workflow.clone(),
+        let outcome = send(vec![request]).await.pop();
+        outcome.unwrap_or(ForwardOutcome::OutcomeUnknown)
+    }
+
+    /// Sends requests to their workflow's owner in one call. An error applies to all of them.
+    async fn send(
+        &self,
+        workflow: &str,
+        requests: Vec<ForwardedRequest>,
+    ) -> Result<Vec<ForwardedResponse>, ForwardOutcome> {
+        let lease = self.context.lease(workflow).await.ok_or(OWNER_UNKNOWN)?;
+        let owner = lease.live_owner(self.context.store().now_ms());
+        // Otherwise the workflow is starting on this node, or has no owner.
+        let owner = owner.filter(|owner| owner.node != self.context.owner.node);
+        let peer = peers::find(&self.context, owner.ok_or(OWNER_UNKNOWN)?.node).await;
+        let peer = peer.ok_or(OWNER_UNKNOWN)?;
+        if !self.is_responsive(&peer, workflow).await {
+            return Err(ForwardOutcome::OwnerUnreachable);
+        }
+        let deadlines_ms = requests.iter().map(|request| request.deadline_ms);
+        let timeout = Duration::from_millis(deadlines_ms.max().unwrap_or_default());
+        let envelope = PushEnvelope {
+            workflow: workflow.to_owned(),
             epoch: lease.epoch,
-            request,
+            requests,
         };
-        let Ok(body) = postcard::to_allocvec(&envelope) else {
-            return ForwardOutcome::OwnerUnreachable;
-        };
-        let call = peers::call(&self.context, &peer, RpcTopic::Push, body.into());
+        let body = envelope
+            .encode()
+            .or(Err(ForwardOutcome::OwnerUnreachable))?;
+        let count = envelope.requests.len();
+        drop(envelope);
+        let call = peers::call(&self.context, &peer, RpcTopic::Push, body);
         let response = tokio::select! {
             biased;
             response = self.context.metadata.channel.call(&peer.address, call, timeout) => response,
-            () = self.wait_until_replaced(&workflow, &peer) => return ForwardOutcome::OutcomeUnknown,
+            () = self.wait_until_replaced(workflow, &peer) => return Err(ForwardOutcome::OutcomeUnknown),
         };
         if matches!(response, Ok(_) | Err(RpcError::Refused { .. })) {
             self.suspects().remove(&peer.id);
@@ -128,13 +154,12 @@ impl PushForwarder {
             self.suspects().insert(peer.id);
         }
         match response {
-            Ok(body) => match postcard::from_bytes(&body) {
-                Ok(response) => ForwardOutcome::Answer(response),
-                Err(_) => ForwardOutcome::OutcomeUnknown,
-            },
-            Err(RpcError::Refused { .. }) => owner_unknown,
-            Err(RpcError::Unreachable { .. }) => ForwardOutcome::OwnerUnreachable,
-            Err(RpcError::Unknown { .. }) => ForwardOutcome::OutcomeUnknown,
+            Ok(body) => {
+                wire::decode_responses(&body, count).or(Err(ForwardOutcome::OutcomeUnknown))
+            }
+            Err(RpcError::Refused { .. }) => Err(OWNER_UNKNOWN),
+            Err(RpcError::Unreachable { .. }) => Err(ForwardOutcome::OwnerUnreachable),
+            Err(RpcError::Unknown { .. }) => Err(ForwardOutcome::OutcomeUnknown),
         }
     }
 
@@ -187,17 +212,17 @@ pub(crate) struct ForwardedPushHandler {
 #[async_trait]
 impl RpcHandler for ForwardedPushHandler {
     async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
-        let envelope: ForwardedPushEnvelope = postcard::from_bytes(&call.body)
+        let envelope = PushEnvelope::decode(&call.body)
             .map_err(|error| format!("invalid request: {error}"))?;
-        let (lease, mut request) = (workflow_lease_name(&envelope.workflow), envelope.request);
+        let lease = workflow_lease_name(&envelope.workflow);
         if !self.leases.covers(&lease, envelope.epoch) {
             return Err("the workflow has moved; no part of this request was stored".to_owned());
         }
-        request.deadline_ms = request.deadline_ms.min(timeout.as_millis() as u64);
         let backend = self.backend.upgrade().ok_or("the node is stopping")?;
-        let response = handle_forwarded(&*backend, request).await;
-        postcard::to_allocvec(&response)
-            .map(Bytes::from)
-            .map_err(|error| error.to_string())
+        let responses = envelope.requests.into_iter().map(|mut request| {
+            request.deadline_ms = request.deadline_ms.min(timeout.as_millis() as u64);
+            handle_forwarded(&*backend, request)
+        });
+        wire::encode_responses(&join_all(responses).await).map_err(|error| error.to_string())
     }
 }

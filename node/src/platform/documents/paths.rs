@@ -51,6 +51,8 @@ struct EndpointRoutes {
     stopped: HashSet<WorkflowEndpoint>,
     /// Why a workflow cannot use its endpoint, by workflow ID.
     conflicts: HashMap<String, String>,
+    /// The workflows that acknowledge pushed messages only once their sinks have them.
+    awaiting_delivery: HashSet<String>,
 }
 
 impl EndpointRoutes {
@@ -61,6 +63,7 @@ impl EndpointRoutes {
             active,
             stopped,
             conflicts,
+            ..
         } = self;
         stopped.retain(|endpoint| !active.contains_key(endpoint));
         for (endpoint, ids) in active {
@@ -97,6 +100,12 @@ impl EndpointDirectory {
     pub(crate) fn is_stopped(&self, endpoint: &WorkflowEndpoint) -> bool {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         routes.stopped.contains(endpoint)
+    }
+
+    /// Returns whether a workflow acknowledges pushed messages only once its sinks have them.
+    pub(crate) fn awaits_delivery(&self, workflow: &str) -> bool {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.awaiting_delivery.contains(workflow)
     }
 
     /// Returns why a workflow cannot use its endpoint, if one with a lower ID owns it.
@@ -160,6 +169,9 @@ impl EndpointDirectory {
         index.refresh(registry).await?;
         let mut routes = EndpointRoutes::default();
         for (id, workflow) in &index.workflows {
+            if workflow.awaits_delivery {
+                routes.awaiting_delivery.insert(id.clone());
+            }
             for (_, endpoint) in workflow.endpoints(|key| index.connector(key)) {
                 if workflow.is_active {
                     let ids = routes.active.entry(endpoint.clone()).or_default();

@@ -104,19 +104,10 @@ async fn is_starting(context: &PlatformContext, id: &str) -> Result<bool, Regist
     Ok(match status.text("state") {
         Some("failed" | "completed") => false,
         // At level `durable`, it accepts messages while its sinks are unreachable.
-        Some("probing") if needs_sinks(&entity) => number("since_ms")
+        Some("probing") if context.paths.awaits_delivery(id) => number("since_ms")
             .is_none_or(|since_ms| context.store().now_ms() < since_ms + PROBING_TIME_MAX_MS),
         _ => true,
     })
-}
-
-/// Returns whether a workflow acknowledges pushed messages only once its sinks have them.
-fn needs_sinks(workflow: &RegistryEntity) -> bool {
-    let buffer = workflow.document.get("buffer");
-    let buffer = buffer.and_then(|buffer| buffer.get("type")?.as_str());
-    let is =
-        |value: Option<&str>, name| value.is_some_and(|value| value.eq_ignore_ascii_case(name));
-    is(workflow.text("acknowledge"), "delivered") || is(buffer, "ring")
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -24,7 +24,7 @@ use std::{
 };
 
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
-use hermod_engine::{TaskGroup, WorkflowOutcome};
+use hermod_engine::{TaskGroup, WorkflowOutcome, WorkflowRunState};
 use hermod_storage::{ObjectKind, StoreEvent, StoreWatch, registry::AuditAction};
 use prometheus::{HistogramVec, IntCounterVec, IntGaugeVec};
 use tokio::{
@@ -365,7 +365,8 @@ impl WorkflowWorker {
                 drained = running.workflow.drain(timeout) => drained,
                 drained = running.yield_to_successor(&context, QUICK_HANDOVER_TIMEOUT), if is_active => drained,
             };
-            if drained.undelivered > 0 {
+            let has_failed = running.workflow.state() == WorkflowRunState::Failed;
+            if drained.undelivered > 0 && !has_failed {
                 let undelivered = drained.undelivered;
                 tracing::warn!(
                     workflow = id,

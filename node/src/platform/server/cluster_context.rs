@@ -41,7 +41,7 @@ const ELECTION_GRACE: Duration = Duration::from_secs(3);
 /// The cluster context of a node with a metadata store.
 pub(crate) struct PlatformClusterContext {
     pub(crate) context: Arc<PlatformContext>,
-    pub(crate) forwarder: PushForwarder,
+    pub(crate) forwarder: Arc<PushForwarder>,
     pub(crate) hold_queue: HoldQueue,
     pub(crate) outlook: OwnerOutlook,
     pub(crate) resend_policy: ResendPolicy,

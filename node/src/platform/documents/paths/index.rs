@@ -58,13 +58,22 @@ impl IndexedConnector {
 /// The index entry of a workflow: the sources and sinks that it references.
 pub(super) struct IndexedWorkflow {
     pub(super) is_active: bool,
+    /// Whether it acknowledges pushed messages only once its sinks have them.
+    pub(super) awaits_delivery: bool,
     pub(super) keys: Vec<ObjectKey>,
 }
 
 impl IndexedWorkflow {
     pub(super) fn from_document(document: &Map<String, Value>) -> Self {
+        let is = |value: Option<&Value>, name| {
+            let text = value.and_then(Value::as_str);
+            text.is_some_and(|text| text.eq_ignore_ascii_case(name))
+        };
+        let buffer_type = document.get("buffer").and_then(|buffer| buffer.get("type"));
         Self {
             is_active: document.get("active") == Some(&Value::Bool(true)),
+            awaits_delivery: is(document.get("acknowledge"), "delivered")
+                || is(buffer_type, "ring"),
             keys: ConnectorReferences::of(document).keys(),
         }
     }
