@@ -2357,6 +2357,12 @@ export interface components {
              *     unknown.
              */
             error_kind?: string | null;
+            /**
+             * Format: uint64
+             * @description How far back repeated push requests are recognized, in seconds. This is less than the
+             *     configured window if keys were evicted early. Absent if the workflow stores no keys.
+             */
+            idempotency_window_seconds?: number | null;
         };
         /** @description A sink's status, as reported by its owner. */
         SinkState: {
