@@ -20,6 +20,7 @@ use openraft::{
 };
 
 use crate::{
+    codec,
     files::ReplicaFiles,
     liveness::{FollowerAck, PeerLiveness},
     raft_log::GroupRaftLog,
@@ -31,6 +32,13 @@ use crate::{
 
 /// Backoff before retrying an unreachable replica.
 const BACKOFF: Duration = Duration::from_millis(100);
+
+/// How long entries accumulate for a follower that the last commit did not need. One follower
+/// completes the quorum, so the other can take several entries per request and fsync.
+const SPARE_FOLLOWER_LINGER: Duration = Duration::from_millis(5);
+
+/// A request of this size gains nothing from more entries, and its follower may be catching up.
+const LINGER_BYTES_MAX: usize = 512 << 10;
 
 type RaftRpcError<E = openraft::error::Infallible> = RPCError<u64, ReplicaNode, RaftError<u64, E>>;
 
@@ -103,6 +111,10 @@ fn is_consistent(request: &AppendEntriesRequest<GroupTypes>) -> bool {
     })
 }
 
+fn entry_bytes(request: &AppendEntriesRequest<GroupTypes>) -> usize {
+    codec::encoded_len(&request.entries).unwrap_or(usize::MAX)
+}
+
 /// Reports every failure as unreachable, which makes openraft back off before it retries.
 fn unreachable(error: &(impl std::error::Error + 'static)) -> RaftRpcError {
     Unreachable::new(error).into()
@@ -140,6 +152,7 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         }
         let (sent_at, synced) = (liveness.now(), log.overlap.synced());
         let last = request.entries.last().map(|entry| entry.log_id);
+        let may_linger = last.filter(|_| entry_bytes(&request) < LINGER_BYTES_MAX);
         let last = last.or(request.prev_log_id);
         let response = client.call(
             self.target,
@@ -160,6 +173,9 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
                 sync_time: response.sync_time,
             };
             liveness.record_ack(self.target.replica, ack);
+        }
+        if may_linger.is_some_and(|last| last.index < log.committed.load(Ordering::Relaxed)) {
+            tokio::time::sleep(SPARE_FOLLOWER_LINGER).await;
         }
         Ok(response.result)
     }

@@ -2,8 +2,9 @@
 //! carries all of them. A call costs several times as much as the request that it forwards.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, VecDeque, hash_map::Entry},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use hermod_api::{ForwardOutcome, ForwardedRequest};
@@ -16,26 +17,37 @@ const REQUESTS_MAX: usize = 64;
 /// A request with a larger body is forwarded on its own.
 pub(super) const BODY_BYTES_MAX: usize = 64 << 10;
 
-type Batch = Vec<(ForwardedRequest, oneshot::Sender<ForwardOutcome>)>;
+/// How long a batch stays open while an earlier one is unanswered. The owner's next group commit
+/// would make it wait about as long.
+const LINGER: Duration = Duration::from_millis(1);
+
+type PendingRequest = (ForwardedRequest, oneshot::Sender<ForwardOutcome>);
+
+/// The batches of one workflow.
+#[derive(Default)]
+struct WorkflowBatches {
+    /// Those that have not been sent, oldest first. Each has a task that sends one.
+    unsent: VecDeque<Vec<PendingRequest>>,
+    /// Number of batches that have not been answered, sent or not.
+    unanswered: usize,
+}
 
 /// Forwards requests in batches.
 pub(super) struct PushBatcher {
-    /// The batches that still accept requests, by workflow.
-    open: Arc<Mutex<HashMap<String, Arc<Mutex<Batch>>>>>,
+    workflows: Arc<Mutex<HashMap<String, WorkflowBatches>>>,
     tasks: TaskGroup,
 }
 
 impl PushBatcher {
     pub(super) fn new(tasks: TaskGroup) -> Self {
         Self {
-            open: Arc::default(),
+            workflows: Arc::default(),
             tasks,
         }
     }
 
-    /// Adds a request to its workflow's open batch, and returns its outcome. If there is none, opens
-    /// one, which `send` forwards once the tasks that are ready to run have added their requests.
-    /// `send` returns one outcome per request.
+    /// Adds a request to its workflow's newest batch, and returns its outcome. If that starts a
+    /// batch, `send` forwards it, and returns one outcome per request.
     ///
     /// # Cancel safety
     /// I4: dropping the future withdraws a request that has not been sent, and the call is canceled
@@ -47,48 +59,46 @@ impl PushBatcher {
         send: impl FnOnce(Vec<ForwardedRequest>) -> F + Send + 'static,
     ) -> ForwardOutcome {
         let (reply, outcome) = oneshot::channel();
-        if let Some(batch) = self.enqueue(workflow, (request, reply)) {
-            let (open, workflow) = (self.open.clone(), workflow.to_owned());
+        if let Some(earlier_batches) = self.enqueue(workflow, (request, reply)) {
+            let (workflows, id) = (self.workflows.clone(), workflow.to_owned());
             self.tasks.spawn("forwarded requests", async move {
-                tokio::task::yield_now().await;
-                {
-                    let mut open = lock(&open);
-                    if open
-                        .get(&workflow)
-                        .is_some_and(|current| Arc::ptr_eq(current, &batch))
-                    {
-                        open.remove(&workflow);
+                if earlier_batches > 0 {
+                    tokio::time::sleep(LINGER).await;
+                } else {
+                    tokio::task::yield_now().await;
+                }
+                let batch = lock(&workflows)
+                    .get_mut(&id)
+                    .and_then(|batches| batches.unsent.pop_front());
+                flush(batch.unwrap_or_default(), send).await;
+                if let Entry::Occupied(mut batches) = lock(&workflows).entry(id) {
+                    batches.get_mut().unanswered -= 1;
+                    if batches.get().unanswered == 0 {
+                        batches.remove();
                     }
                 }
-                let batch = std::mem::take(&mut *lock(&batch));
-                flush(batch, send).await;
             });
         }
         outcome.await.unwrap_or(ForwardOutcome::OutcomeUnknown)
     }
 
-    /// Returns the batch if the request has opened a new one.
-    fn enqueue(
-        &self,
-        workflow: &str,
-        entry: (ForwardedRequest, oneshot::Sender<ForwardOutcome>),
-    ) -> Option<Arc<Mutex<Batch>>> {
-        let mut open = lock(&self.open);
-        if let Some(batch) = open.get(workflow) {
-            let mut batch = lock(batch);
-            if batch.len() < REQUESTS_MAX {
-                batch.push(entry);
-                return None;
-            }
+    /// If the request starts a batch, returns the number of earlier ones that are unanswered.
+    fn enqueue(&self, workflow: &str, request: PendingRequest) -> Option<usize> {
+        let mut workflows = lock(&self.workflows);
+        let batches = workflows.entry(workflow.to_owned()).or_default();
+        let newest = batches.unsent.back_mut();
+        if let Some(batch) = newest.filter(|batch| batch.len() < REQUESTS_MAX) {
+            batch.push(request);
+            return None;
         }
-        let batch = Arc::new(Mutex::new(vec![entry]));
-        open.insert(workflow.to_owned(), batch.clone());
-        Some(batch)
+        batches.unsent.push_back(vec![request]);
+        batches.unanswered += 1;
+        Some(batches.unanswered - 1)
     }
 }
 
 async fn flush<F: Future<Output = Vec<ForwardOutcome>>>(
-    batch: Batch,
+    batch: Vec<PendingRequest>,
     send: impl FnOnce(Vec<ForwardedRequest>) -> F,
 ) {
     let waiting = batch.into_iter().filter(|(_, reply)| !reply.is_closed());
@@ -115,8 +125,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use futures_util::{FutureExt as _, future::join_all};
     use hermod_sdk::PushProtocol;
 
@@ -165,7 +173,7 @@ mod tests {
         let calls = lock(&calls);
         assert!(calls.contains(&vec![70]));
         assert_eq!(calls.iter().map(Vec::len).max(), Some(REQUESTS_MAX));
-        assert!(lock(&batcher.open).is_empty());
+        assert!(lock(&batcher.workflows).is_empty());
     }
 
     #[tokio::test]
