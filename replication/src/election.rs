@@ -18,6 +18,9 @@ use crate::{
 /// How long a follower leaves the election to a better candidate before it campaigns itself.
 const DEFER_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// A new leader and then its follower each sync the leader's vote and its first entry.
+const SYNCS_PER_ANNOUNCEMENT: u32 = 4;
+
 /// The result of asking the other voters about an election.
 enum PreVote {
     /// A quorum has a leader or is unreachable.
@@ -85,10 +88,8 @@ fn is_due(replica: &Replica, metrics: &GroupMetrics) -> bool {
         None => replica.is_first_founder || liveness.uptime() >= 2 * DEFER_TIMEOUT,
     };
     // A candidate that has this replica's vote gets time to announce its victory.
-    is_leader_overdue
-        && liveness
-            .since_grant()
-            .is_none_or(|time| time >= ELECTION_TIMEOUT)
+    let grace = ELECTION_TIMEOUT + SYNCS_PER_ANNOUNCEMENT * replica.log.sync_times.sustained();
+    is_leader_overdue && liveness.since_grant().is_none_or(|time| time >= grace)
 }
 
 async fn pre_vote(replica: &Replica, membership: &GroupMembership) -> io::Result<PreVote> {
