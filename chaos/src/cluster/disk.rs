@@ -98,7 +98,10 @@ impl LoopDisk {
 
     /// Frees the space that [`Self::fill`] took.
     pub(super) fn free(&self) -> anyhow::Result<()> {
-        Ok(fs::remove_file(self.mount_point.join(FILLER))?)
+        // XFS frees a deleted file's blocks in the background, but a truncated file's at once.
+        let path = self.mount_point.join(FILLER);
+        fs::File::create(&path)?;
+        Ok(fs::remove_file(path)?)
     }
 
     /// Shuts the file system down without writing its journal or the page cache, which is how

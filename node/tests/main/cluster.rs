@@ -358,8 +358,10 @@ impl ClusterScenario {
 
     fn wait_for_delivery(&self) {
         wait_for("delivery to finish", || {
-            (self.service.received() == self.expected).then_some(())
+            let received = self.service.received();
+            received.is_superset(&self.expected).then_some(())
         });
+        assert_eq!(self.service.received(), self.expected);
     }
 
     fn stop(self) {

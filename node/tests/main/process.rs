@@ -167,6 +167,12 @@ impl NodeProcess {
 
 impl Drop for NodeProcess {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            let log = fs::read_to_string(&self.stderr_path).unwrap_or_default();
+            let lines: Vec<_> = log.lines().collect();
+            let tail = lines[lines.len().saturating_sub(40)..].join("\n");
+            eprintln!("end of {}:\n{tail}", self.stderr_path.display());
+        }
         // The process may have exited already.
         if self.child.try_wait().is_ok_and(|status| status.is_none()) {
             drop(self.child.kill());

@@ -34,7 +34,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/acknowledge",
             json!("replicated"),
             "/workflow/acknowledge",
-            "`replicated` requires a buffer of type `nats` or `kafka`; use `durable`",
+            "`replicated` requires a buffer of type `cluster`, `nats` or `kafka`; use `durable`",
         ),
         (
             "/workflow/acknowledge",

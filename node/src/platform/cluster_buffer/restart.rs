@@ -36,8 +36,8 @@ impl ClusterBuffer {
         };
         if self.is_catching_up() && timeout(CATCH_UP_TIMEOUT, in_sync).await.is_err() {
             tracing::warn!(
-                "reporting ready although this node's replicas have not caught up; check `hermod \
-                 cluster status` before you stop another node"
+                "reporting ready although this node's replicas have not caught up; check \
+                 `hermod cluster status` before you stop another node"
             );
         }
         self.is_catching_up.store(false, Ordering::Relaxed);
