@@ -101,11 +101,12 @@ impl MockHttpService {
 }
 
 struct NodeProcessCluster {
+    /// Declared before the directory, so that their logs still exist when they are dropped.
+    nodes: Vec<Option<NodeProcess>>,
     directory: tempfile::TempDir,
     peers: Vec<(String, String)>,
     /// The binary of each node.
     binaries: [PathBuf; 3],
-    nodes: Vec<Option<NodeProcess>>,
     token: String,
 }
 

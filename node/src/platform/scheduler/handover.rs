@@ -66,7 +66,8 @@ pub(super) fn waits_after_crash(workflow: &Map<String, Value>) -> bool {
     mode.is_some_and(|mode| mode.trim().eq_ignore_ascii_case("wait"))
 }
 
-async fn read(
+/// Returns the records of one or all workflows.
+pub(super) async fn read(
     context: &PlatformContext,
     workflow: Option<&str>,
 ) -> Result<Vec<(StoreObject, HandoverRecord)>, RegistryError> {

@@ -9,6 +9,7 @@ mod claim;
 mod deleted;
 mod desired;
 mod limiter;
+mod moved_backlog;
 mod orphans;
 mod positions;
 mod presentation;

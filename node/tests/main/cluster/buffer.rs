@@ -254,6 +254,13 @@ fn i3_migration_keeps_backlog_and_dead_letters_in_both_directions() {
     scenario.cluster.nodes[owner].take().unwrap().kill();
     scenario.send_range(30..40);
     scenario.wait_for_dead_letters(3);
+    wait_for("the migrated backlog not to count as stranded", || {
+        let backlogs = scenario.get("/api/backlogs");
+        let mut backlogs = backlogs["data"].as_array().unwrap().iter();
+        backlogs
+            .all(|backlog| backlog["stranded"] == false)
+            .then_some(())
+    });
 
     // Going back is refused while it would leave data behind.
     scenario.set_buffer_type("file");

@@ -13,6 +13,7 @@ use prometheus::IntGaugeVec;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use super::moved_backlog;
 use crate::platform::{
     context::PlatformContext,
     scheduler::{backlogs, handover},
@@ -61,6 +62,9 @@ impl BacklogStatus {
         stream: &str,
     ) {
         let (_guard, since_ms) = (WaitGuard(self, workflow), context.store().now_ms());
+        if let Err(error) = moved_backlog::forget(context, workflow, stream).await {
+            tracing::debug!(workflow, %error, "cannot clear the record of a migrated backlog");
+        }
         loop {
             match handover::older_backlog(context, workflow, stream).await {
                 Ok(None) => return,
