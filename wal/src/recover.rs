@@ -133,19 +133,12 @@ pub(crate) fn recover(
                 Vec::new(),
             );
         }
-        let known_end =
-            index
-                .checked_sub(1)
-                .and_then(|next| match chain[next].1.preamble.header_status {
-                    SegmentHeaderStatus::Valid(next) if next.previous == *number => {
-                        Some(next.previous_end)
-                    }
-                    _ => None,
-                });
+        let known_end = known_end(&chain, index);
         let replayed = replay
             .replay_segment(opened.file.as_ref(), &header, known_end, index == 0)
             .map_err(LogOpenError::io(&opened.path))?;
         if index == 0 {
+            replay.check_size(&header, listing.live[number], &replayed);
             report.clean = replayed.closed;
             report.torn_bytes = replayed.torn_bytes;
             last = Some(RecoveredSegment {
@@ -166,6 +159,16 @@ pub(crate) fn recover(
         last,
         next_frame: replay.next_frame,
     })
+}
+
+/// Returns where a segment ends, according to the header of the next one.
+fn known_end(chain: &[(u64, ReplaySegment)], index: usize) -> Option<u32> {
+    match chain[index.checked_sub(1)?].1.preamble.header_status {
+        SegmentHeaderStatus::Valid(next) if next.previous == chain[index].0 => {
+            Some(next.previous_end)
+        }
+        _ => None,
+    }
 }
 
 /// Returns the segments to replay, newest first, back to the first one with an intact table, which

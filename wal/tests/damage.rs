@@ -317,6 +317,24 @@ fn damage_before_last_group_is_not_mistaken_for_torn_tail() {
 }
 
 #[test]
+fn i6_truncated_newest_segment_is_damage_and_not_a_torn_tail() {
+    for (marker, margin) in [(b"a2", 0), (b"a3", 0), (b"b0", 1024)] {
+        let disk = short_log();
+        let segment = disk.segments().pop().unwrap();
+        let content = disk.content(&segment);
+        let offset = content.windows(2).rposition(|bytes| bytes == marker);
+        disk.change(&segment, |bytes| bytes.truncate(offset.unwrap() + margin));
+        assert_eq!(disk.verify("/log").unwrap().damage.len(), 1);
+        let log = disk.open_log(small_options()).unwrap();
+        assert_eq!(log.recovery().damage.len(), 1);
+        let a = log.find_stream("a").unwrap();
+        append(&log, a, &[b"later"]);
+        let last = Seq(log.bounds(a).unwrap().next.0 - 1);
+        assert_eq!(read_all(&log, a, last)[0].payload, &b"later"[..]);
+    }
+}
+
+#[test]
 fn clean_close_distinguishes_damaged_last_group_from_torn_tail() {
     let disk = short_log();
     let segment = disk.segments().pop().unwrap();

@@ -286,6 +286,9 @@ impl LogVerifier<'_> {
             .replay
             .replay_segment(file.as_ref(), &header, known_end, is_newest)
             .map_err(LogOpenError::io(&path))?;
+        if is_newest {
+            self.replay.check_size(&header, bytes, &replayed);
+        }
         self.batches += replayed.frames;
         self.records += replayed.records;
         let end = known_end.or(Some(replayed.end));

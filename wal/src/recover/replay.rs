@@ -122,6 +122,21 @@ impl LogReplay {
         }
     }
 
+    /// Reports the newest segment as damaged if its file was cut short before a close marker. A
+    /// segment has its full size before it is used, so no crash leaves it shorter (I6).
+    pub(crate) fn check_size(
+        &mut self,
+        header: &SegmentHeader,
+        file_bytes: u64,
+        replayed: &SegmentReplayResult,
+    ) {
+        let missing = u64::from(header.capacity).saturating_sub(file_bytes);
+        if missing > 0 && !(replayed.closed && replayed.torn_bytes == 0) {
+            let part = DamagedSegmentPart::Frames;
+            self.record_damage(header.number, (file_bytes, missing), part, Vec::new());
+        }
+    }
+
     /// Attributes lost records to the damage that caused the loss.
     pub(crate) fn record_lost(&mut self, gaps: &[StreamRecordGap], segment: u64, offset: u32) {
         for gap in gaps {
