@@ -60,6 +60,8 @@ pub(crate) struct LogSegmentWriter {
     last_sync: Instant,
     /// Whether a marker follows the last group.
     has_marker: bool,
+    /// Where the segment ended before its last marker, until that marker is synced.
+    end_before_marker: Option<u32>,
     /// Number of consecutive failed writes.
     failures: u32,
     /// Until this time, the writer spins for the next batch instead of sleeping.
@@ -109,6 +111,7 @@ impl LogSegmentWriter {
             synced_frame: next_frame,
             last_sync: Instant::now(),
             has_marker: true,
+            end_before_marker: None,
             failures: 0,
             spin_until: Instant::now(),
             last_woken: 0,
@@ -404,6 +407,7 @@ impl LogSegmentWriter {
 
     fn record_sync(&mut self) {
         self.synced_frame = self.next_frame;
+        self.end_before_marker = None;
         self.last_sync = Instant::now();
     }
 
@@ -452,6 +456,7 @@ impl LogSegmentWriter {
             Ok(()) => {
                 self.active.end = end;
                 self.next_frame += 1;
+                self.end_before_marker = Some(previous_end);
                 if close {
                     self.record_sync();
                 }

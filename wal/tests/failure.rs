@@ -170,6 +170,31 @@ fn i7_failed_write_is_handled_like_failed_sync() {
 /// A segment whose directory sync failed may still exist after a power loss, and it records where
 /// the previous segment ends.
 #[test]
+fn i7_unsynced_marker_in_a_failed_segment_is_not_damage_after_a_power_loss() {
+    let disk = SimDisk::new(1);
+    let log = disk.open_log(large_segment_options()).unwrap();
+    let a = log.stream("a").unwrap();
+    append(&log, a, &[b"0"]);
+    let segment = disk.segments().pop().unwrap();
+    let ends_with_marker = || {
+        let content = disk.content(&segment);
+        let last_frame = content.windows(4).rposition(|bytes| bytes == b"HFRM");
+        // A marker is a frame without operations.
+        last_frame.map(|frame| content[frame + 24..frame + 28] == [0; 4])
+    };
+    while ends_with_marker() != Some(true) {
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    disk.set_faults(sync_fault(1));
+    commit_batch(&log, |batch| batch.append(a, b"x")).unwrap_err();
+    append(&log, a, &[b"1"]);
+    for seed in 0..20 {
+        let report = disk.crash(seed).verify("/log").unwrap();
+        assert_eq!(report.damage, [], "seed {seed}");
+    }
+}
+
+#[test]
 fn i1_abandoned_new_segment_does_not_truncate_later_writes() {
     let mut rejected = 0;
     for after in 0..12 {

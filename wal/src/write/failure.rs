@@ -14,10 +14,9 @@ impl LogSegmentWriter {
     /// the group continue in a new file.
     pub(super) fn fail_group(&mut self, error: &io::Error) {
         let out_of_space = is_out_of_space(error);
-        self.poisoned = true;
+        self.poison_segment();
         self.failures += u32::from(!out_of_space);
         let number = self.active.header.number;
-        self.shared.poison_file(number);
         tracing::error!(segment = number, %error, batches = self.group.len(), "cannot write the log");
         if out_of_space {
             // Do this before entering the full state, or the capacity thread would see no shortage
@@ -50,6 +49,17 @@ impl LogSegmentWriter {
             Ok(()) => {}
             Err(SegmentRollError::OutOfSpace) => self.become_full(false),
             Err(SegmentRollError::Failed(error)) => self.poison_log(&error),
+        }
+    }
+
+    /// I7: stops using the active file. It is never synced again, so an unsynced marker at its end
+    /// is left out; otherwise a power loss would make it look like damage.
+    pub(super) fn poison_segment(&mut self) {
+        self.poisoned = true;
+        self.shared.poison_file(self.active.header.number);
+        if let Some(end) = self.end_before_marker.take() {
+            self.active.end = end;
+            self.next_frame -= 1;
         }
     }
 

@@ -19,8 +19,7 @@ impl LogSegmentWriter {
         if !self.poisoned && self.synced_frame < self.next_frame {
             // A segment must be fully synced before its successor records where it ends.
             if let Err(error) = self.sync() {
-                self.poisoned = true;
-                self.shared.poison_file(self.active.header.number);
+                self.poison_segment();
                 tracing::error!(segment = self.active.header.number, %error, "cannot sync the log");
             }
         }
