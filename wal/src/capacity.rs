@@ -2,6 +2,7 @@
 //! longer needed.
 
 mod compact;
+mod policy;
 mod reclaim;
 mod surplus;
 

@@ -10,7 +10,7 @@ use crate::read::{SegmentLookup, read_from_segment};
 use crate::segment::SealedSegment;
 use crate::seq::SeqRange;
 use crate::shared::SharedLogState;
-use crate::shared::state::{LogMemoryState, LogPhase};
+use crate::shared::state::LogPhase;
 use crate::ticket::AppendTicket;
 use crate::{Seq, StreamId};
 
@@ -30,20 +30,6 @@ pub(crate) enum CompactionOutcome {
     NothingToMove,
     /// Compaction cannot proceed now.
     Deferred,
-}
-
-/// Returns whether compaction is worthwhile: at least half of the sealed segments' space is
-/// garbage, so each byte moved frees at least one.
-pub(crate) fn is_worthwhile(state: &LogMemoryState) -> bool {
-    let active = state
-        .active
-        .as_ref()
-        .map_or(0, |active| active.header.number);
-    let sealed = state.live.iter().filter(|(number, _)| **number < active);
-    let sealed_bytes: u64 = sealed.map(|(_, segment)| segment.bytes).sum();
-    let streams = state.streams.values();
-    let live_bytes: u64 = streams.map(|stream| stream.durable.contents.bytes).sum();
-    live_bytes <= sealed_bytes / 2
 }
 
 /// Relocates some of a segment's live records. `stream_ends` holds each stream's end in that segment.

@@ -3,7 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::capacity::compact::{self, CompactionOutcome, is_worthwhile};
+use crate::capacity::compact::{self, CompactionOutcome};
+use crate::capacity::policy::{CompactionPolicy, SpaceUsage};
 use crate::disk::FileAccessMode;
 use crate::format::file_name::LogFileName;
 use crate::segment::{SegmentPin, SpareFile, read_preamble};
@@ -19,6 +20,7 @@ pub(crate) struct SegmentReclaimer {
     oldest: Option<(u64, Vec<(StreamId, Seq)>)>,
     /// Whether the oldest segment is being compacted.
     compacting: bool,
+    policy: CompactionPolicy,
     /// Whether the directory sync failed after a removal, so that the file may reappear after a
     /// power loss.
     dir_unsynced: bool,
@@ -40,6 +42,14 @@ pub(crate) enum ReclaimSchedule {
 impl SegmentReclaimer {
     /// Reclaims dead segments and incrementally compacts the oldest live one.
     pub(crate) fn run(&mut self, shared: &Arc<SharedLogState>) -> ReclaimSchedule {
+        let schedule = self.reclaim(shared);
+        if schedule != ReclaimSchedule::Now {
+            self.policy.pause();
+        }
+        schedule
+    }
+
+    fn reclaim(&mut self, shared: &Arc<SharedLogState>) -> ReclaimSchedule {
         loop {
             let Some((number, successor, trimmed)) = oldest_candidate(shared) else {
                 return ReclaimSchedule::AfterTrim;
@@ -57,7 +67,8 @@ impl SegmentReclaimer {
                 return ReclaimSchedule::AfterTrim;
             }
             if self.is_needed(shared) {
-                self.compacting = is_worthwhile(&shared.state());
+                let usage = SpaceUsage::of(&shared.state());
+                self.compacting = self.policy.allows(number, usage);
                 if !self.compacting {
                     return ReclaimSchedule::AfterTrim;
                 }

@@ -76,7 +76,7 @@ impl SpareFilePool {
         let mut spares = lock(&self.spares);
         let is_busy = spares.in_progress_bytes > 0;
         self.writer_is_waiting.store(is_busy, Ordering::Release);
-        while spares.in_progress_bytes > 0 && !spares.stop {
+        while spares.in_progress_bytes > 0 {
             let ignore_poison = std::sync::PoisonError::into_inner;
             spares = self.file_done.wait(spares).unwrap_or_else(ignore_poison);
         }

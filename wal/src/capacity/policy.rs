@@ -1,0 +1,88 @@
+//! Decides whether compaction is worth its writes.
+
+use crate::shared::state::LogMemoryState;
+
+/// The log's use of space at one point in time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct SpaceUsage {
+    active_segment: u64,
+    sealed_bytes: u64,
+    live_bytes: u64,
+}
+
+impl SpaceUsage {
+    pub(super) fn of(state: &LogMemoryState) -> Self {
+        let active = state.active.as_ref();
+        let active_segment = active.map_or(0, |active| active.header.number);
+        let sealed = state.live.range(..active_segment);
+        let streams = state.streams.values();
+        Self {
+            active_segment,
+            sealed_bytes: sealed.map(|(_, segment)| segment.bytes).sum(),
+            live_bytes: streams.map(|stream| stream.durable.contents.bytes).sum(),
+        }
+    }
+}
+
+/// Allows compaction while at least half of the sealed segments' space is garbage, so that each
+/// byte moved frees at least one.
+///
+/// Records that are large for their segments leave gaps, which look like garbage but survive every
+/// move. So a pass over the whole log that frees nothing is not repeated until the log changes.
+#[derive(Debug, Default)]
+pub(super) struct CompactionPolicy {
+    /// The usage when the current uninterrupted pass began.
+    pass_start: Option<SpaceUsage>,
+    /// The usage after a pass that freed nothing.
+    futile_at: Option<SpaceUsage>,
+}
+
+impl CompactionPolicy {
+    /// Returns whether to move records out of the `oldest` segment.
+    pub(super) fn allows(&mut self, oldest: u64, usage: SpaceUsage) -> bool {
+        if usage.live_bytes > usage.sealed_bytes / 2 || self.futile_at == Some(usage) {
+            return false;
+        }
+        let start = *self.pass_start.get_or_insert(usage);
+        if oldest > start.active_segment {
+            if usage.sealed_bytes >= start.sealed_bytes && usage.live_bytes == start.live_bytes {
+                self.futile_at = Some(usage);
+                return false;
+            }
+            self.pass_start = Some(usage);
+        }
+        true
+    }
+
+    /// Ends the current pass, because compaction has nothing to do for now.
+    pub(super) fn pause(&mut self) {
+        self.pass_start = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn usage(active_segment: u64, sealed_bytes: u64, live_bytes: u64) -> SpaceUsage {
+        SpaceUsage {
+            active_segment,
+            sealed_bytes,
+            live_bytes,
+        }
+    }
+
+    #[test]
+    fn a_pass_that_frees_nothing_is_repeated_only_after_the_log_changes() {
+        let mut policy = CompactionPolicy::default();
+        assert!(!policy.allows(1, usage(3, 200, 101)));
+        for oldest in 1..=3 {
+            assert!(policy.allows(oldest, usage(oldest + 2, 200, 90)));
+        }
+        for _ in 0..2 {
+            assert!(!policy.allows(4, usage(6, 200, 90)));
+            policy.pause();
+        }
+        assert!(policy.allows(4, usage(7, 300, 90)));
+    }
+}
