@@ -189,6 +189,11 @@ impl Log {
     /// Returns the used fraction of the quota or of the disk, whichever is higher, from 0 to 1.
     /// Returns 1 if the log accepts no more batches.
     pub fn fullness(&self) -> f64 {
+        self.fullness_unless_free(u64::MAX)
+    }
+
+    /// Like [`Self::fullness`], but ignores a disk that has at least `free_bytes` available.
+    pub fn fullness_unless_free(&self, free_bytes: u64) -> f64 {
         if self.state() != LogWriteState::Open {
             return 1.0;
         }
@@ -202,7 +207,9 @@ impl Log {
         };
         let quota = shared.pool.quota_bytes;
         let quota = quota.map_or(0.0, |quota| fraction(shared.disk_bytes(), quota));
-        let disk = self.space().map_or(0.0, |space| {
+        let space = self.space().ok();
+        let space = space.filter(|space| space.available_bytes < free_bytes);
+        let disk = space.map_or(0.0, |space| {
             let used = space.total_bytes.saturating_sub(space.available_bytes);
             fraction(used, space.total_bytes)
         });

@@ -6,10 +6,12 @@
 use std::{
     sync::{
         Arc, Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::{Duration, Instant},
 };
+
+use hermod_sdk::Text;
 
 use super::{FileBuffer, WorkflowBuffer, seek};
 use crate::{
@@ -20,16 +22,21 @@ use crate::{
 /// Log utilization at which delivered messages are no longer retained.
 const UTILIZATION_MAX: f64 = 0.9;
 
+/// A disk with this much free space is not short of it, however large and full it is.
+const AMPLE_FREE_BYTES: u64 = 8 << 30;
+
 /// Interval between retention checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Enforces the retention policy of a buffer.
 pub(crate) struct BufferRetention {
+    workflow: Text,
     plan: RetentionPlan,
     file: Arc<FileBuffer>,
     /// First retained sequence number as of the last check.
     first: AtomicU64,
     last_check: Mutex<Option<Instant>>,
+    is_nearly_full: AtomicBool,
 }
 
 impl BufferRetention {
@@ -39,10 +46,12 @@ impl BufferRetention {
             return None;
         };
         Some(Self {
+            workflow: plan.id.clone(),
             plan: plan.retention()?,
             file: file.clone(),
             first: AtomicU64::new(0),
             last_check: Mutex::default(),
+            is_nearly_full: AtomicBool::new(false),
         })
     }
 
@@ -77,7 +86,18 @@ impl BufferRetention {
     fn compute_first_retained(&self, low: u64) -> u64 {
         let (log, stream) = (self.file.log(), self.file.stream_id());
         let (first, end) = self.file.bounds();
-        if first >= low || log.fullness() >= UTILIZATION_MAX {
+        if first >= low {
+            return low;
+        }
+        let is_nearly_full = log.fullness_unless_free(AMPLE_FREE_BYTES) >= UTILIZATION_MAX;
+        let was_nearly_full = self.is_nearly_full.swap(is_nearly_full, Relaxed);
+        if is_nearly_full {
+            if !was_nearly_full {
+                tracing::warn!(
+                    workflow = %self.workflow,
+                    "not retaining delivered messages, because the disk or `data_quota` is 90% full"
+                );
+            }
             return low;
         }
         let bytes = log.stream_bytes(stream).unwrap_or_default();
