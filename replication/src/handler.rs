@@ -59,6 +59,10 @@ impl RpcHandler for ReplicationRpcHandler {
         }
         let request: GroupRequest = codec::decode(&call.body).map_err(|error| error.to_string())?;
         let host = self.host.upgrade().ok_or("the node is stopping")?;
+        // A removed node that is still running must not lead a group, or keep it from recovering.
+        if !host.is_cluster_member(call.from) {
+            return Err("the caller is not a member of the cluster".to_owned());
+        }
         let response = if let GroupMessage::Survey = request.message {
             let replicas = host.groups().into_iter().flat_map(|group| group.replica());
             let reports = replicas.map(|replica| survey::report(&replica, call.from));

@@ -160,6 +160,10 @@ impl ReplicaHost {
         })
     }
 
+    pub(crate) fn is_cluster_member(&self, node: u64) -> bool {
+        self.options.directory.address(node).is_some()
+    }
+
     /// Returns this node's identity in all groups.
     pub fn member(&self) -> GroupMember {
         self.member

@@ -32,6 +32,18 @@ pub(crate) struct Restoration {
 impl Restoration {
     /// Makes the directory usable. Changes nothing until there is something to restore it from.
     pub(crate) async fn attempt(&mut self, setup: &ReplicaSetup) -> io::Result<()> {
+        loop {
+            let newest = self.complete.last().copied();
+            let result = self.copy_checkpoint(setup).await;
+            // A busy source deletes segments while they are being copied. Its next checkpoint needs
+            // few others, but only if there is no pause.
+            if result.is_ok() || self.complete.last().copied() <= newest {
+                return result;
+            }
+        }
+    }
+
+    async fn copy_checkpoint(&mut self, setup: &ReplicaSetup) -> io::Result<()> {
         let files = ReplicaFiles::without_checkpoint(Arc::clone(&setup.disk), setup.dir.clone());
         let (files, wal, group) = (Arc::new(files), Arc::clone(&setup.wal), setup.client.group);
         let wal = blocking(move || wal.get()).await?;
