@@ -22,6 +22,7 @@ mod run;
 mod schema;
 mod setup;
 mod store;
+mod stored_metadata;
 mod test;
 mod token;
 mod user;

@@ -345,6 +345,13 @@ async fn ensure_no_backlog(context: &ApiContext, id: &str) -> Result<(), HttpPro
         status.buffered.unwrap_or(0),
         status.dead_letters.unwrap_or(0),
     );
+    // The status does not count the dead letters on former owners.
+    let on_all_nodes = context
+        .platform
+        .dead_letters
+        .dead_letter_groups(Some(id))
+        .await;
+    let dead_letters = on_all_nodes.map_or(dead_letters, |groups| groups.total.max(dead_letters));
     if buffered == 0 && dead_letters == 0 {
         return Ok(());
     }

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use hermod_wal::{Batch, Log};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     buffer::{migration, orphaned},
-    dead_letter::{DeadLetterQueue, DeadLetterRegistry},
+    dead_letter::{DeadLetterError, DeadLetterQueue, DeadLetterRegistry},
     storage::{
         keys,
         log::{DataLog, LogError},
@@ -74,6 +75,21 @@ impl ClusterLog {
         self.dead_letter_queues.find(&self.log, workflow)
     }
 
+    /// Appends the dead letters that a former owner of a workflow
+    /// [hands over](crate::Engine::hand_over_dead_letters).
+    ///
+    /// # Errors
+    /// Fails if a record is invalid or this log cannot be written.
+    pub async fn adopt_dead_letters(
+        &self,
+        workflow: &str,
+        records: Vec<Bytes>,
+    ) -> Result<(), migration::MigrationError> {
+        let queues = &self.dead_letter_queues;
+        let queue = queues.get_or_create(&self.log, &workflow.into())?;
+        Ok(queue.adopt(records).await?)
+    }
+
     /// Moves a stopped workflow's backlog, cursors, positions, dead letters and operator state here
     /// from the log of its previous owner, if it had one. Sequence numbers are preserved, so sinks
     /// continue where they left off. An interrupted import can be repeated.
@@ -133,5 +149,11 @@ impl ClusterLog {
         removal.await?;
         self.dead_letter_queues.remove(workflow);
         Ok(())
+    }
+}
+
+impl From<DeadLetterError> for migration::MigrationError {
+    fn from(error: DeadLetterError) -> Self {
+        Self::Source(error.to_string())
     }
 }

@@ -27,7 +27,7 @@ use crate::{
 use sqlite_target::SqliteTarget;
 
 /// File name of the metadata store export in a backup.
-const STORE: &str = "store.ndjson";
+const STORE: &str = super::stored_metadata::BACKUP_ARCHIVE;
 
 /// Files in a data directory that hold its identity and its store encryption key. During a
 /// rotation, the next key is renamed to the current one, so it is copied first.

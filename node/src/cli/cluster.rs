@@ -47,7 +47,7 @@ enum ClusterCommand {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Remove a member; stop it first
+    /// Remove a member, and then stop it if it is running
     Remove {
         /// Member name
         #[arg(value_name = "NAME")]
@@ -228,7 +228,7 @@ fn print(response: &Value) {
                 text(&member["id"]),
                 text(&member["address"]),
                 role.to_owned(),
-                silent_ms.map_or_else(|| "never".to_owned(), |silent| format!("{silent} ms ago")),
+                silent_ms.map_or_else(|| "–".to_owned(), |silent| format!("{silent} ms ago")),
             ]
         })
         .collect();

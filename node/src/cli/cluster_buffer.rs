@@ -11,6 +11,7 @@ use hermod_replication::RAFT_LOG_DIRECTORY;
 use hermod_storage::StoreArchive;
 use serde::Deserialize;
 
+use super::stored_metadata;
 use crate::{
     admin::control::{self, ControlRequest},
     console::output,
@@ -18,7 +19,7 @@ use crate::{
     platform::{
         CLUSTER_BUFFER_DIRECTORY,
         buffer_rebuild::{self, ReplicaSources},
-        buffer_records::name_workflows,
+        buffer_records::{name_workflows, placed_workflows},
     },
 };
 
@@ -48,6 +49,7 @@ impl ReplicaSourceArgs {
         let mut directories = vec![origin.join(CLUSTER_BUFFER_DIRECTORY)];
         for directory in &self.replicas_from {
             directories.push(find_replicas(directory)?);
+            self.check_newer_workflows(directory, data_dir, archive)?;
         }
         let sources = ReplicaSources {
             directories,
@@ -78,6 +80,43 @@ impl ReplicaSourceArgs {
             output::line(format!("the previous replicas were moved to {previous}"));
         }
         Ok(())
+    }
+
+    /// Fails if `source` has the data of workflows that were created after the archive's metadata,
+    /// which would be left behind (I3).
+    fn check_newer_workflows(
+        &self,
+        source: &Path,
+        data_dir: &Path,
+        archive: &StoreArchive,
+    ) -> Result<(), CommandError> {
+        let name = source.display();
+        let metadata = stored_metadata::read(source, data_dir).unwrap_or_else(|error| {
+            warn(&format!(
+                "cannot check `{name}` for newer workflows: {error:#}"
+            ));
+            None
+        });
+        let newer = metadata.filter(|metadata| metadata.revision() > archive.state.revision());
+        let mut unknown = newer.as_ref().map(placed_workflows).unwrap_or_default();
+        let known = placed_workflows(&archive.state);
+        unknown.retain(|workflow| !known.contains(workflow));
+        if unknown.is_empty() {
+            return Ok(());
+        }
+        let workflows = name_workflows(&unknown);
+        if self.partial {
+            warn(&format!(
+                "leaving behind the data of {workflows} in `{name}`"
+            ));
+            return Ok(());
+        }
+        let message =
+            format!("`{name}` has newer metadata, and the data of {workflows} would be lost");
+        Err(CommandError::new(ErrorCode::DirectoryUnusable, message).with_hint(
+            "recover or restore from that directory instead, or use `--partial` to continue without \
+             that data; nothing was changed",
+        ))
     }
 }
 

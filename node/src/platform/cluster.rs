@@ -3,12 +3,14 @@
 
 pub(crate) mod buffer_groups;
 pub(crate) mod buffer_migration;
+pub(crate) mod dead_letter_transfer;
 pub(crate) mod heartbeat;
 pub(crate) mod level_reports;
 pub(crate) mod members;
 pub(crate) mod peers;
 pub(crate) mod push;
 pub(crate) mod remote_metrics;
+pub(crate) mod removal;
 pub(crate) mod rpc;
 pub(crate) mod subscriptions;
 pub(crate) mod worker_gateway;

@@ -16,6 +16,7 @@ use crate::{
     },
     plan::WorkflowPlan,
     runtime::{cluster_log::ClusterLog, pipeline::Workflow, takeover::StartError},
+    storage::keys,
 };
 
 impl Engine {
@@ -64,17 +65,36 @@ impl Engine {
         cluster_log: &ClusterLog,
         previous: Option<&RemoteBufferRecord>,
     ) -> Result<Workflow, StartError> {
-        // Dead letters from an earlier ownership with a file buffer would otherwise be hidden.
-        let local = self.local_dead_letters(&plan.id);
-        if let Some(local) = local.filter(|local| local.count() > 0) {
-            let queues = &cluster_log.dead_letter_queues;
-            let replicated = queues.get_or_create(&cluster_log.log, &plan.id)?;
-            if let Err(error) = replicated.absorb(&local).await {
-                tracing::error!(workflow = %plan.id, %error, "cannot move this node's dead letters to the cluster buffer; they stay in its log");
-            }
-        }
         self.take_over(plan, Some(ownership), Some(cluster_log), previous)
             .await
+    }
+
+    /// Returns the workflows that have open dead letters in the node's own log.
+    pub fn workflows_with_local_dead_letters(&self) -> Vec<String> {
+        let streams = self.log().map(|log| log.log().streams());
+        let streams = streams.into_iter().flatten();
+        let prefix = keys::dead_letter_stream("");
+        streams
+            .filter(|stream| stream.first < stream.next)
+            .filter_map(|stream| Some(stream.name.strip_prefix(&prefix)?.to_owned()))
+            .filter(|id| (self.local_dead_letters(id)).is_some_and(|queue| queue.count() > 0))
+            .collect()
+    }
+
+    /// Passes the open dead letters in the node's own log to `store`, which is to have the
+    /// workflow's replicated log [adopt](ClusterLog::adopt_dead_letters) them, and closes them here.
+    ///
+    /// # Errors
+    /// Fails if `store` or the log does. A dead letter may then be in both logs, but is never lost.
+    pub async fn hand_over_dead_letters<F: Future<Output = Result<(), MigrationError>>>(
+        &self,
+        workflow: &str,
+        store: impl Fn(Vec<Bytes>) -> F,
+    ) -> Result<(), MigrationError> {
+        match self.local_dead_letters(workflow) {
+            Some(queue) => queue.hand_over(store).await,
+            None => Ok(()),
+        }
     }
 
     /// Pauses and resumes the sinks of an orphaned buffer's drain to match those of its workflow.

@@ -124,8 +124,18 @@ impl RemoteDlq<'_> {
                 .filter_map(|item| Some(item["id"].as_str()?.to_owned()))
                 .collect()
         };
-        let with_dead_letters =
-            ids(&|item| item["status"]["dead_letters"].as_u64().unwrap_or(0) > 0);
+        // A status counts only the dead letters on the workflow's owner; the groups cover all nodes.
+        let groups = self.client.find(&["dead-letters", "groups"])?;
+        let groups = groups.map(|response| response.body).unwrap_or_default();
+        let has_group = |id: &Value| {
+            let mut groups = groups["groups"].as_array().into_iter().flatten();
+            groups.any(|group| group["workflow"] == *id)
+        };
+        let with_dead_letters = ids(&|item| {
+            item["status"]["dead_letters"].as_u64().unwrap_or(0) > 0
+                || has_group(&item["id"])
+                || groups["complete"] == false
+        });
         Ok(if with_dead_letters.is_empty() {
             ids(&|_| true)
         } else {

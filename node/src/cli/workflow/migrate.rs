@@ -53,6 +53,7 @@ impl WorkflowMigrateArgs {
             } else {
                 format!("workflow `{id}` is stopped, and uses the {buffer} buffer when it starts")
             });
+            super::status::print_warning(&workflow["status"]);
         });
         Ok(())
     }

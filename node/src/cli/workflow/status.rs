@@ -50,8 +50,20 @@ pub(super) fn show(
         print_all(&Value::Array(vec![status.clone()]), heading);
         print_source(&status["source"]);
         print_sinks(&status["sinks"]);
+        print_warning(status);
     });
     Ok(())
+}
+
+/// Returns a running workflow's warning, such as that messages are stranded on another node.
+fn warning(status: &Value) -> Option<&str> {
+    status["source"]["report"]["warning"].as_str()
+}
+
+pub(super) fn print_warning(status: &Value) {
+    if let Some(warning) = warning(status) {
+        output::line(format!("\nwarning: {}", full_cell(&warning.into())));
+    }
 }
 
 /// Returns the status of a workflow list entry. A workflow that never ran has only its name.
@@ -206,6 +218,7 @@ fn blocking_error(status: &Value) -> Option<(String, &str)> {
 fn summary(status: &Value) -> Value {
     match blocking_error(status) {
         Some((label, error)) => format!("{label}: {error}").into(),
+        None if status["reason"].is_null() => warning(status).into(),
         None => status["reason"].clone(),
     }
 }

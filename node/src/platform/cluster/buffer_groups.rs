@@ -15,9 +15,6 @@ use crate::platform::{base::error::from_registry_error, context::PlatformContext
 /// How long a node may take to ask the replicas of its groups.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long the removal of a node waits for it to hand over its groups.
-const VACATE_TIMEOUT: Duration = Duration::from_secs(4);
-
 /// One node's view of all groups.
 struct NodeView {
     node: String,
@@ -60,24 +57,6 @@ pub(crate) async fn all(
         group.workflows = workflows.remove(&number).unwrap_or_default();
     }
     Ok(groups)
-}
-
-/// Has a node that is about to be removed hand over its groups, if it is running. Afterward it could
-/// neither stop their workflows cleanly nor learn that it should.
-pub(crate) async fn vacate(context: &PlatformContext, node: &str) {
-    let vacate = async {
-        if node == context.name {
-            return hand_over_local(context).await;
-        }
-        let peers = peers::all(context).await;
-        if let Some(peer) = peers.iter().find(|peer| peer.name == node)
-            && let Err(error) =
-                call_peer::<()>(context, peer, NodeRuntimeRequest::HandOverGroups).await
-        {
-            tracing::debug!(node, %error, "removing a node without a handover");
-        }
-    };
-    timeout(VACATE_TIMEOUT, vacate).await.unwrap_or_default();
 }
 
 /// Hands over the groups that this node leads. That continues if the future is dropped, because an

@@ -138,16 +138,23 @@ pub(crate) async fn handle(
         BufferMigrationRequest::Records { stream, from } => {
             let records = engine.export_records(&stream, from).await;
             let records = records.map_err(|error| conflict(&error))?;
-            to_json(
-                &records
-                    .iter()
-                    .map(|record| BASE64.encode(record))
-                    .collect::<Vec<_>>(),
-            )
+            to_json(&encode_records(&records))
         }
         BufferMigrationRequest::Remove { workflow, digest } => {
             let removed = engine.remove_exported(&workflow, digest).await;
             to_json(&removed.map_err(|error| conflict(&error))?)
+        }
+        BufferMigrationRequest::AdoptDeadLetters { workflow, records } => {
+            let group = context.cluster_buffer.led_group(&workflow);
+            let group = group.filter(|group| group.log.holds(&workflow));
+            let Some((_lease, group)) = group.and_then(|group| Some((group.enter()?, group)))
+            else {
+                return to_json(&false);
+            };
+            let records = decode_records(&records).map_err(|error| conflict(&error))?;
+            let adopted = group.log.adopt_dead_letters(&workflow, records).await;
+            adopted.map_err(|error| conflict(&error))?;
+            to_json(&true)
         }
         BufferMigrationRequest::Release { workflow } => {
             let group = context.cluster_buffer.led_group(&workflow);
@@ -164,8 +171,18 @@ pub(crate) async fn handle(
     }
 }
 
+pub(super) fn encode_records(records: &[Bytes]) -> Vec<String> {
+    records.iter().map(|record| BASE64.encode(record)).collect()
+}
+
+fn decode_records(encoded: &[String]) -> Result<Vec<Bytes>, MigrationError> {
+    let decode = |record| BASE64.decode(record).map(Bytes::from);
+    let records: Result<_, _> = encoded.iter().map(decode).collect();
+    records.map_err(|error| MigrationError::Source(error.to_string()))
+}
+
 /// Sends a request to a peer, or handles it on this node.
-async fn call<T: DeserializeOwned>(
+pub(super) async fn call<T: DeserializeOwned>(
     context: &PlatformContext,
     peer: Option<&PeerNode>,
     request: BufferMigrationRequest,
@@ -210,11 +227,7 @@ impl MigrationSource for PreviousOwner<'_> {
         let encoded: Vec<String> = self
             .call(BufferMigrationRequest::Records { stream, from })
             .await?;
-        let records = encoded
-            .iter()
-            .map(|record| BASE64.decode(record).map(Bytes::from));
-        let records = records.collect::<Result<_, _>>();
-        records.map_err(|error| MigrationError::Source(error.to_string()))
+        decode_records(&encoded)
     }
 
     async fn remove(&self, digest: [u8; 32]) -> Result<(), MigrationError> {

@@ -181,3 +181,11 @@ fn role(
         _ => "follower",
     }
 }
+
+/// Returns whether a worker's node has not been removed from the cluster.
+pub(crate) fn is_member(context: &PlatformContext, worker: &WorkerRecord) -> bool {
+    let node = worker.node.as_deref().and_then(parse_hex);
+    let membership = context.metadata.raft.as_ref().zip(node);
+    worker_record::is_remote(worker)
+        || membership.is_none_or(|(raft, node)| raft.member_address(node).is_some())
+}

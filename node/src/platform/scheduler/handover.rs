@@ -10,8 +10,7 @@ use std::{collections::HashSet, time::Duration};
 use hermod_engine::{AcknowledgmentLevel, BufferBacklog, Workflow};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, ReadConsistency, StoreObject,
-    StoreOperation, StoreTransaction,
-    registry::{RegistryError, WorkerRecord},
+    StoreOperation, StoreTransaction, registry::RegistryError,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -19,7 +18,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::platform::{
-    base::{node_id::parse_hex, worker_record},
+    cluster::members::is_member,
     context::{PlatformContext, workflow_lease_name},
 };
 
@@ -103,14 +102,6 @@ async fn awaited(
         }
     }
     Ok(awaited)
-}
-
-/// Returns whether a worker's node has not been removed from the cluster.
-fn is_member(context: &PlatformContext, worker: &WorkerRecord) -> bool {
-    let node = worker.node.as_deref().and_then(parse_hex);
-    let membership = context.metadata.raft.as_ref().zip(node);
-    worker_record::is_remote(worker)
-        || membership.is_none_or(|(raft, node)| raft.member_address(node).is_some())
 }
 
 /// Returns the streams that next owners are waiting for, or would after a crash.

@@ -38,6 +38,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     node::{ServerBackend, WorkerMetrics},
     platform::{
+        cluster::dead_letter_transfer,
         context::{PlatformContext, workflow_lease_name},
         documents::paths::EndpointDirectory,
         scheduler::{handover, remote_buffers},
@@ -170,6 +171,8 @@ impl WorkflowWorker {
             "orphaned backlogs",
             backlogs.follow(self.context.clone(), stop.clone()),
         );
+        let transfer = dead_letter_transfer::run(self.context.clone(), stop.clone());
+        tasks.spawn("dead-letter transfer", transfer);
         let mut watch = self.context.store().watch();
         let mut leadership = self.context.cluster_buffer.leadership_changes();
         while !stop.is_cancelled() {

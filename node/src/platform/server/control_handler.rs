@@ -33,7 +33,7 @@ use crate::{
     error::CommandError,
     platform::{
         base::{buffer_records, node_id::hex},
-        cluster::{buffer_groups, members},
+        cluster::{buffer_groups, members, removal},
         context::PlatformContext,
         scheduler::worker::lost_marker_key,
     },
@@ -241,7 +241,8 @@ impl PlatformControlHandler {
     /// Removes a member.
     async fn remove(&self, name: &str) -> Result<Value, CommandError> {
         let raft = self.raft()?;
-        buffer_groups::vacate(&self.context, name).await;
+        let prepared = removal::prepare(&self.context, name).await;
+        prepared.map_err(|error| CommandError::new(ErrorCode::Conflict, error))?;
         let result = raft.remove(name).await;
         result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
         self.cluster().await

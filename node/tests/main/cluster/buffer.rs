@@ -295,6 +295,34 @@ fn i3_migration_keeps_backlog_and_dead_letters_in_both_directions() {
 }
 
 #[test]
+fn i3_dead_letters_of_former_owners_follow_a_migration() {
+    let mut scenario = ClusterScenario::with_buffer(&json!({"type": "file"}));
+    let mut former_owners = Vec::new();
+    for round in 0..2 {
+        scenario.service.rejecting.store(true, Ordering::SeqCst);
+        scenario.send_range(round..round + 1);
+        scenario.wait_for_dead_letters(round + 1);
+        let cluster = &scenario.cluster;
+        let owner = cluster.wait_for_owner();
+        cluster.post(&format!("/api/workers/{}/drain", NAMES[owner]), &json!({}));
+        wait_for("another owner", || {
+            (cluster.wait_for_owner() != owner).then_some(())
+        });
+        former_owners.push(owner);
+    }
+    scenario.set_buffer_type("cluster");
+    wait_for("the owner to have all dead letters", || {
+        let status = scenario.get(STATUS);
+        (status["buffer"]["type"] == "cluster" && status["dead_letters"] == 2).then_some(())
+    });
+    scenario.cluster.nodes[former_owners[0]]
+        .take()
+        .unwrap()
+        .kill();
+    scenario.wait_for_dead_letters(2);
+}
+
+#[test]
 fn pinned_workflow_cannot_use_the_cluster_buffer() {
     let cluster = NodeProcessCluster::start();
     cluster.wait_for_workers();

@@ -179,6 +179,27 @@ fn removing_a_running_owner_hands_its_workflow_over_first() {
 }
 
 #[test]
+fn i1_shrinking_to_one_node_keeps_the_backlog_while_the_removed_nodes_still_run() {
+    let mut scenario = start();
+    scenario.service.unavailable.store(true, Ordering::SeqCst);
+    scenario.send_range(0..20);
+    let owner = scenario.cluster.wait_for_owner();
+    let [other, last] = [1, 2].map(|offset| (owner + offset) % NAMES.len());
+    let mut removed_nodes = Vec::new();
+    for index in [other, owner] {
+        wait_for("the removal to be accepted", || {
+            let remove = ["cluster", "remove", NAMES[index]];
+            let removed = run(&scenario.cluster.node_dir(last), &remove);
+            removed.status.success().then_some(())
+        });
+        removed_nodes.push(scenario.cluster.nodes[index].take());
+    }
+    scenario.send_range(20..25);
+    scenario.service.unavailable.store(false, Ordering::SeqCst);
+    scenario.assert_delivered_in_order();
+}
+
+#[test]
 fn i1_operator_state_dead_letters_and_retained_messages_survive_a_lost_disk() {
     let settings = json!({"buffer": {"type": "cluster"}, "keep": {"for": "1h"}});
     let mut scenario = ClusterScenario::with_hourly_count(&settings, None, &[]);

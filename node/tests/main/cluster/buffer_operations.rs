@@ -265,6 +265,35 @@ fn i1_status_backup_and_recovery_after_losing_the_quorum() {
     expect_in_order(&service, 12);
 }
 
+#[test]
+fn i3_recovery_refuses_a_survivor_that_does_not_know_a_workflow() {
+    let mut cluster = NodeProcessCluster::start();
+    cluster.wait_for_workers();
+    cluster.nodes[2].take().unwrap().kill();
+    let service = MockHttpService::default();
+    service.unavailable.store(true, Ordering::SeqCst);
+    let bundle = replicated_workflow(&http_sink(&service));
+    wait_for("the store to have a leader", || {
+        let node = cluster.running_node(0);
+        (get(node.address, "/readyz").status == 200).then_some(())
+    });
+    cluster.post("/api/workflows/import", &bundle);
+    cluster.post("/api/workflows/orders/start", &json!({}));
+    send(cluster.running_node(0).address, 0..5);
+    kill_all(&mut cluster);
+
+    let recover = |node: usize, other: &str| {
+        let arguments = ["cluster", "recover", "--replicas-from", other];
+        run(&cluster.node_dir(node), &arguments)
+    };
+    let refused = fail(&recover(2, "../n1/data"));
+    assert!(refused.contains("workflow `orders`"), "{refused}");
+    succeed(&recover(0, "../n3/data"));
+    cluster.nodes[0] = Some(cluster.start_node(0));
+    service.unavailable.store(false, Ordering::SeqCst);
+    expect_in_order(&service, 5);
+}
+
 fn migrate(directory: &Path, platform: &TestPlatform, buffer: &str) -> Output {
     let mut command = hermod(directory);
     command

@@ -12,6 +12,12 @@ pub(crate) enum BufferMigrationRequest {
     Records { stream: String, from: u64 },
     /// Removes a workflow's data from the node's log, if it is unchanged.
     Remove { workflow: String, digest: [u8; 32] },
+    /// Appends dead letters, in Base64, to a workflow's queue in its buffer group. Returns `false`
+    /// if the node does not lead the group, or the workflow's data has not been moved there yet.
+    AdoptDeadLetters {
+        workflow: String,
+        records: Vec<String>,
+    },
     /// Removes a workflow's data from its buffer group. Returns `false` if the node does not lead
     /// the group or is still running the workflow.
     Release { workflow: String },

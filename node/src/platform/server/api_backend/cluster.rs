@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::ApiBackend;
 use crate::platform::{
     base::error::from_store_error,
-    cluster::{buffer_groups, members},
+    cluster::{buffer_groups, members, removal},
     scheduler::backlogs,
     services::history,
 };
@@ -77,7 +77,7 @@ impl ClusterService for ApiBackend {
 
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError> {
         let raft = self.raft()?;
-        buffer_groups::vacate(&self.context, node).await;
+        removal::prepare(&self.context, node).await?;
         raft.remove(node)
             .await
             .map_err(|error| from_store_error(&error))

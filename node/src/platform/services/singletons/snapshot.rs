@@ -137,8 +137,11 @@ async fn nodes(context: &PlatformContext) -> Result<Vec<NodeObservation>, regist
         node.silent_since_ms = Some(at_ms).filter(|_| now_ms >= at_ms + UNRESPONSIVE_AFTER_MS);
     };
     for (_, worker) in context.registry().workers().await? {
-        // A worker that shut down cleanly is not reported as missing.
-        if let Some(seen_ms) = worker.seen_ms {
+        // A worker that shut down cleanly or was removed is not reported as missing.
+        if let Some(seen_ms) = worker
+            .seen_ms
+            .filter(|_| members::is_member(context, &worker))
+        {
             record_heartbeat(&worker.name, seen_ms);
         }
     }
