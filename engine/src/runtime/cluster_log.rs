@@ -43,6 +43,16 @@ pub enum ClusterReleaseError {
         /// Open dead letters.
         dead_letters: u64,
     },
+    /// A stateful step may hold messages, and its state cannot leave the cluster buffer (I3).
+    #[error(
+        "step `{step}` has state in the cluster buffer, which may include acknowledged messages; \
+         run the workflow with `buffer: {{type: cluster}}`, and remove the step before you change \
+         the buffer"
+    )]
+    OperatorState {
+        /// The step's ID.
+        step: String,
+    },
     /// The log rejected the removal.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -110,6 +120,20 @@ impl ClusterLog {
     /// # Errors
     /// See [`ClusterReleaseError`].
     pub async fn release(&self, workflow: &str) -> Result<(), ClusterReleaseError> {
+        let prefix = keys::operator_states(workflow);
+        let mut streams = self.log().streams().into_iter();
+        let step = streams.find_map(|stream| Some(stream.name.strip_prefix(&prefix)?.to_owned()));
+        match step.filter(|_| self.holds(workflow)) {
+            Some(step) => Err(ClusterReleaseError::OperatorState { step }),
+            None => self.remove(workflow, false).await,
+        }
+    }
+
+    /// Removes the data of a deleted workflow, unless it has a backlog or open dead letters.
+    ///
+    /// # Errors
+    /// See [`ClusterReleaseError`].
+    pub async fn delete(&self, workflow: &str) -> Result<(), ClusterReleaseError> {
         self.remove(workflow, false).await
     }
 

@@ -245,6 +245,12 @@ fn print(response: &Value) {
             output::line(line);
         }
     }
+    let has_groups = response["buffer_groups"][0].is_object();
+    if has_groups && response["survives"].as_u64() > Some(1) {
+        output::line(
+            "Each buffer group has three replicas, so it tolerates the failure of only one of them.",
+        );
+    }
 }
 
 fn text(value: &Value) -> String {

@@ -84,9 +84,6 @@ pub(crate) async fn migrate(
                  or discard its dead letters, and then change its `buffer`"
             )));
         }
-        if is_replicated && target == MigrationTarget::File {
-            ensure_empty(&context, id).await?;
-        }
         let mut document = strip_read_only(entity.document);
         let mut buffer = json!({"type": kind});
         // The `bytes` of a ring limit memory, and are no disk quota.
@@ -96,6 +93,15 @@ pub(crate) async fn migrate(
             buffer["bytes"] = quota.clone();
         }
         document.insert("buffer".to_owned(), buffer);
+        if is_replicated && target == MigrationTarget::File {
+            ensure_empty(&context, id).await?;
+            if hermod_engine::has_local_state(&document) {
+                return Err(conflict(format!(
+                    "workflow `{id}` cannot leave the cluster buffer with stateful steps, whose state \
+                     may include acknowledged messages; remove those steps first"
+                )));
+            }
+        }
         let _claim = validate_and_claim(&context, &request, &document).await?;
         let write = WorkflowWrite {
             document,

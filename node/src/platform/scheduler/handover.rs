@@ -58,6 +58,12 @@ fn first_epoch(stream: &str) -> Option<u64> {
     stream.rsplit_once('-')?.1.parse().ok()
 }
 
+/// Returns whether a stream has a place in the order of its workflow's backlogs. One that holds only
+/// replayed dead letters does not.
+pub(super) fn is_ordered(stream: &str) -> bool {
+    first_epoch(stream).is_some()
+}
+
 /// Returns whether a workflow document sets `buffer.failover` to `wait`.
 pub(super) fn waits_after_crash(workflow: &Map<String, Value>) -> bool {
     let buffer = workflow.get("buffer");

@@ -304,6 +304,37 @@ fn migrate(directory: &Path, platform: &TestPlatform, buffer: &str) -> Output {
 }
 
 #[test]
+fn i3_workflow_cannot_leave_the_cluster_buffer_while_a_step_holds_messages() {
+    let (directory, service) = (tempfile::tempdir().unwrap(), MockHttpService::default());
+    let mut bundle = replicated_workflow(&http_sink(&service));
+    let workflow = &mut bundle["workflow"];
+    let edge = workflow["edges"][0].clone();
+    let hold = json!({"id": "hold", "type": "wait", "config": {"for": "1h"}});
+    workflow["nodes"].as_array_mut().unwrap().push(hold);
+    workflow["edges"] = json!([
+        {"source_id": edge["source_id"], "target_id": "hold"},
+        {"source_id": "hold", "target_id": edge["target_id"]},
+    ]);
+    let platform = TestPlatform::start(directory.path(), &["--mode=standalone"]);
+    platform.run(&bundle);
+    send(platform.node.address, 0..3);
+    let status = || platform.call("GET", "/api/workflows/orders/status", &Value::Null);
+    wait_for("the step to take the messages", || {
+        let status = status().json();
+        (status["next"] == 3 && status["buffered"] == 0).then_some(())
+    });
+    let refused = fail(&migrate(directory.path(), &platform, "file"));
+    assert!(refused.contains("stateful steps"), "{refused}");
+
+    bundle["workflow"]["buffer"] = json!({"type": "file"});
+    let imported = platform.call("POST", "/api/workflows/import", &bundle);
+    assert!(imported.status < 300, "{}", text(&imported.body));
+    wait_for("the refusal to start", || {
+        (text(&status().body).contains("step `hold` has state")).then_some(())
+    });
+}
+
+#[test]
 fn i3_migrated_workflow_is_never_left_behind_by_its_store() {
     let (directory, service) = (tempfile::tempdir().unwrap(), MockHttpService::default());
     let directory = directory.path();

@@ -112,6 +112,27 @@ fn i4_failover_wait_delivers_nothing_until_the_crashed_owner_returns_or_is_given
 }
 
 #[test]
+fn i3_dead_letter_replayed_on_a_former_owner_does_not_wait_for_the_current_one() {
+    let (cluster, service) = start_with(&json!({"type": "file", "failover": "wait"}));
+    let owner = cluster.wait_for_owner();
+    let dead_letters = "/api/workflows/orders/dead-letters";
+    service.rejecting.store(true, Ordering::SeqCst);
+    send(&cluster, "1");
+    wait_for("the dead letter", || {
+        (cluster.get(cluster.running_node(owner), dead_letters)["total"] == 1).then_some(())
+    });
+    service.rejecting.store(false, Ordering::SeqCst);
+    cluster.post(&format!("/api/workers/{}/drain", NAMES[owner]), &json!({}));
+    wait_for("another owner", || {
+        (cluster.wait_for_owner() != owner).then_some(())
+    });
+    send(&cluster, "2");
+    assert_delivered(&service, &["2"]);
+    cluster.post(&format!("{dead_letters}/replay"), &json!({"all": true}));
+    assert_delivered(&service, &["2", "1"]);
+}
+
+#[test]
 fn validation_warns_if_a_failover_could_leave_older_values() {
     let cluster = NodeProcessCluster::start();
     let sink = |kind, config| json!({"id": "file", "type": kind, "config": config});

@@ -67,7 +67,7 @@ async fn remove(
     let removed = if record.may_discard {
         group.log.discard(workflow).await
     } else {
-        group.log.release(workflow).await
+        group.log.delete(workflow).await
     };
     match &removed {
         Ok(()) => tracing::info!(

@@ -192,7 +192,7 @@ impl OrphanDrainer {
         // I4: backlogs are delivered in the order in which they were written.
         let older =
             handover::older_backlog(&self.context, &backlog.workflow, &backlog.stream).await;
-        if !matches!(older, Ok(None)) {
+        if handover::is_ordered(&backlog.stream) && !matches!(older, Ok(None)) {
             return;
         }
         if let Err(reason) = self.start_drain(&backlog).await {
