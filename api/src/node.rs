@@ -206,6 +206,12 @@ pub trait Node: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether the node is about to stop, and other nodes should get the new requests. It
+    /// still serves those that it gets.
+    fn is_leaving(&self) -> bool {
+        false
+    }
+
     /// Returns whether the node is shutting down: it drains buffered messages and accepts no new
     /// ones.
     fn is_stopping(&self) -> bool {

@@ -529,6 +529,8 @@ impl PlatformNode {
                 Some(signal.number())
             }
         };
+        let has_left_rotation = forced.is_none() && self.stop_server.is_cancelled();
+        let marked_down = tokio::time::sleep(deadline.remaining(rotation::MARK_DOWN_TIME));
         self.stop_worker.cancel();
         self.backend.stop();
         let buffer = &self.context.cluster_buffer;
@@ -560,6 +562,9 @@ impl PlatformNode {
             tracing::warn!("timed out closing the metadata store");
         }
         data_log::close(self.context.log.clone()).await;
+        if has_left_rotation {
+            marked_down.await;
+        }
         drop(self.directory);
         forced.map_or(ProcessExit::Success, ProcessExit::Forced)
     }

@@ -111,7 +111,17 @@ async fn livez() -> Response<Body> {
     build_response(StatusCode::OK, "application/json", r#"{"status":"ok"}"#)
 }
 
-async fn readyz<N: Node>(State(state): State<ProbeRouterState<N>>) -> Response<Body> {
+/// With `?drain=404`, a node that is about to stop responds with 404. HAProxy then sends it no new
+/// requests but, unlike after a failed check, lets those in flight finish.
+async fn readyz<N: Node>(State(state): State<ProbeRouterState<N>>, uri: Uri) -> Response<Body> {
+    if uri.query() == Some("drain=404") && state.node.is_leaving() {
+        let body = r#"{"status":"draining"}"#;
+        return build_response(StatusCode::NOT_FOUND, "application/json", body);
+    }
+    check_readiness(&state).await
+}
+
+async fn check_readiness<N: Node>(state: &ProbeRouterState<N>) -> Response<Body> {
     let started = Instant::now();
     let (log_ok, mut db_fields) = match state.node.log_state() {
         LogState::Open => (true, json!({"state": "open"})),

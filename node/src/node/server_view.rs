@@ -83,6 +83,7 @@ pub(crate) struct ServerBackend {
     /// Set once the node is shutting down: when it gives up on the requests that it holds.
     holds_until: OnceLock<Instant>,
     is_starting: AtomicBool,
+    is_leaving: AtomicBool,
     grpc_ingress: OnceLock<GrpcIngress>,
     cluster: Option<Box<dyn ClusterContext>>,
 }
@@ -98,6 +99,7 @@ impl ServerBackend {
             failed_starts: AtomicUsize::new(0),
             holds_until: OnceLock::new(),
             is_starting: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
             grpc_ingress: OnceLock::new(),
             cluster,
         }
@@ -130,6 +132,11 @@ impl ServerBackend {
     /// Records whether the node is still loading its workflows directory, and so is not ready.
     pub(crate) fn set_starting(&self, is_starting: bool) {
         self.is_starting.store(is_starting, Ordering::Release);
+    }
+
+    /// Tells load balancers that can drain a server that the node is about to stop.
+    pub(crate) fn announce_leaving(&self) {
+        self.is_leaving.store(true, Ordering::Release);
     }
 
     /// Marks the node as shutting down, so that no new traffic is routed to it.
@@ -265,6 +272,10 @@ impl hermod_api::Node for ServerBackend {
             Some(cluster) => cluster.with_remote_metrics(local).await,
             None => local,
         }
+    }
+
+    fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::Acquire)
     }
 
     fn is_starting(&self) -> bool {

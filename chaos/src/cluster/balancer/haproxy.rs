@@ -55,7 +55,7 @@ fn haproxy_config(port: u16, nodes: &[SocketAddr]) -> String {
         "global\n    maxconn 4096\n\
          defaults\n    mode http\n    timeout connect 500ms\n    timeout client 60s\n    timeout server 35s\n    \
          timeout check 500ms\n    retries 3\n    option redispatch 1\n    retry-on conn-failure\n    \
-         option httpchk GET /readyz\n    \
+         option httpchk GET /readyz?drain=404\n    http-check disable-on-404\n    \
          default-server inter 500ms fall 2 rise 1 on-marked-down shutdown-sessions\n\
          listen hermod\n    bind 127.0.0.1:{port}\n    balance roundrobin\n"
     );

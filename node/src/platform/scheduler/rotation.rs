@@ -3,7 +3,8 @@
 //! A balancer may cut the requests in flight on a node that fails its health check. So the node
 //! stays ready while it hands its push sources over and holds their requests. Once their next owners
 //! are running, it reports that it is not ready and closes its listeners, and its last requests
-//! finish before the balancer reacts. Balancers retry refused connections on another node.
+//! finish before the balancer reacts. Balancers retry refused connections on another node. One that
+//! can drain a server is told at the start, so that it has no requests here by then.
 
 use std::time::Duration;
 
@@ -26,6 +27,13 @@ use crate::{
 /// How long the node stays ready while its push sources move.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// How long a balancer that checks twice a second gets to notice that the node is draining.
+const DRAIN_NOTICE: Duration = Duration::from_millis(600);
+
+/// How long the process outlives its listeners. A balancer then marks it down before it can restart,
+/// instead of cutting requests that its successor has accepted while it was not ready yet.
+pub(crate) const MARK_DOWN_TIME: Duration = Duration::from_millis(1100);
 
 /// Time between reporting that the node is not ready and closing its listeners.
 const NOT_READY_TIME: Duration = Duration::from_millis(100);
@@ -99,6 +107,8 @@ pub(crate) async fn leave(
     if !has_other_workers(context).await {
         return backend.stop();
     }
+    backend.announce_leaving();
+    let notice = sleep(deadline.remaining(DRAIN_NOTICE));
     let close = async {
         let handed_over = async {
             for workflow in &push_workflows {
@@ -121,6 +131,7 @@ pub(crate) async fn leave(
                 "closing the listeners although some push sources have no other owner yet"
             );
         }
+        notice.await;
         backend.stop_and_hold_for(LAST_HOLD_TIME);
         sleep(NOT_READY_TIME).await;
         stop_server.cancel();

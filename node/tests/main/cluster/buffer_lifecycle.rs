@@ -160,6 +160,24 @@ fn node_does_not_stop_before_a_lagging_replica_has_caught_up() {
 }
 
 #[test]
+fn stopping_node_tells_a_balancer_to_drain_it() {
+    let mut scenario = start();
+    let mut node = scenario.cluster.nodes[0].take().unwrap();
+    // An open connection is served once more even if the listener has closed meanwhile.
+    let mut client = TestHttpClient::connect(node.address).unwrap();
+    let mut check = || {
+        client
+            .request("GET", "/readyz?drain=404", "", b"")
+            .unwrap()
+            .status
+    };
+    wait_for("the node to be ready", || (check() == 200).then_some(()));
+    node.terminate();
+    wait_for("the drain notice", || (check() == 404).then_some(()));
+    assert_eq!(node.wait().code(), Some(0));
+}
+
+#[test]
 fn removing_a_running_owner_hands_its_workflow_over_first() {
     let mut scenario = start();
     scenario.send_range(0..5);
