@@ -327,7 +327,7 @@ fn i3_workflow_cannot_leave_the_cluster_buffer_while_a_step_holds_messages() {
     assert!(refused.contains("stateful steps"), "{refused}");
 
     bundle["workflow"]["buffer"] = json!({"type": "file"});
-    let imported = platform.call("POST", "/api/workflows/import", &bundle);
+    let imported = platform.call("POST", "/api/workflows/import?replace=true", &bundle);
     assert!(imported.status < 300, "{}", text(&imported.body));
     wait_for("the refusal to start", || {
         (text(&status().body).contains("step `hold` has state")).then_some(())

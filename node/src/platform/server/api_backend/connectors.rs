@@ -34,6 +34,9 @@ impl ConnectorService for ApiBackend {
         direction: ConnectorDirection,
         document: &Value,
     ) -> Vec<DocumentDiagnostic> {
+        // This comes first, because the caller has waited only for the members that it knew of.
+        let compatibility = &self.context.compatibility;
+        let unsupported = compatibility.check_connection(direction, document);
         let kind = match direction {
             ConnectorDirection::Source => ObjectKind::Source,
             ConnectorDirection::Sink => ObjectKind::Sink,
@@ -42,11 +45,7 @@ impl ConnectorService for ApiBackend {
         let decrypted = self.context.decrypt_document(&owner, document.clone());
         let decrypted = decrypted.as_ref().unwrap_or(document);
         let mut problems = catalog::validate_connection(direction, decrypted);
-        problems.extend(
-            self.context
-                .compatibility
-                .check_connection(direction, document),
-        );
+        problems.extend(unsupported);
         problems
     }
 

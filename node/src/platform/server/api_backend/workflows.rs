@@ -31,10 +31,12 @@ use crate::platform::{
 #[async_trait]
 impl WorkflowService for ApiBackend {
     fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
+        // This comes first, because the caller has waited only for the members that it knew of.
+        let unsupported = self.context.check_cluster_support(bundle);
         // Validate encrypted values too, so that anything that can be saved can also run.
         let decrypted = self.context.decrypt_bundle(bundle.clone());
         let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
-        problems.extend(self.context.check_cluster_support(bundle));
+        problems.extend(unsupported);
         problems.extend(grpc_sources::warning(&self.server, bundle));
         problems.extend(ordering::warnings(&self.context, bundle));
         problems
