@@ -85,9 +85,9 @@ struct ClusterBufferState {
     required: BTreeSet<usize>,
     /// Why this node cannot host replicas.
     host_error: Option<String>,
-    /// The status of all groups at the latest check.
     /// What this node's replica of each group had repaired at the latest check.
     repairs: BTreeMap<usize, RepairStats>,
+    /// The status of all groups at the latest check.
     observed: Vec<hermod_api::platform::BufferGroupStatus>,
 }
 
