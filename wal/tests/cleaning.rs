@@ -37,6 +37,22 @@ fn wait_until_shrunk_to(log: &Log, segments: u64) {
 }
 
 #[test]
+fn i8_segment_whose_live_records_exceed_one_batch_is_cleaned() {
+    // A full segment of small records, and a small record followed by the largest possible one.
+    for sizes in [vec![1000; 120], vec![4000, 36_000, 4000, 36_000]] {
+        let log = SimDisk::new(1).open_log(small_options()).unwrap();
+        let dead_letters = log.stream("dead").unwrap();
+        let records: Vec<_> = sizes.iter().map(|size| vec![1; *size]).collect();
+        for record in &records {
+            append(&log, dead_letters, &[record]);
+        }
+        generate_traffic(&log, 20);
+        wait_until_shrunk_to(&log, 9);
+        assert_eq!(payloads(&read_all(&log, dead_letters, Seq::ZERO)), records);
+    }
+}
+
+#[test]
 fn dead_letter_does_not_pin_later_segments() {
     let disk = SimDisk::new(1);
     let log = disk.open_log(small_options()).unwrap();

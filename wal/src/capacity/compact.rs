@@ -4,6 +4,8 @@
 use std::sync::Arc;
 
 use crate::batch::Batch;
+use crate::format::align8;
+use crate::format::frame::OP_BYTES;
 use crate::format::relocation::RecordLocation;
 use crate::read::locate::{RecordLocator, SegmentAccessError, get_sealed};
 use crate::read::{SegmentLookup, read_from_segment};
@@ -45,9 +47,13 @@ pub(crate) fn step(
         Err(SegmentAccessError::Damaged) => None,
         Err(_) => return CompactionOutcome::Deferred,
     };
+    let (bytes_max, spans_max) = shared.state().move_limits();
     let mut compaction = CompactionBatch {
         number,
         segment,
+        bytes_max,
+        spans_max: spans_max.clamp(1, STEP_SPANS),
+        has_overflowed: false,
         batch: Batch::with_capacity(STEP_BYTES),
         rewind_marks: Vec::new(),
     };
@@ -93,13 +99,20 @@ struct CompactionBatch {
     number: u64,
     /// `None` if the whole segment is unreadable.
     segment: Option<Arc<SealedSegment>>,
+    /// The largest batch that the log accepts. A larger one would be retried forever.
+    bytes_max: usize,
+    spans_max: usize,
+    /// Whether a record was left for the next step, because it would have exceeded `bytes_max`.
+    has_overflowed: bool,
     batch: Batch,
     rewind_marks: Vec<(StreamId, u64)>,
 }
 
 impl CompactionBatch {
     fn is_full(&self) -> bool {
-        self.batch.bytes() >= STEP_BYTES || self.batch.spans.len() >= STEP_SPANS
+        self.has_overflowed
+            || self.batch.bytes() >= STEP_BYTES.min(self.bytes_max / 2)
+            || self.batch.spans.len() >= self.spans_max
     }
 
     /// Returns whether the segment's live records take at most a quarter of the reserve.
@@ -197,6 +210,11 @@ impl CompactionBatch {
         match lookup {
             SegmentLookup::Records(lookup) => {
                 for record in &lookup {
+                    let bytes = self.batch.bytes() + OP_BYTES + align8(record.payload.len());
+                    if bytes > self.bytes_max && !self.batch.is_empty() {
+                        self.has_overflowed = true;
+                        return Some(record.seq);
+                    }
                     self.batch.relocate(stream, record.seq, &record.payload);
                 }
                 lookup.last().map(|last| last.seq.next())

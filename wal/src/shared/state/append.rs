@@ -192,6 +192,12 @@ impl LogMemoryState {
         Some(self.accept(batch))
     }
 
+    /// Returns the most bytes and spans that [`append_moved`](Self::append_moved) accepts now.
+    pub(crate) fn move_limits(&self) -> (usize, usize) {
+        let table_room = self.limits.table.saturating_sub(self.table_bytes);
+        (self.limits.batch, table_room / (2 * PART_BYTES))
+    }
+
     /// Returns a stream's rewind mark for [`append_moved`](Self::append_moved), or `None` while a
     /// rewind of it is unresolved.
     pub(crate) fn rewind_mark(&self, id: StreamId) -> Option<u64> {
