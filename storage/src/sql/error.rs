@@ -57,6 +57,8 @@ pub(super) fn to_store_error(error: Error) -> StoreError {
     let detail = match &error {
         Error::Database(database) => format!(": {}", database.message()),
         Error::Io(error) => format!(": {error}"),
+        Error::Tls(error) => format!(": the TLS handshake failed: {error}"),
+        Error::Protocol(error) => format!(": the login or a response was invalid: {error}"),
         _ => String::new(),
     };
     let unavailable = |reason: &str| {

@@ -88,8 +88,6 @@ enum EntryReadError {
     Read(#[from] LogReadError),
     #[error(transparent)]
     Codec(#[from] codec::RaftCodecError),
-    #[error("entry `{index}` is missing")]
-    Missing { index: u64 },
 }
 
 fn read_from_tail(
@@ -130,7 +128,9 @@ fn read_from_segments(
                 .wal
                 .read(shared.stream, Seq(index), limit, ReadVisibility::Appended)?;
         if records.is_empty() {
-            return Err(EntryReadError::Missing { index });
+            // A deposed leader's replication task can still be reading when its log is truncated.
+            // The core itself checks that it gets every entry that it asks for.
+            break;
         }
         for record in records {
             remaining = remaining.saturating_sub(record.payload.len());

@@ -153,3 +153,16 @@ async fn old_entries_are_read_from_segments_with_size_limit() {
     assert_eq!(entries[0].log_id.index, 150);
     assert!(log.entries(9, 3, usize::MAX).await.unwrap().is_empty());
 }
+
+#[tokio::test]
+async fn read_during_a_truncation_returns_the_remaining_entries() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut log = RaftLogStore::open(dir.path()).unwrap();
+    log.blocking_append((0..5).map(blank)).await.unwrap();
+    let mut log = reopen(&dir, log);
+    // This is the first step of a truncation, before it updates the last log ID.
+    let stream = log.shared.stream;
+    let rewind = log.shared.write(|batch| batch.rewind(stream, Seq(3)));
+    rewind.await.unwrap().await.unwrap();
+    assert_eq!(indexes(&mut log).await, [0, 1, 2]);
+}
