@@ -14,6 +14,7 @@ mod reset;
 mod verify;
 
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     io,
     ops::Range,
@@ -86,9 +87,10 @@ struct CurrentFiles {
     /// Segments that have been written since they were last synced.
     dirty: BTreeMap<u64, Arc<dyn DiskFile>>,
     incoming: receive::IncomingSegments,
-    /// Set when a write or sync has failed, or the replica has stopped. The files then do not match
-    /// `state`, or belong to a newer instance, and must not be written or synced again (I7).
-    is_closed: bool,
+    /// Why the files are closed: a write or sync has failed, or the replica has stopped. They then
+    /// do not match `state`, or belong to a newer instance, and must not be written or synced again
+    /// (I7).
+    closed: Option<Cow<'static, str>>,
 }
 
 impl ReplicaFiles {
@@ -112,7 +114,7 @@ impl ReplicaFiles {
                 state: state.clone(),
                 dirty: BTreeMap::new(),
                 incoming: receive::IncomingSegments::default(),
-                is_closed: false,
+                closed: None,
             }),
             checkpoint: watch::Sender::new(state),
             checkpoint_lock: Mutex::new(()),
@@ -162,22 +164,20 @@ impl ReplicaFiles {
     /// Waits for writes in progress, and rejects all later ones.
     pub(crate) fn close(&self) {
         let _checkpoint = lock(&self.checkpoint_lock);
-        lock(&self.current).is_closed = true;
+        let stopped = "the replica has stopped".into();
+        lock(&self.current).closed.get_or_insert(stopped);
     }
 
     /// Runs an operation that writes to the files, and closes them if it fails.
     fn modify<T>(&self, write: impl FnOnce(&mut CurrentFiles) -> io::Result<T>) -> io::Result<T> {
         let mut current = lock(&self.current);
-        if current.is_closed {
-            return Err(io::Error::other(
-                "an earlier write failed, or the replica has stopped",
-            ));
+        if let Some(reason) = &current.closed {
+            return Err(io::Error::other(reason.to_string()));
         }
-        // Stays set if the operation panics.
-        current.is_closed = true;
-        let result = write(&mut current)?;
-        current.is_closed = false;
-        Ok(result)
+        current.closed = Some("an earlier write panicked".into());
+        let result = write(&mut current);
+        current.closed = result.as_ref().err().map(|error| error.to_string().into());
+        result
     }
 
     fn apply_op(&self, current: &mut CurrentFiles, op: &SegmentOp) -> io::Result<()> {

@@ -1,6 +1,6 @@
 //! Catching up from the Raft log and by segment transfer, with bounded disk use.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use crate::sim::{
     APPEND, Cluster, ClusterOptions, INSTALL, LinkQuality, SEGMENT_BYTES, Shutdown, millis, secs,
@@ -37,10 +37,16 @@ fn a_transfer_copies_only_the_missing_segments_and_causes_no_election() {
     let mut cluster = Cluster::ready();
     cluster.write_interval = Some(millis(20));
     cluster.wait_for_writes(200);
-    let present = cluster.segments(2, 0).len();
+    let present = cluster.segments(2, 0);
     cluster.stop(2, Shutdown::Kill);
     cluster.wait_for_writes(100);
-    let missing = cluster.segments(0, 0).len() - present;
+    // Compaction removes old segments in the meantime, so compare them by name.
+    let is_missing = |path: &&PathBuf| {
+        !present
+            .iter()
+            .any(|old| old.file_name() == path.file_name())
+    };
+    let missing = cluster.segments(0, 0).iter().filter(is_missing).count();
     cluster.start(2);
     cluster.assert_converges();
     let copied = cluster.network.bulk_requests() as usize;

@@ -8,18 +8,18 @@ use crate::sim::{Cluster, ClusterOptions, STREAM, Shutdown, millis, secs};
 
 /// Returns an idle cluster with a backlog of several segments, all of it checkpointed.
 fn with_backlog() -> Cluster {
-    with_backlog_and(ClusterOptions::default())
+    with_backlog_and(ClusterOptions::default(), 60)
 }
 
-fn with_backlog_and(options: ClusterOptions) -> Cluster {
+fn with_backlog_and(options: ClusterOptions, batches: u64) -> Cluster {
     let mut cluster = Cluster::ready_with(options);
     cluster.write_interval = Some(millis(20));
-    cluster.wait_for_writes(60);
+    cluster.wait_for_writes(batches);
     cluster.write_interval = None;
     // Only a new session reads from the disk, because this one has the records in memory.
+    cluster.verifies_sessions = false;
     cluster.hand_over(0, 1).unwrap();
     cluster.run_for(secs(6));
-    cluster.verifies_sessions = false;
     cluster
 }
 
@@ -162,10 +162,13 @@ fn i6_a_transfer_does_not_spread_damage() {
 
 /// Returns a cluster with a backlog, whose replicas verify it every ten seconds. Node 1 leads.
 fn scrubbing() -> Cluster {
-    with_backlog_and(ClusterOptions {
+    let options = ClusterOptions {
         scrub_interval: Some(secs(10)),
+        // Smaller ones are half padding, and compaction would read them before the scrub does.
+        segment_bytes: 256 << 10,
         ..ClusterOptions::default()
-    })
+    };
+    with_backlog_and(options, 240)
 }
 
 #[test]

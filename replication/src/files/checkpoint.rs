@@ -91,7 +91,7 @@ impl ReplicaFiles {
         if let Err(error) = synced.and_then(|()| write(&*self.disk, &self.dir, &state)) {
             // I7: a second sync could succeed without writing anything. The replica restarts from
             // the previous checkpoint instead, which writes the same bytes again.
-            lock(&self.current).is_closed = true;
+            lock(&self.current).closed = Some(error.to_string().into());
             return Err(error);
         }
         self.checkpoint.send_replace(state);
