@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster test test-databases outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 # `cargo install` puts tools there; it is not on everyone's PATH.
@@ -48,6 +48,13 @@ test: ## Installs the test servers (Debian, as root) and runs all tests
 	@scripts/ui
 	@CARGO=$(CARGO) REQUIRE_ALL_SERVERS=$(REQUIRE_ALL_SERVERS) scripts/test
 
+# `make test` uses Debian's servers. The two lists are run side by side, and the shorter one repeats its last entry.
+MYSQL ?= mariadb 8.4 9
+POSTGRES ?= 15 18
+test-databases: ## Runs the CDC and SQL sink tests against every MYSQL (mariadb 8.4 9) and POSTGRES (15 18) version
+	@scripts/servers test
+	@CARGO=$(CARGO) scripts/test-databases "$(MYSQL)" "$(POSTGRES)"
+
 outside: ## Builds external programs and runs `cargo install` against HEAD with the newest dependencies
 	@scripts/servers test
 	@CARGO=$(CARGO) scripts/outside
@@ -72,13 +79,17 @@ RUNS ?= 100
 SWEEP = HERMOD_SWEEP_RUNS=$(RUNS) $(if $(FIRST),HERMOD_SWEEP_FIRST=$(FIRST)) $(if $(SEED),HERMOD_SWEEP_SEED=$(SEED)) $(CARGO) test
 SWEPT = kafka nats redis rabbitmq mqtt elasticsearch mongodb s3 http
 sweep-%: ## Fault-injection sweep for kafka, nats, redis, rabbitmq, mqtt, elasticsearch, mongodb, s3 or http: RUNS (100) rounds of kills, then compares source and target
-	@$(if $(filter $*,$(SWEPT)),,$(error there is no sweep of `$*`; there are $(SWEPT) mysql postgres disks replication))
+	@$(if $(filter $*,$(SWEPT)),,$(error there is no sweep of `$*`; there are $(SWEPT) mysql postgres differential disks replication))
 	@scripts/servers test
 	$(SWEEP) -p hermod-connectors --all-features --test main -- $(if $(filter http,$*),http_source,$*)::kills --nocapture
 
 sweep-mysql: ## Fault-injection sweep for MySQL CDC
 	@scripts/servers test
 	$(SWEEP) -p hermod-connectors-mysql --all-features --lib -- source::tests::kills --nocapture
+
+sweep-differential: ## Differential test of CDC for four database pairs, RUNS (100) seeds each; FIRST=n starts at a seed, SEED=n repeats one, PAIR=mysql_to_postgres selects one
+	@scripts/servers test
+	$(SWEEP) -p hermod-node --all-features --test main -- differential::i12_$(PAIR) --nocapture --test-threads=2
 
 sweep-disks: ## Kills a workflow's owner and wipes its disk RUNS (100) times, with a NATS and then a Kafka buffer
 	@scripts/servers test
@@ -108,7 +119,7 @@ licenses: ## Checks dependencies for licenses, banned crates and advisories
 	$(CARGO) deny check --hide-inclusion-graph licenses bans sources
 	@scripts/advisories
 
-bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
+bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
 bench-wal: ## WAL against the raw device and other logs; writes target/bench/wal.json
@@ -138,6 +149,18 @@ bench-postgres: ## PostgreSQL sink against psql's \copy; writes target/bench/pos
 bench-capture: ## CDC against the databases' own clients and Debezium; writes target/bench/capture.json
 	@scripts/servers bench
 	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(CARGO) run --release -p hermod-benches -- capture
+
+bench-replication: ## PostgreSQL to PostgreSQL against CREATE SUBSCRIPTION; writes target/bench/replication.json
+	@scripts/servers bench
+	$(CARGO) run --release -p hermod-benches -- replication
+
+# Without BASELINE, the benchmark is skipped.
+bench-script: ## CPU per row of a VRL program against the release binary BASELINE; writes target/bench/script.json
+	$(if $(BASELINE),HERMOD_BASELINE=$(BASELINE)) $(CARGO) run --release -p hermod-benches -- script
+
+bench-verify: ## `hermod verify` against psql's \copy; writes target/bench/verify.json
+	@scripts/servers bench
+	$(CARGO) run --release -p hermod-benches -- verify
 
 bench-metadata: ## Three-node metadata store against etcd; writes target/bench/metadata.json
 	@scripts/servers bench

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use crate::{
-    Alert, AlertEvent, AlertRules, BufferObservation, PlatformSnapshot, notice::NotificationLine,
+    Alert, AlertEvent, AlertRules, BufferObservation, PlatformSnapshot, TableObservation,
+    notice::NotificationLine,
 };
 
 /// How long a condition must be absent before the alert resolves, so that a flapping condition is a
@@ -59,11 +60,25 @@ impl AlertEvaluator {
         buffers: &BufferObservation,
         rules: &AlertRules,
     ) -> AlertUpdate {
+        let tables = TableObservation::default();
+        self.update_with_tables(alerts, snapshot, buffers, &tables, rules)
+    }
+
+    /// Like [`update`](Self::update), including the rules for buffers and for tables.
+    pub fn update_with_tables(
+        &mut self,
+        alerts: &BTreeMap<String, Alert>,
+        snapshot: &PlatformSnapshot,
+        buffers: &BufferObservation,
+        tables: &TableObservation,
+        rules: &AlertRules,
+    ) -> AlertUpdate {
         let now_ms = snapshot.now_ms;
         let mut update = AlertUpdate::default();
         let mut active_ids = HashSet::new();
         let violations = snapshot.evaluate(rules).into_iter();
-        for violation in violations.chain(buffers.evaluate(rules)) {
+        let violations = violations.chain(buffers.evaluate(rules));
+        for violation in violations.chain(tables.evaluate(rules)) {
             let id = Alert::id(violation.kind, &violation.subject);
             active_ids.insert(id.clone());
             self.last_seen.insert(id.clone(), now_ms);

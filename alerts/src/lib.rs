@@ -16,6 +16,7 @@ mod evaluator;
 mod notice;
 mod rule;
 mod snapshot;
+mod table;
 
 pub use alert::Alert;
 pub use buffer::BufferObservation;
@@ -35,6 +36,7 @@ pub use snapshot::{
     BlockedConnector, NodeObservation, PlatformSnapshot, SlotRetention, WorkflowAlertStatus,
     WorkflowObservation,
 };
+pub use table::TableObservation;
 
 /// Name of the setting that holds the alert rules.
 pub const RULES_SETTING: &str = "alert_rules";

@@ -38,6 +38,8 @@ pub enum AlertKind {
     BufferUnderReplicated,
     /// A workflow has acknowledged messages on a node that no longer runs it.
     OrphanedBacklog,
+    /// A copy of one of a workflow's tables may differ from the source.
+    TableDiverged,
 }
 
 /// The effective configuration of an alert rule.
@@ -88,7 +90,7 @@ impl AlertSettingError {
 const HOUR: u64 = 3_600;
 
 /// Each alert kind with its name, default limit and default delay in seconds.
-const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 12] = [
+const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 13] = [
     (AlertKind::WorkflowFailed, "workflow_failed", None, 30),
     (AlertKind::WorkflowStalled, "workflow_stalled", None, 300),
     (AlertKind::DeadLetters, "dead_letters", Some(100), 0),
@@ -106,6 +108,7 @@ const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 12] = [
         300,
     ),
     (AlertKind::OrphanedBacklog, "orphaned_backlog", None, 300),
+    (AlertKind::TableDiverged, "table_diverged", None, 60),
 ];
 
 impl AlertKind {

@@ -21,8 +21,10 @@ pub(crate) mod secret_pointers;
 mod service;
 mod sink_control;
 mod status;
+mod table;
 mod tap;
 mod trace;
+pub mod verification;
 
 pub use crate::diagnostic::DocumentDiagnostic;
 pub use buffer_group::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus};
@@ -61,5 +63,6 @@ pub use status::{
     ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
     StepMessageCounts, WorkflowState, WorkflowStatus,
 };
+pub use table::{TablePage, TableQuery};
 pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
 pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};

@@ -43,12 +43,14 @@ mod setting;
 mod sink_control;
 mod status_cache;
 mod stream;
+mod tables;
 mod tap;
 mod token;
 mod trace;
 mod two_factor;
 mod user;
 mod validation;
+mod verification;
 mod workflow;
 
 use std::{

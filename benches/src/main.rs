@@ -1,6 +1,6 @@
 //! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|metadata|history|search|brokers|cluster|all`
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|brokers|cluster|all`
 //! measures Hermod against a reference, interleaving both in the same run. It prints a table and
 //! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
@@ -26,13 +26,16 @@ mod options;
 mod postgres;
 mod raw;
 mod records;
+mod replication;
 mod report;
+mod script;
 mod search;
 mod server;
 mod steady;
 mod steps;
 mod table;
 mod tool;
+mod verify;
 mod wal;
 mod wrk;
 
@@ -49,7 +52,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
 /// All benchmarks, in the order in which `all` runs them.
-const BENCHES: [(&str, BenchFn); 12] = [
+const BENCHES: [(&str, BenchFn); 15] = [
     ("wal", wal::run),
     ("engine", engine::run),
     ("nodes", steps::run),
@@ -57,6 +60,9 @@ const BENCHES: [(&str, BenchFn); 12] = [
     ("files", files::run),
     ("postgres", postgres::run),
     ("capture", cdc::run),
+    ("replication", replication::run),
+    ("script", script::run),
+    ("verify", verify::run),
     ("metadata", metadata::run),
     ("history", history::run),
     ("search", search::run),

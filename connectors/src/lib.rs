@@ -109,7 +109,10 @@ pub use hermod_connectors_postgres::{
     PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
     PostgresTable, YugabyteOptions, YugabyteTables,
 };
-pub use hermod_connectors_sql::sink::{SqlDelete, SqlHistory, SqlMapping, SqlNewColumn};
+pub use hermod_connectors_sql::filter::CopiedDefinition;
+pub use hermod_connectors_sql::sink::{
+    SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+};
 pub use hermod_connectors_sql::sqlite::{SqliteSink, SqliteSinkOptions};
 pub use hermod_connectors_sql::tls_mode::PostgresTlsMode;
 pub use hermod_connectors_web::http::source::{
@@ -149,12 +152,12 @@ pub static SOURCES: &[SourceEntry] = &[
     #[cfg(feature = "mongodb")]
     SourceEntry::of::<MongodbSource>(),
     SourceEntry::of::<MqttSource>(),
-    SourceEntry::of::<MysqlCdcSource>(),
+    SourceEntry::verifiable::<MysqlCdcSource>(),
     #[cfg(feature = "nats")]
     SourceEntry::of::<NatsJetStreamSource>(),
     #[cfg(feature = "nats")]
     SourceEntry::of::<NatsCoreSource>(),
-    SourceEntry::of::<PostgresCdcSource>(),
+    SourceEntry::verifiable::<PostgresCdcSource>(),
     #[cfg(feature = "rabbitmq")]
     SourceEntry::of::<RabbitmqStreamSource>(),
     #[cfg(feature = "rabbitmq")]
@@ -163,7 +166,7 @@ pub static SOURCES: &[SourceEntry] = &[
     SourceEntry::of::<RedisStreamSource>(),
     #[cfg(feature = "objects")]
     SourceEntry::of::<ObjectSource<S3>>(),
-    SourceEntry::of::<SqlQuerySource>(),
+    SourceEntry::verifiable::<SqlQuerySource>(),
     SourceEntry::of::<SseSource>(),
     SourceEntry::push::<WebhookSource>(),
     SourceEntry::of::<WebSocketSource>(),
@@ -184,12 +187,12 @@ pub static SINKS: &[SinkEntry] = &[
     #[cfg(feature = "mongodb")]
     SinkEntry::of::<MongodbSink>(),
     SinkEntry::of::<MqttSink>(),
-    SinkEntry::of::<MysqlSink>(),
+    SinkEntry::verifiable::<MysqlSink>(),
     #[cfg(feature = "nats")]
     SinkEntry::of::<NatsJetStreamSink>(),
     #[cfg(feature = "nats")]
     SinkEntry::of::<NatsCoreSink>(),
-    SinkEntry::of::<PostgresTable>(),
+    SinkEntry::verifiable::<PostgresTable>(),
     #[cfg(feature = "rabbitmq")]
     SinkEntry::of::<RabbitmqStreamSink>(),
     #[cfg(feature = "rabbitmq")]
@@ -199,7 +202,7 @@ pub static SINKS: &[SinkEntry] = &[
     SinkEntry::group::<RoundRobinConfig>(),
     #[cfg(feature = "objects")]
     SinkEntry::of::<ObjectSink<S3>>(),
-    SinkEntry::of::<SqliteSink>(),
+    SinkEntry::verifiable::<SqliteSink>(),
     SinkEntry::of::<SseSink>(),
     SinkEntry::of::<StdoutSink>(),
     SinkEntry::of::<WebSocketSink>(),

@@ -54,6 +54,8 @@ mod replication;
 #[cfg(feature = "objects")]
 mod s3;
 #[cfg(test)]
+mod schema_evolution;
+#[cfg(test)]
 mod schemaless;
 #[cfg(test)]
 mod secrets;

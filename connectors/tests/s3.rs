@@ -6,7 +6,7 @@ mod cases;
 mod contract;
 mod kills;
 #[cfg(feature = "parquet")]
-mod parquet;
+pub(crate) mod parquet;
 mod sink;
 mod source;
 mod unreadable;

@@ -2,6 +2,7 @@
 
 mod contract;
 mod errors;
+mod matrix;
 mod order;
 mod values;
 

@@ -20,6 +20,7 @@ mod ring;
 pub(crate) mod seek;
 pub(crate) mod shortage;
 pub(crate) mod sink_watermark;
+pub(crate) mod table_store;
 
 use std::sync::Arc;
 

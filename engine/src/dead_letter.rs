@@ -8,7 +8,6 @@
 //! [`sink_sync`] copies dead letters to a sink, [`coordinator`] holds the shared state of automatic
 //! replay, and [`crash_guard`] finds the messages to quarantine.
 
-mod absorb;
 pub(crate) mod coordinator;
 pub(crate) mod correction;
 pub(crate) mod crash_guard;
@@ -17,11 +16,14 @@ mod error;
 mod export;
 mod key_order;
 mod marks;
+mod pending_replays;
 mod record;
 mod registry;
 mod replay;
 mod replay_buffer;
 pub(crate) mod sink_sync;
+pub(crate) mod tables;
+mod transfer;
 mod write;
 
 use std::{
@@ -47,7 +49,8 @@ pub(crate) use key_order::{KeyQueues, WAITS};
 pub(crate) use record::DeadLetterEntry;
 pub(crate) use registry::DeadLetterRegistry;
 pub(crate) use replay_buffer::{ReplayBuffer, ensure_sinks_exist};
-pub(crate) use write::store_dead_letters;
+pub use transfer::DeadLetterChunk;
+pub(crate) use write::{store_dead_letters, store_dead_letters_with};
 
 /// Kind for a failure at the start of the graph. The message is stored as ingested, before
 /// decoding.
@@ -318,7 +321,13 @@ impl DeadLetterQueue {
     pub async fn discard(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
         let _guard = self.lock_updates().await;
         let dead_letters = self.get_open(seqs)?;
-        self.mark(&dead_letters, DeadLetterState::Discarded).await?;
+        let build_batch = || {
+            let mut batch = Batch::new();
+            self.put_discarded_changes(&dead_letters, &mut batch);
+            self.put_marks(&dead_letters, DeadLetterState::Discarded, &mut batch);
+            batch
+        };
+        self.log.append(build_batch).await?;
         self.key_queues.on_closed(&dead_letters);
         Ok(dead_letters.len() as u64)
     }
@@ -359,15 +368,11 @@ impl DeadLetterQueue {
         batch.reserved();
     }
 
-    /// Writes dead letters and waits until they are durable.
+    /// Writes dead letters and additional operations in one atomic batch, and waits until it is
+    /// durable.
     ///
     /// # Durability
     /// Once this returns, a cursor may advance past the messages (I3).
-    pub(crate) async fn write(&self, entries: &[DeadLetterEntry]) -> Result<(), LogError> {
-        self.write_with(entries, |_| {}).await
-    }
-
-    /// Writes dead letters and additional operations in one atomic batch.
     pub(crate) async fn write_with(
         &self,
         entries: &[DeadLetterEntry],

@@ -17,6 +17,7 @@ mod lane_progress;
 mod lanes;
 mod open;
 mod order;
+mod parked;
 mod pending_batch;
 pub(crate) mod probes;
 mod quarantine;
@@ -24,6 +25,7 @@ mod rate_limit;
 mod reauthenticating;
 mod shutdown;
 mod stop_conditions;
+mod tables;
 mod unconfirmed;
 mod writer;
 
@@ -40,7 +42,7 @@ use prometheus::{Histogram, IntCounter};
 use tokio::time::Instant;
 
 use crate::{
-    buffer::{WorkflowBuffer, progress::DeliveryProgress},
+    buffer::{WorkflowBuffer, progress::DeliveryProgress, table_store::TableStore},
     dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
     observe::{
         metrics::EngineMetrics,
@@ -67,6 +69,8 @@ pub(crate) use shutdown::SinkShutdown;
 /// Everything a sink writer needs besides its feed.
 pub(crate) struct DeliverySetup {
     pub(crate) index: usize,
+    /// The workflow ID, or the scope of the orphaned buffer being drained.
+    pub(crate) scope: Text,
     pub(crate) plan: SinkPlan,
     pub(crate) context: SinkContext,
     pub(crate) host: SinkHost,
@@ -90,6 +94,7 @@ pub(crate) struct DeliverySetup {
     pub(crate) shutdown: SinkShutdown,
     pub(crate) flow: Arc<FlowControl>,
     pub(crate) crash_watch: Option<CrashWatch>,
+    pub(crate) tables: Arc<TableStore>,
 }
 
 /// The task that writes to one sink, or to one of its lanes. Clones share the sink's state.
@@ -108,6 +113,8 @@ pub(crate) struct SinkDelivery {
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
     dead_letters: Option<DeadLetterQueue>,
+    /// `None` with a ring buffer.
+    parked: Option<Arc<parked::ParkedRecords>>,
     replay_coordinator: Arc<ReplayCoordinator>,
     /// Whether the last request to the sink failed.
     is_unreachable: Arc<AtomicBool>,
@@ -127,12 +134,14 @@ pub(crate) struct SinkDelivery {
     shutdown: SinkShutdown,
     flow: Arc<FlowControl>,
     crash_watch: Option<CrashWatch>,
+    tables: Arc<TableStore>,
 }
 
 impl SinkDelivery {
     pub(crate) fn new(setup: DeliverySetup) -> Self {
         let DeliverySetup {
             index,
+            scope,
             plan,
             context,
             host,
@@ -149,6 +158,7 @@ impl SinkDelivery {
             shutdown,
             flow,
             crash_watch,
+            tables,
         } = setup;
         let labels = [&*context.workflow, &*plan.id];
         let stage_labels = [labels[0], &*source, "sink"];
@@ -159,6 +169,7 @@ impl SinkDelivery {
         Self {
             index,
             lane: 0,
+            parked: order::load_parked(&buffer, &scope, &plan.id),
             cursor: WriterCursor::Whole,
             writes: metrics.sink_writes.with_label_values(&labels),
             write_errors: metrics.sink_write_errors.with_label_values(&labels),
@@ -187,6 +198,7 @@ impl SinkDelivery {
             shutdown,
             flow,
             crash_watch,
+            tables,
         }
     }
 
@@ -333,7 +345,9 @@ impl SinkDelivery {
         unconfirmed: &mut UnconfirmedWrites,
     ) -> Result<bool, StopReason> {
         let started = Instant::now();
-        match sink.flush().await {
+        let flushed = sink.flush().await;
+        self.collect_notices(sink, &[]).await?;
+        match flushed {
             Ok(()) => {
                 unconfirmed.backoff.reset();
                 // I3: the cursor advances only after confirmation.

@@ -4,6 +4,7 @@
 mod branch;
 mod evaluation;
 mod images;
+mod lineage;
 mod lookups;
 mod matcher;
 mod numeral;
@@ -35,6 +36,7 @@ use topology::{CompiledEdge, StepTopology};
 pub(crate) use evaluation::{
     EvaluationOutput, FailureCause, GraphInput, GraphObserver, StepFailure,
 };
+pub(crate) use lineage::DIVERGED_REASON;
 pub(crate) use lookups::LookupResults;
 pub(crate) use schema_gate::{STOP_REASON, SchemaDriftPolicy};
 pub(crate) use sink_set::SinkSet;

@@ -19,7 +19,7 @@
 //! | `storage` | The handle to the log, and the names and formats of what it stores |
 //! | `plan` | A workflow in the form that the engine runs |
 //! | `graph` | The compiled graph, its steps and their evaluation |
-//! | `observe` | Status, metrics, counters, spans and live taps |
+//! | `observe` | Status, metrics, counters, tables, spans and live taps |
 //! | `buffer` | Ring, file and remote buffers, sink progress, checkpoints and retention |
 //! | `dead_letter` | The dead-letter queue, replay and quarantine |
 //! | `ingest` | The source reader and the ingress for pushed messages |
@@ -51,6 +51,7 @@ pub use buffer::ownership::{OwnerFenced, PositionReplica, WorkflowOwnership};
 pub use buffer::remote::record::RemoteBufferRecord;
 #[doc(hidden)]
 pub use compat::*;
+pub use dead_letter::DeadLetterChunk;
 pub use dead_letter::correction::DeadLetterCorrection;
 pub use dead_letter::{
     DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
@@ -67,6 +68,11 @@ pub use observe::preview::MessagePreview;
 pub use observe::spans::{MessageSpan, SpanKind, SpanRecorder};
 pub use observe::status::{
     OngoingError, SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus,
+};
+pub use observe::tables::decode_table_statuses;
+pub use observe::tables::status::{
+    DivergenceCause, TableDivergence, TableSchemaChange, TableStatus, TableSummary,
+    TableTimelineEntry, TableTimelineKind, TableVerification, VerificationVerdict,
 };
 pub use observe::tap::{LiveTap, SampledEdgeMessage, TapError, TapSample};
 pub use plan::{
@@ -91,4 +97,5 @@ pub use storage::log::LogError;
 pub use storage::wire::WireError;
 pub use validation::check;
 pub use validation::{DryRunOutput, DryRunStep, DryRunTrace, trace};
+pub use validation::{RowSteps, VerificationSchedule};
 pub use validation::{TestOutcome, WorkflowTestResults, run_tests};

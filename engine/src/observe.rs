@@ -1,4 +1,5 @@
-//! What a running workflow reports: status, metrics, step and edge counters, spans and live taps.
+//! What a running workflow reports: status, metrics, step and edge counters, tables, spans and live
+//! taps.
 
 pub(crate) mod counters;
 pub(crate) mod flow;
@@ -6,4 +7,5 @@ pub(crate) mod metrics;
 pub(crate) mod preview;
 pub(crate) mod spans;
 pub(crate) mod status;
+pub(crate) mod tables;
 pub(crate) mod tap;

@@ -6,6 +6,7 @@
 pub(crate) mod cursor;
 pub(crate) mod envelope;
 pub(crate) mod epoch;
+pub(crate) mod held;
 pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod row_schemas;

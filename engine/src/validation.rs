@@ -21,12 +21,16 @@ mod notes;
 mod pitfalls;
 mod preview;
 mod retention;
+mod row_steps;
 mod schema;
+mod verification;
 mod workflow;
 mod workflow_tests;
 
 pub use definition::check;
 pub use dry_run::{DryRunOutput, DryRunStep, DryRunTrace, trace};
+pub use row_steps::RowSteps;
+pub use verification::VerificationSchedule;
 pub use workflow_tests::{TestOutcome, WorkflowTestResults, run_tests};
 
 #[cfg(test)]

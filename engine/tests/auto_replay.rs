@@ -250,3 +250,55 @@ async fn i4_each_key_ends_with_latest_value_despite_rejections() {
         .collect();
     assert_eq!(actual, expected);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i4_restarts_with_a_backlog_neither_reorder_nor_repeat_a_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let (source, sink) = (MemorySource::new(rows(&["a1"])), partial_sink());
+    let start = async || {
+        let mut plan = prioritized_plan(&source, &sink);
+        plan.acknowledge = hermod_engine::AcknowledgmentLevel::Durable;
+        engine(Some(&log)).start(plan).await.unwrap()
+    };
+    reject_id(&sink, "a1");
+    let mut workflow = start().await;
+    wait_until("the dead letter", || {
+        workflow.status().dead_letters == Some(1)
+    })
+    .await;
+    wait_until("an empty backlog", || workflow.status().buffered == 0).await;
+    // From now on, a batch is checked against the dead letters but never written.
+    sink.set_paused(true);
+    for ids in [["b1", "a2"], ["b2", "a3"], ["b3", "a4"]] {
+        let last = ids[1];
+        source.add(rows(&ids));
+        wait_until("the messages to be buffered", || {
+            let filter = hermod_engine::BrowseFilter {
+                contains: Some(last.to_owned()),
+                limit: 1,
+                ..Default::default()
+            };
+            !hermod_engine::browse(&log, "w", &filter)
+                .unwrap()
+                .messages
+                .is_empty()
+        })
+        .await;
+        workflow.abort();
+        workflow.ended().await;
+        if last == "a4" {
+            reject_id(&sink, "");
+            sink.set_paused(false);
+        }
+        workflow = start().await;
+    }
+    wait_until("everything to be delivered", || {
+        let status = workflow.status();
+        sink.count() >= 7 && status.buffered == 0 && status.dead_letters == Some(0)
+    })
+    .await;
+    let mut ids = sink.ids();
+    ids.retain(|id| id.starts_with('a'));
+    assert_eq!(ids, ["a1", "a2", "a3", "a4"]);
+}

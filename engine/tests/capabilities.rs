@@ -2,6 +2,7 @@
 //! deferred confirmation, table events and row schemas.
 
 mod multi_source;
+mod tables;
 
 use std::{
     collections::VecDeque,
@@ -224,6 +225,23 @@ fn transaction(from: usize, count: usize) -> Vec<Message> {
     let mut messages = numbered_messages(from + count).split_off(from);
     messages.last_mut().unwrap().position = Some(position_at((from + count) as u64));
     messages
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_rows_do_not_wait_for_the_end_of_the_snapshot() {
+    let dir = tempfile::tempdir().unwrap();
+    let (log, sink) = (open_log(dir.path()), MemorySink::new());
+    let rows = numbered_messages(250).into_iter();
+    let rows = rows.map(|row| row.with_operation(hermod_sdk::Operation::Snapshot));
+    let source = ScriptedSource {
+        transactions: true,
+        ..ScriptedSource::new([source_batch(rows.collect(), position_at(250))])
+    };
+    let plan = scripted_plan(&source, &sink);
+    let _workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_until("all are written", || sink.count() == 250).await;
+    let batches = sink.state.batches.lock().unwrap().clone();
+    assert!(batches.iter().all(|count| *count <= 100), "{batches:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,6 +31,7 @@ use crate::{
 #[derive(Clone, Default)]
 pub(crate) struct MemoryCheckpointStore {
     checkpoint: Arc<Mutex<(Option<Position>, Option<Bytes>)>>,
+    tables: Arc<Mutex<Option<Bytes>>>,
     is_down: Arc<AtomicBool>,
     is_fenced: Arc<AtomicBool>,
 }
@@ -51,6 +52,15 @@ impl PositionReplica for MemoryCheckpointStore {
 
     fn remembered(&self) -> Option<Bytes> {
         self.checkpoint.lock().unwrap().1.clone()
+    }
+
+    async fn keep_tables(&self, status: &Bytes) -> Result<(), OwnerFenced> {
+        *self.tables.lock().unwrap() = Some(status.clone());
+        Ok(())
+    }
+
+    fn tables(&self) -> Option<Bytes> {
+        self.tables.lock().unwrap().clone()
     }
 }
 

@@ -1,5 +1,9 @@
 //! The `debezium` format: row change events in Debezium's envelope, with before and after images.
 
+pub(crate) mod avro_schema;
+pub(crate) mod connect;
+mod embedded_schema;
+
 use std::sync::Arc;
 
 use hermod_sdk::{
@@ -14,9 +18,8 @@ use crate::{
     Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
     format::with_plain_payload, json::normalize_text, records::options,
 };
+use connect::{ConnectRow, UNAVAILABLE_VALUE, is_unavailable};
 
-/// Debezium's placeholder for an unchanged value that is not available to it.
-const UNAVAILABLE_VALUE: &str = "__debezium_unavailable_value";
 /// Metadata key that holds Debezium's `source` block.
 const SOURCE: &str = "debezium_source";
 
@@ -43,7 +46,12 @@ pub struct DebeziumDecoding {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
-pub struct DebeziumEncoding {}
+pub struct DebeziumEncoding {
+    /// Whether to wrap each change in `schema` and `payload`, as Kafka Connect's JSON converter
+    /// does. Dates, times and decimals are then written as Debezium writes them by default.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub include_schema: bool,
+}
 
 impl ConnectorConfig for DebeziumDecoding {
     fn check(&self, problems: &mut ConfigProblems) {
@@ -77,61 +85,107 @@ impl EncoderConfig for DebeziumEncoding {
 
 impl Decoder for DebeziumDecoding {
     fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
+        let key = ChangeKey::from_json(message);
         if message.payload.is_absent() {
-            return out.push(tombstone(message));
+            return out.push(tombstone(message, key)?);
         }
         let mut payload = normalize_text(message, self.encoding.as_deref())?.payload;
         let document = payload.value_mut();
         let document = document.map_err(|error| TransformError::new(error.to_string()))?;
         let has_schema = document.get("schema").is_some();
+        let row_type = document.get("schema").and_then(ConnectRow::from_envelope);
         let envelope = match document.get_mut("payload") {
             Some(inner) if has_schema => inner,
             _ => document,
         };
-        let operation = match envelope.get("op").and_then(Value::as_str) {
-            Some("c") => Operation::Create,
-            Some("u") => Operation::Update,
-            Some("d") => Operation::Delete,
-            Some("r") => Operation::Snapshot,
-            Some("t" | "m") => Operation::Event,
-            _ => {
-                let reason = "invalid Debezium change event: `op` must be one of c, u, d, r, t, m";
-                return Err(TransformError::new(reason));
-            }
-        };
-        let mut change = message.clone();
-        change.operation = operation;
-        let mut source = envelope
-            .get_mut("source")
-            .map(Value::take)
-            .unwrap_or_default();
-        set_origin(&mut change, &source);
-        change.event_time_ms = source["ts_ms"]
-            .as_i64()
-            .or_else(|| envelope["ts_ms"].as_i64())
-            .or(change.event_time_ms);
-        if let Some(fields) = source.as_object_mut().filter(|fields| !fields.is_empty()) {
-            change
-                .metadata
-                .set(SOURCE, Value::Object(std::mem::take(fields)).to_string());
-        }
-        if envelope["op"] == "t" {
-            change.payload = Payload::absent();
-            change = change.with_table_event(TableEvent::truncate(false, false));
-        } else if envelope["op"] == "m" {
-            change.payload = envelope["message"].take().into();
-        } else {
-            let before = row_image(envelope["before"].take())?;
-            let after = row_image(envelope["after"].take())?;
-            change.payload = after.map_or_else(Payload::absent, Into::into);
-            change.before = before.map(|before| Payload::from(before).bytes());
-        }
-        out.push(change)
+        out.push(change(message, envelope, row_type.as_ref(), key.as_ref())?)
     }
 
     fn takes_changes(&self) -> bool {
         true
     }
+}
+
+/// The key of a change event, which names the key columns.
+pub(crate) struct ChangeKey {
+    pub(crate) fields: Map<String, Value>,
+    pub(crate) row_type: Option<Arc<ConnectRow>>,
+}
+
+impl ChangeKey {
+    /// Reads a key that is a JSON object, with or without a schema.
+    pub(crate) fn from_json(message: &Message) -> Option<Self> {
+        let key = parse_document(&mut Payload::from(message.key.clone()?));
+        let Ok(Value::Object(mut fields)) = key else {
+            return None;
+        };
+        let row_type = fields.get("schema").and_then(ConnectRow::from_struct);
+        if fields.contains_key("schema")
+            && let Some(Value::Object(inner)) = fields.get_mut("payload").map(Value::take)
+        {
+            fields = inner;
+        }
+        let row_type = row_type.map(Arc::new);
+        Some(Self { fields, row_type })
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.fields.keys().cloned().collect()
+    }
+}
+
+/// Converts an envelope to a change. I12: with `row_type`, its values get their declared meaning.
+pub(crate) fn change(
+    message: &Message,
+    envelope: &mut Value,
+    row_type: Option<&ConnectRow>,
+    key: Option<&ChangeKey>,
+) -> Result<Message, TransformError> {
+    let operation = match envelope.get("op").and_then(Value::as_str) {
+        Some("c") => Operation::Create,
+        Some("u") => Operation::Update,
+        Some("d") => Operation::Delete,
+        Some("r") => Operation::Snapshot,
+        Some("t" | "m") => Operation::Event,
+        _ => {
+            let reason = "invalid Debezium change event: `op` must be one of c, u, d, r, t, m";
+            return Err(TransformError::new(reason));
+        }
+    };
+    let mut change = message.clone();
+    change.operation = operation;
+    let mut source = envelope
+        .get_mut("source")
+        .map(Value::take)
+        .unwrap_or_default();
+    set_origin(&mut change, &source);
+    change.event_time_ms = source["ts_ms"]
+        .as_i64()
+        .or_else(|| envelope["ts_ms"].as_i64())
+        .or(change.event_time_ms);
+    if let Some(fields) = source.as_object_mut().filter(|fields| !fields.is_empty()) {
+        change
+            .metadata
+            .set(SOURCE, Value::Object(std::mem::take(fields)).to_string());
+    }
+    if envelope["op"] == "t" {
+        change.payload = Payload::absent();
+        return Ok(change.with_table_event(TableEvent::truncate(false, false)));
+    }
+    if envelope["op"] == "m" {
+        change.payload = envelope["message"].take().into();
+        return Ok(change);
+    }
+    let before = RowImage::read(envelope["before"].take(), row_type)?;
+    let after = RowImage::read(envelope["after"].take(), row_type)?;
+    if let Some(row_type) = row_type {
+        let key = key.map(ChangeKey::names).unwrap_or_default();
+        let row = row_type.describe(&key, &after.unavailable);
+        change.set_row(Some(row.with_json_nulls(after.json_nulls)));
+    }
+    change.payload = after.row.map_or_else(Payload::absent, Into::into);
+    change.before = before.row.map(|before| Payload::from(before).bytes());
+    Ok(change)
 }
 
 /// Sets the message's database, schema and table from the `source` block.
@@ -148,41 +202,60 @@ fn set_origin(message: &mut Message, source: &Value) {
     }
 }
 
-/// Returns a row image without its unavailable fields, or `None` if there is no row.
-fn row_image(row: Value) -> Result<Option<Value>, TransformError> {
-    Ok(match row {
-        Value::Null => None,
-        // MongoDB documents are encoded as JSON strings.
-        Value::String(text) => Some(parse_document(&mut Payload::from(text))?),
-        Value::Object(mut fields) => {
-            fields.retain(|_, value| *value != UNAVAILABLE_VALUE);
-            Some(fields.into())
-        }
-        other => Some(other),
-    })
+/// The old or the new row of a change.
+#[derive(Default)]
+struct RowImage {
+    /// The row without its unavailable fields, or `None` if there is no row.
+    row: Option<Value>,
+    unavailable: Vec<String>,
+    json_nulls: Vec<u16>,
+}
+
+impl RowImage {
+    fn read(row: Value, row_type: Option<&ConnectRow>) -> Result<Self, TransformError> {
+        let mut image = Self::default();
+        image.row = match row {
+            Value::Null => None,
+            // MongoDB documents are encoded as JSON strings.
+            Value::String(text) => Some(parse_document(&mut Payload::from(text))?),
+            Value::Object(mut fields) => {
+                fields.retain(|name, value| {
+                    let is_missing = is_unavailable(value);
+                    image.unavailable.extend(is_missing.then(|| name.clone()));
+                    !is_missing
+                });
+                if let Some(row_type) = row_type {
+                    image.json_nulls = row_type.convert(&mut fields)?;
+                }
+                Some(fields.into())
+            }
+            other => Some(other),
+        };
+        Ok(image)
+    }
 }
 
 /// Converts a tombstone to a delete, because it may be all that remains in a compacted topic. The
 /// key identifies the row, and the topic name ends with the schema and table.
-fn tombstone(message: &Message) -> Message {
+pub(crate) fn tombstone(
+    message: &Message,
+    key: Option<ChangeKey>,
+) -> Result<Message, TransformError> {
     let mut deletion = message.clone();
-    let key = message.key.clone().map(Payload::from);
-    let key = key.and_then(|mut key| parse_document(&mut key).ok());
-    let Some(Value::Object(mut key)) = key.filter(|_| message.table_event().is_none()) else {
-        return deletion;
+    let Some(mut key) = key.filter(|_| message.table_event().is_none()) else {
+        return Ok(deletion);
     };
-    if key.contains_key("schema")
-        && let Some(Value::Object(inner)) = key.get_mut("payload").map(Value::take)
-    {
-        key = inner;
+    if let Some(row_type) = &key.row_type {
+        row_type.convert(&mut key.fields)?;
+        deletion.set_row(Some(row_type.describe(&key.names(), &[])));
     }
     deletion.operation = Operation::Delete;
-    deletion.before = Some(Value::Object(key).to_string().into());
+    deletion.before = Some(Value::Object(key.fields).to_string().into());
     if let [_, .., schema, table] = *message.table.split('.').collect::<Vec<_>>() {
         deletion.schema = schema.into();
         deletion.table = table.into();
     }
-    deletion
+    Ok(deletion)
 }
 
 impl Encoder for DebeziumEncoding {
@@ -229,7 +302,12 @@ impl Encoder for DebeziumEncoding {
             "ts_ms": message.ingest_time_ms,
             "transaction": null,
         });
-        Ok(with_plain_payload(message, envelope, "application/json"))
+        let document = if self.include_schema {
+            embedded_schema::embed(envelope, message.row().map(|row| &**row.shape()))?
+        } else {
+            envelope
+        };
+        Ok(with_plain_payload(message, document, "application/json"))
     }
 
     fn takes_changes(&self) -> bool {

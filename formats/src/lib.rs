@@ -64,7 +64,7 @@ pub use json::{JsonDecoding, JsonEncoding};
 pub use json_lines::{JsonLinesDecoding, JsonLinesEncoding};
 pub use messagepack::{MessagePackDecoding, MessagePackEncoding};
 pub use protobuf::{ProtobufDecoding, ProtobufEncoding};
-pub use registry::{RegistryDecoding, RegistryEncoding};
+pub use registry::{RegistryDecoding, RegistryEncoding, RegistryEnvelope};
 pub use syslog::{SyslogDecoding, SyslogEncoding};
 pub use text::{TextDecoding, TextEncoding};
 

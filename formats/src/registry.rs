@@ -1,6 +1,7 @@
 //! The `registry` format: messages that reference a schema registry by schema ID, as written by
 //! Kafka serializers.
 
+mod change_events;
 mod client;
 mod frame;
 
@@ -15,8 +16,9 @@ use url::Url;
 
 use crate::{
     Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format, FormatPrepareFuture,
-    schema_codec::{self, violation_error, with_document},
+    schema_codec,
 };
+use change_events::ChangeEventDecoder;
 use client::{RegistryEndpoint, SchemaRegistryClient};
 use frame::RegistryFrame;
 
@@ -43,6 +45,19 @@ pub struct RegistryDecoding {
     /// The password, as a secret reference: `${env:NAME}` or `${file:PATH}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<Secret>,
+    /// The envelope that messages have. With `debezium`, Avro change events and their keys are
+    /// decoded to row changes, as by the `debezium` format.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub envelope: Option<RegistryEnvelope>,
+}
+
+/// An envelope around the messages of a topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RegistryEnvelope {
+    /// Debezium's change events.
+    Debezium,
 }
 
 /// Options for `encode` with the `registry` format.
@@ -160,7 +175,11 @@ impl RegistryEncoding {
 impl DecoderConfig for RegistryDecoding {
     fn decoder(self) -> Arc<dyn Decoder> {
         let endpoint = RegistryEndpoint::new(self.url, self.username, self.password);
-        Arc::new(RegistryDecoder(SchemaRegistryClient::shared(endpoint)))
+        let decoder = RegistryDecoder(SchemaRegistryClient::shared(endpoint));
+        match self.envelope {
+            Some(RegistryEnvelope::Debezium) => Arc::new(ChangeEventDecoder(decoder)),
+            None => Arc::new(decoder),
+        }
     }
 }
 
@@ -186,14 +205,9 @@ impl Decoder for RegistryDecoder {
         let frame = RegistryFrame::parse(message.headers(), &data)?;
         let schema = self.0.schema(&frame.id).map_err(TransformError::new)?;
         let (path, data) = frame.split_message_path(&schema)?;
-        let document = match path.and_then(|path| schema.message_at(&path)) {
-            Some(schema) => schema.decode(data),
-            None => schema.decode(data),
-        };
-        out.push(with_document(
-            message,
-            document.map_err(|violation| violation_error(&violation))?,
-        ))
+        let selected = path.and_then(|path| schema.message_at(&path));
+        let schema = selected.as_ref().unwrap_or(&*schema);
+        out.push(schema_codec::decode(message, schema, data)?)
     }
 
     fn is_packed(&self, message: &Message) -> bool {
@@ -241,11 +255,7 @@ impl Encoder for RegistryEncoder {
         let Some(id) = self.id.get() else {
             return Err(TransformError::new("the schema is not registered yet"));
         };
-        let document = message.payload.value();
-        let document = document.map_err(|error| TransformError::new(error.to_string()))?;
-        let data = schema
-            .encode(document)
-            .map_err(|violation| violation_error(&violation))?;
+        let data = schema_codec::encode(&mut message, schema)?;
         message.payload = frame::write(*id, schema.message_path().as_deref(), &data).into();
         Ok(message)
     }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use hermod_schemas::{Schema, SchemaDefinition, SchemaViolation};
-use hermod_sdk::{ConfigProblems, Message, TransformError};
+use hermod_schemas::{Schema, SchemaDefinition, SchemaKind, SchemaViolation};
+use hermod_sdk::{ConfigProblems, Message, RowMetadata, TransformError};
 use serde_json::Value;
 
 use crate::{Decoder, DecoderOutput, Encoder, format::set_content_type};
@@ -35,7 +35,7 @@ pub(crate) fn check(definition: &SchemaDefinition, problems: &mut ConfigProblems
 }
 
 /// Converts a schema violation to a transform error.
-pub(crate) fn violation_error(violation: &SchemaViolation) -> TransformError {
+fn violation_error(violation: &SchemaViolation) -> TransformError {
     if violation.is_too_large() {
         return TransformError::new(violation.to_string());
     }
@@ -50,13 +50,43 @@ pub(crate) fn with_document(message: &Message, document: Value) -> Message {
     decoded
 }
 
+/// Returns a copy of `message` with `data` decoded as its payload, and the types of its fields.
+pub(crate) fn decode(
+    message: &Message,
+    schema: &Schema,
+    data: &[u8],
+) -> Result<Message, TransformError> {
+    let document = schema.decode(data);
+    let document = document.map_err(|violation| violation_error(&violation))?;
+    let mut decoded = with_document(message, document);
+    decoded.set_row(schema.row_schema().cloned().map(RowMetadata::new));
+    Ok(decoded)
+}
+
+/// Encodes a message's payload.
+pub(crate) fn encode(message: &mut Message, schema: &Schema) -> Result<Vec<u8>, TransformError> {
+    let row = message.row().filter(|_| schema.kind() != SchemaKind::Json);
+    let unchanged = row.and_then(|row| {
+        let index = usize::from(*row.unchanged().first()?);
+        row.shape().columns().get(index)
+    });
+    // I12: the field would be written as null or as its default.
+    if let Some(column) = unchanged {
+        return Err(TransformError::new(format!(
+            "the source did not send the unchanged value of `{}`, and the format cannot omit a \
+             field; make the source send whole rows (REPLICA IDENTITY FULL), or drop the field",
+            column.name
+        )));
+    }
+    let document = message.payload.value();
+    let document = document.map_err(|error| TransformError::new(error.to_string()))?;
+    let data = schema.encode(document);
+    data.map_err(|violation| violation_error(&violation))
+}
+
 impl Decoder for SchemaCodec {
     fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
-        let document = self.schema()?.decode(&message.payload.bytes());
-        out.push(with_document(
-            message,
-            document.map_err(|violation| violation_error(&violation))?,
-        ))
+        out.push(decode(message, self.schema()?, &message.payload.bytes())?)
     }
 
     fn is_packed(&self, message: &Message) -> bool {
@@ -67,12 +97,7 @@ impl Decoder for SchemaCodec {
 
 impl Encoder for SchemaCodec {
     fn encode(&self, mut message: Message) -> Result<Message, TransformError> {
-        let document = message.payload.value();
-        let document = document.map_err(|error| TransformError::new(error.to_string()))?;
-        let data = self.schema()?.encode(document);
-        message.payload = data
-            .map_err(|violation| violation_error(&violation))?
-            .into();
+        message.payload = encode(&mut message, self.schema()?)?.into();
         set_content_type(&mut message, self.media_type);
         Ok(message)
     }

@@ -9,6 +9,7 @@ use hermod_sdk::reference_keys;
 use serde_json::{Value, json};
 
 mod compression;
+mod debezium_schema;
 mod envelopes;
 mod limits;
 mod messages;

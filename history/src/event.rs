@@ -45,6 +45,12 @@ pub enum HistoryEventKind {
     Administered,
     /// An alert was sent.
     Alert,
+    /// The schema of the table `part` changed, or a sink altered its copy. `text` says how.
+    SchemaChanged,
+    /// A copy of the table `part` diverged from it. `text` gives the reason.
+    TableDiverged,
+    /// The table `part` is no longer diverged. `text` says how it was repaired.
+    TableRepaired,
 }
 
 /// An event, either instantaneous or with a duration.

@@ -8,7 +8,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use sqlx::{Row as _, Sqlite, SqlitePool, Transaction, sqlite::SqliteRow};
+use sqlx::{
+    Connection as _, Row as _, Sqlite, SqliteConnection, SqlitePool, Transaction, sqlite::SqliteRow,
+};
 use tokio::sync::Mutex;
 
 use crate::{
@@ -77,16 +79,25 @@ impl HistoryStore {
 
     /// Atomically stores a batch of metrics and events, along with a heartbeat.
     pub async fn store(&self, now_ms: u64, batch: &HistoryBatch) -> Result<(), HistoryStoreError> {
-        let result = self.write_batch(now_ms, batch).await;
+        let mut connection = self.with_path(self.pool.acquire().await)?;
+        let result = self.write_batch(&mut connection, now_ms, batch).await;
         if result.is_err() {
+            // On a full disk, SQLite rolls back by itself. The driver's own rollback then fails,
+            // and it would refuse every later transaction on this connection.
+            connection.close_on_drop();
             // The IDs assigned to new subjects were rolled back.
             self.subjects.lock().await.clear();
         }
         self.with_path(result)
     }
 
-    async fn write_batch(&self, now_ms: u64, batch: &HistoryBatch) -> sqlx::Result<()> {
-        let mut transaction = self.pool.begin_with("BEGIN IMMEDIATE").await?;
+    async fn write_batch(
+        &self,
+        connection: &mut SqliteConnection,
+        now_ms: u64,
+        batch: &HistoryBatch,
+    ) -> sqlx::Result<()> {
+        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
         let mut metrics = Vec::with_capacity(batch.figures.len());
         for ((subject, at_ms), values) in &batch.figures {
             let at_secs = at_ms / 1_000;

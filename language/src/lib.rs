@@ -20,6 +20,7 @@ mod json;
 mod lua;
 mod meter;
 mod program;
+mod shallow;
 
 #[doc(hidden)]
 pub use compat::*;

@@ -123,6 +123,15 @@ impl LuaScript {
         })
     }
 
+    /// Returns whether the script contains a name, other than as part of a longer one.
+    pub fn mentions(&self, name: &str) -> bool {
+        let is_word = |c: char| c.is_alphanumeric() || c == '_';
+        self.text.match_indices(name).any(|(start, _)| {
+            !self.text[..start].ends_with(is_word)
+                && !self.text[start + name.len()..].starts_with(is_word)
+        })
+    }
+
     /// Runs the script on a message and returns the resulting messages. The before image is also
     /// transformed, so that it cannot expose data that the script redacts.
     ///

@@ -16,15 +16,16 @@ use vrl::{
         state::LocalEnv,
     },
     parser,
-    path::PathPrefix,
-    value::Value,
+    path::{OwnedSegment, PathPrefix},
+    value::{ObjectMap, Value},
 };
 
 use crate::{
     context,
     diagnostic::{ProgramDiagnostic, ProgramDiagnostics},
-    document::{ProgramTarget, ReferencedFields},
+    document::{PayloadChanges, ProgramTarget, ReferencedFields},
     functions, guard, json, meter,
+    shallow::ShallowObject,
 };
 
 /// Maximum size of a program's source.
@@ -131,6 +132,36 @@ impl Program {
         self.referenced.reads_payload()
     }
 
+    /// Returns the top-level fields that the program reads or writes, or `None` if it accesses the
+    /// whole payload.
+    pub fn fields(&self) -> Option<Vec<String>> {
+        let fields = self.referenced.fields.as_ref()?.iter();
+        Some(fields.map(|name| name.as_str().to_owned()).collect())
+    }
+
+    /// Returns whether the program names a top-level field, in the payload or in the before image.
+    pub fn mentions(&self, field: &str) -> bool {
+        let info = self.compiled.info();
+        let mut paths = info.target_queries.iter().chain(&info.target_assignments);
+        paths.any(|path| {
+            let depth = usize::from(path.prefix == PathPrefix::Metadata);
+            let segment = path.path.segments.get(depth);
+            matches!(segment, Some(OwnedSegment::Field(name)) if name.as_str() == field)
+        })
+    }
+
+    /// Returns whether the program can change a message's database, schema or table.
+    pub fn may_reroute(&self) -> bool {
+        let paths = self.compiled.info().target_assignments.iter();
+        let mut context = paths.filter(|path| path.prefix == PathPrefix::Metadata);
+        context.any(|path| match path.path.segments.first() {
+            Some(OwnedSegment::Field(name)) => {
+                matches!(name.as_str(), "database" | "schema" | "table")
+            }
+            _ => true,
+        })
+    }
+
     /// Runs the program on a message, leaving the message unchanged on failure. The before image is
     /// also transformed, so that it cannot expose data that the program redacts.
     ///
@@ -206,7 +237,14 @@ impl Program {
     }
 
     fn change_image(&self, message: &mut Message) -> Result<ProgramOutcome, ProgramRunError> {
-        let mut document = self.document(message)?;
+        let unparsed = message.payload.unparsed().cloned();
+        let split = unparsed.as_ref().and_then(|json| self.split(json));
+        let mut document = match &split {
+            Some((_, selected)) => {
+                ProgramTarget::new(&self.referenced, selected, self.begin(message))
+            }
+            None => self.document(message)?,
+        };
         match self.run(&mut document) {
             Ok(_) => {}
             Err(Terminate::Abort(ExpressionError::Abort { message: None, .. })) => {
@@ -215,12 +253,24 @@ impl Program {
             Err(error) => return Err(self.run_error(error)),
         }
         if document.is_changed() && context::has_payload(&message.payload) {
-            self.write(&document, &mut message.payload)?;
+            match split.and_then(|(object, selected)| splice(&object, &selected, &document)) {
+                Some(json) => message.payload = json.into(),
+                None => self.write(&document, &mut message.payload)?,
+            }
         }
         for (name, value) in document.changed_context() {
             context::write(message, name, value).map_err(ProgramRunError)?;
         }
         Ok(ProgramOutcome::GoesOn)
+    }
+
+    /// Splits a payload into its fields, and parses only those that the program references.
+    fn split<'a>(&self, json: &'a [u8]) -> Option<(ShallowObject<'a>, Json)> {
+        let names = self.referenced.fields.as_ref();
+        let names = names.filter(|names| !names.is_empty())?;
+        let object = ShallowObject::split(json)?;
+        let selected = object.select(names)?;
+        Some((object, selected))
     }
 
     fn write(
@@ -288,10 +338,15 @@ impl Program {
             .map_err(|error| self.run_error(error))
     }
 
+    /// Begins a run on a message, and returns the context fields that the program references.
+    fn begin(&self, message: &Message) -> ObjectMap {
+        meter::begin(message.ingest_time_ms, &self.salt, &message.id);
+        context::read(message, &self.referenced.context)
+    }
+
     /// Extracts the fields that the program references from a message.
     fn document(&self, message: &mut Message) -> Result<ProgramTarget, ProgramRunError> {
-        meter::begin(message.ingest_time_ms, &self.salt, &message.id);
-        let context_fields = context::read(message, &self.referenced.context);
+        let context_fields = self.begin(message);
         let empty = Json::Object(serde_json::Map::new());
         let root = if !self.referenced.reads_payload() || !context::has_payload(&message.payload) {
             &empty
@@ -363,6 +418,19 @@ fn split_call_error(message: &str) -> Option<(&str, &str)> {
     let (name, rest) = rest.split_once("\" at (")?;
     let (_, rest) = rest.split_once("): ")?;
     Some((name, rest))
+}
+
+/// Applies a program's changes to a split payload. Returns `None` if that takes the parsed payload,
+/// which also reports errors.
+fn splice(
+    object: &ShallowObject<'_>,
+    selected: &Json,
+    document: &ProgramTarget,
+) -> Option<Vec<u8>> {
+    match document.changes(selected).ok()? {
+        PayloadChanges::Fields(changes) => object.splice(&changes).ok(),
+        PayloadChanges::Whole(_) => None,
+    }
 }
 
 fn not_an_object(actual: &str) -> ProgramRunError {

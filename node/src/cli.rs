@@ -27,6 +27,7 @@ mod test;
 mod token;
 mod user;
 mod validate;
+mod verify;
 mod wal;
 mod worker;
 mod workflow;
@@ -102,6 +103,7 @@ enum CliCommand {
     Logout(login::LogoutArgs),
     Apply(apply::ApplyArgs),
     Workflow(workflow::WorkflowArgs),
+    Verify(verify::VerifyArgs),
     /// List, create, update and test sources on a server
     #[command(after_help = connection::SOURCE_HELP)]
     Source(connection::ConnectionArgs),
@@ -195,6 +197,7 @@ fn command() -> Command {
         .mut_subcommand("wal", |command| {
             command.mut_subcommands(|sub| key::add_flags(sub, DATA))
         })
+        .mut_subcommand("verify", |command| key::add_flags(command, DATA))
         .mut_subcommand("setup", |command| key::add_flags(command, DATA))
         .mut_subcommand("cluster", |command| {
             command.mut_subcommands(|sub| key::add_flags(sub, DATA))
@@ -242,6 +245,7 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Logout(arguments)) => login::logout(&arguments),
         Some(CliCommand::Apply(arguments)) => apply::run(&arguments),
         Some(CliCommand::Workflow(arguments)) => workflow::run(&arguments),
+        Some(CliCommand::Verify(arguments)) => verify::run(&arguments, load_config),
         Some(CliCommand::Source(arguments)) => connection::run("source", &arguments),
         Some(CliCommand::Sink(arguments)) => connection::run("sink", &arguments),
         Some(CliCommand::Schema(arguments)) => schema::run(&arguments),

@@ -14,6 +14,10 @@ pub(crate) enum ProcessExit {
     Failed,
     /// 2: invalid input or configuration.
     InvalidInput,
+    /// 3: a verification found differences.
+    Different,
+    /// 4: a verification could not compare every table.
+    Inconclusive,
     /// 128 plus the signal number: shutdown was forced by a second signal.
     Forced(u8),
 }
@@ -24,6 +28,8 @@ impl From<ProcessExit> for ExitCode {
             ProcessExit::Success => ExitCode::SUCCESS,
             ProcessExit::Failed => ExitCode::from(1),
             ProcessExit::InvalidInput => ExitCode::from(2),
+            ProcessExit::Different => ExitCode::from(3),
+            ProcessExit::Inconclusive => ExitCode::from(4),
             ProcessExit::Forced(signal) => ExitCode::from(128 + signal),
         }
     }

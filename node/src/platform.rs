@@ -73,7 +73,7 @@ use services::{
     handler::NodeRequestHandler,
     history, jobs,
     provision::{self, directory::WorkflowDirectory},
-    singletons, sink_controls,
+    singletons, sink_controls, verification,
 };
 
 pub(crate) use metadata::{
@@ -364,6 +364,9 @@ impl PlatformNode {
             self.tasks.spawn("source resource cleanup", async move {
                 source_resources::run_cleanup(&context, stop).await;
             });
+            let (context, stop) = (self.context.clone(), self.tasks.cancelled().clone());
+            self.tasks
+                .spawn("verifications", verification::follow(context, stop));
         }
         let registry = self.context.registry().clone();
         let directory = self.directory.path().to_owned();

@@ -7,8 +7,9 @@ use hermod_api::{ErrorCode, Server, ServerLimits};
 use hermod_engine::{
     Engine, EngineMetrics, TaskGroup, Workflow, WorkflowOutcome, WorkflowPlan, WorkflowRunState,
 };
+use hermod_verify::PipelineStatus;
 use hermod_wal::Log;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     admin::{
@@ -101,6 +102,7 @@ async fn run(
     }
     let control_handler = Arc::new(RunControlHandler {
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &config.node_name()),
+        workflow: workflow.clone(),
     });
     let stop = tasks.cancelled().clone();
     tasks.spawn("control socket", control.run(control_handler, stop));
@@ -285,16 +287,37 @@ impl SingleWorkflowNode {
 /// Handles control socket requests for `hermod run`.
 struct RunControlHandler {
     dead_letters: LocalDeadLetters,
+    workflow: Workflow,
 }
 
 #[async_trait]
 impl ControlHandler for RunControlHandler {
     async fn handle(&self, uid: u32, request: ControlRequest) -> Result<Value, CommandError> {
-        let ControlRequest::DeadLetters(query) = request else {
-            let message = "the node running on this directory has no metadata store";
-            return Err(CommandError::new(ErrorCode::Control, message));
+        let is_own = |workflow: &str| **self.workflow.id() == *workflow;
+        let message = match request {
+            ControlRequest::DeadLetters(query) => {
+                let audit_log = LocalAuditLog::for_node(uid, None);
+                return dead_letters::handle_request(&self.dead_letters, false, &audit_log, query)
+                    .await;
+            }
+            ControlRequest::DeliveryStatus {
+                workflow,
+                sink,
+                table,
+            } if is_own(&workflow) => {
+                return Ok(json!(PipelineStatus::of(&self.workflow, &sink, &table)));
+            }
+            ControlRequest::CommandSource { workflow, command } if is_own(&workflow) => {
+                match self.workflow.command_source(command).await {
+                    Ok(()) => return Ok(Value::Null),
+                    Err(error) => error.report(),
+                }
+            }
+            ControlRequest::DeliveryStatus { .. } | ControlRequest::CommandSource { .. } => {
+                "the node on this directory runs another workflow".to_owned()
+            }
+            _ => "the node running on this directory has no metadata store".to_owned(),
         };
-        let audit_log = LocalAuditLog::for_node(uid, None);
-        dead_letters::handle_request(&self.dead_letters, false, &audit_log, query).await
+        Err(CommandError::new(ErrorCode::Control, message))
     }
 }

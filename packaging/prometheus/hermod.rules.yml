@@ -40,6 +40,15 @@ groups:
           description: "Another failure can stop their workflows. Run `hermod cluster status` to see the replica."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#buffer-groups
 
+      - alert: HermodTableDiverged
+        expr: max by (job, workflow_id) (hermod_tables_diverged) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} tables of {{ $labels.workflow_id }} have diverged"
+          description: "Their copies may differ from the source. Run `hermod workflow tables` to see the reasons."
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/tables.md#diverged-tables
+
       # Aggregated over time and nodes, because a crash-looping workflow runs between failures and can move.
       - alert: HermodWorkflowFailed
         expr: sum by (job) (max_over_time(hermod_worker_failed_workflows[5m])) > 0

@@ -17,6 +17,7 @@ tests:
       - { series: 'hermod_source_gauge{job="hermod",instance="n1",workflow_id="w",source_id="k",gauge="lag_records"}', values: 0x10 500-10x50 0x60 }
       - { series: 'hermod_cluster_buffer_unavailable_groups{job="hermod",instance="n1"}', values: 0x39 2 0x80 }
       - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n1"}', values: 0x37 6x3 0x80 }
+      - { series: 'hermod_tables_diverged{job="hermod",instance="n1",workflow_id="w"}', values: 0x37 1x3 0x80 }
       - { series: 'hermod_log_full{job="hermod",instance="n1"}', values: 0x120 }
       - { series: 'hermod_log_room_bytes{job="hermod",instance="n1"}', values: 500000000x120 }
       - { series: 'hermod_log_disk_bytes{job="hermod",instance="n1"}', values: 100000000x120 }
@@ -51,6 +52,7 @@ tests:
       - { series: 'hermod_cluster_buffer_unavailable_groups{job="hermod",instance="n1"}', values: 1x120 }
       - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n1"}', values: 5x120 }
       - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n3"}', values: 5x120 }
+      - { series: 'hermod_tables_diverged{job="hermod",instance="n1",workflow_id="w"}', values: 2x120 }
       - { series: 'hermod_log_full{job="hermod",instance="n3"}', values: 1x120 }
       - { series: 'hermod_log_damage{job="hermod",instance="n3"}', values: 1x120 }
     promql_expr_test:
@@ -61,6 +63,7 @@ tests:
           - { labels: '{alertname="HermodNodeNotReady"}', value: 1 }
           - { labels: '{alertname="HermodBufferUnavailable"}', value: 1 }
           - { labels: '{alertname="HermodBufferUnderReplicated"}', value: 1 }
+          - { labels: '{alertname="HermodTableDiverged"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowFailed"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowWaits"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowStalled"}', value: 1 }

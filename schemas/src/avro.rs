@@ -8,13 +8,17 @@
 
 mod adapt;
 mod arena;
+mod columns;
 mod decode;
 mod default;
 mod encode;
 mod resolve;
 mod temporal;
 
+use std::sync::Arc;
+
 use apache_avro::Schema;
+use hermod_sdk::RowSchema;
 use serde_json::Value;
 
 use crate::{
@@ -29,6 +33,7 @@ pub(crate) struct CompiledAvroSchema {
     root: AvroTypeId,
     /// Whether some values take far more memory than their encoded size.
     can_expand: bool,
+    pub(crate) row_schema: Option<Arc<RowSchema>>,
 }
 
 impl CompiledAvroSchema {
@@ -44,6 +49,7 @@ impl CompiledAvroSchema {
         let (types, root) = AvroTypeArena::build(&schema, &dependencies)?;
         let can_expand = types.can_expand();
         Ok(Self {
+            row_schema: columns::columns(&types, root).map(RowSchema::new),
             types,
             root,
             can_expand,

@@ -21,6 +21,7 @@
 mod avro;
 mod budget;
 mod change;
+mod columns;
 mod compat;
 mod compatibility;
 mod definition;

@@ -4,12 +4,16 @@
 //! `.proto` file, and bytes are base64-encoded. Source: "ProtoJSON Format" and the language guides
 //! of Protocol Buffers.
 
+mod columns;
 mod decode;
 mod encode;
 mod files;
 mod measure;
 mod resolve;
 
+use std::sync::{Arc, OnceLock};
+
+use hermod_sdk::RowSchema;
 use prost::Message as _;
 use prost_reflect::MessageDescriptor;
 use serde_json::Value;
@@ -28,6 +32,7 @@ pub(crate) struct CompiledProtobufSchema {
     message: MessageDescriptor,
     /// Whether its files define `google.protobuf.Any`.
     has_any: bool,
+    row_schema: OnceLock<Option<Arc<RowSchema>>>,
 }
 
 impl CompiledProtobufSchema {
@@ -50,7 +55,17 @@ impl CompiledProtobufSchema {
             })
         })?;
         let has_any = pool.get_message_by_name(measure::ANY).is_some();
-        Ok(Self { message, has_any })
+        Ok(Self {
+            message,
+            has_any,
+            row_schema: OnceLock::new(),
+        })
+    }
+
+    /// Returns the message's fields as columns.
+    pub(crate) fn row_schema(&self) -> Option<&Arc<RowSchema>> {
+        let describe = || columns::columns(&self.message).map(RowSchema::new);
+        self.row_schema.get_or_init(describe).as_ref()
     }
 
     /// Returns the message type at an index path: a top-level index followed by the indexes of
@@ -64,6 +79,7 @@ impl CompiledProtobufSchema {
         Some(Self {
             message: message?,
             has_any: self.has_any,
+            row_schema: OnceLock::new(),
         })
     }
 

@@ -1,5 +1,8 @@
 //! Compiled schemas.
 
+use std::sync::Arc;
+
+use hermod_sdk::RowSchema;
 use serde_json::Value;
 
 use crate::{
@@ -40,6 +43,16 @@ impl Schema {
             CompiledSchema::Json(_) => SchemaKind::Json,
             CompiledSchema::Avro(_) => SchemaKind::Avro,
             CompiledSchema::Protobuf(_) => SchemaKind::Protobuf,
+        }
+    }
+
+    /// Returns the types of the fields in a decoded Avro record or Protobuf message. `None` for
+    /// other schemas.
+    pub fn row_schema(&self) -> Option<&Arc<RowSchema>> {
+        match &self.0 {
+            CompiledSchema::Avro(schema) => schema.row_schema.as_ref(),
+            CompiledSchema::Protobuf(schema) => schema.row_schema(),
+            CompiledSchema::Json(_) => None,
         }
     }
 

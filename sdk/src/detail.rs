@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Column, Message, RowSchema, Text};
+use crate::{Column, ColumnChange, Message, RowSchema, TableDefinition, Text};
 
 /// Typed metadata that few messages have, shared between their clones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -142,12 +142,23 @@ pub enum TableEvent {
         cascade: bool,
         /// Whether the sequences of its columns were restarted.
         restart_identity: bool,
+        /// Whether the table was not truncated at the source, but is about to be snapshotted again
+        /// to follow a schema change. A sink that cannot truncate just receives the rows.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        before_snapshot: bool,
     },
     /// The table's schema changed.
     #[non_exhaustive]
     SchemaChange {
         /// The new schema.
         shape: RowSchema,
+        /// What a target must do to the rows it already has, in order. Applying them again must
+        /// change nothing.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        changes: Vec<ColumnChange>,
+        /// The indexes and defaults to copy, if the user asked for them.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        definition: Option<TableDefinition>,
     },
 }
 
@@ -187,13 +198,34 @@ impl TableEvent {
         Self::Truncate {
             cascade,
             restart_identity,
+            before_snapshot: false,
+        }
+    }
+
+    /// Creates the truncate event that precedes a snapshot which a schema change requires.
+    pub fn truncate_before_snapshot() -> Self {
+        Self::Truncate {
+            cascade: false,
+            restart_identity: false,
+            before_snapshot: true,
         }
     }
 
     /// Creates a schema change event.
     pub fn schema_change(row_schema: &RowSchema) -> Self {
+        Self::schema_change_with(row_schema, Vec::new(), None)
+    }
+
+    /// Creates a schema change event that tells targets how to follow.
+    pub fn schema_change_with(
+        row_schema: &RowSchema,
+        changes: Vec<ColumnChange>,
+        definition: Option<TableDefinition>,
+    ) -> Self {
         Self::SchemaChange {
             shape: row_schema.clone(),
+            changes,
+            definition,
         }
     }
 

@@ -13,12 +13,16 @@ use crate::{
 };
 use crate::{
     Dataset, Lookup, LookupQuery, Message, PreflightFinding, ReadBack, RemoteLog, RemoteLogName,
-    SinkCapabilities, SinkHost, SourceCapabilities, Text, lookup::lookup_unsupported,
+    SinkCapabilities, SinkHost, SourceCapabilities, Text,
+    lookup::lookup_unsupported,
+    scan::{TableSource, TableTarget, VerifiableSink, VerifiableSource},
     source::unsupported,
 };
 
 type SinkConfigureFn = fn(&Value, &Value) -> Result<Arc<dyn SinkFactory>, ConfigProblems>;
 type PushOpenFn = dyn Fn() -> Result<Arc<dyn PushSource>, ConnectorError> + Send + Sync;
+type TableSourceFn<C> = fn(&C, &SourceContext) -> Arc<dyn TableSource>;
+type TableTargetFn<C> = fn(&C) -> Arc<dyn TableTarget>;
 pub(crate) type ConnectorFuture<'a, T> =
     Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
@@ -115,6 +119,12 @@ pub trait SourceFactory: Send + Sync {
         Err(lookup_unsupported("embedded"))
     }
 
+    /// See [`VerifiableSource::table_source`]. `None` if the source has no tables to verify.
+    fn table_source(&self, cx: &SourceContext) -> Option<Arc<dyn TableSource>> {
+        let _ = cx;
+        None
+    }
+
     /// See [`SourceConnector::traces`].
     fn traces(&self, cx: &SourceContext) -> Option<Text> {
         let _ = cx;
@@ -197,6 +207,11 @@ pub trait SinkFactory: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
+    /// See [`VerifiableSink::table_target`]. `None` if the sink has no tables to verify.
+    fn table_target(&self) -> Option<Arc<dyn TableTarget>> {
+        None
+    }
+
     /// See [`SinkConnector::journal`].
     fn journal<'a>(
         &'a self,
@@ -247,6 +262,19 @@ impl SourceEntry {
                 let config = config::validate::<T::Config>(schema, value)?;
                 Ok(SourceOpener::Pull(source_factory::<T>(config)))
             },
+        }
+    }
+
+    /// Registers a pull source whose tables can be verified.
+    pub const fn verifiable<T: VerifiableSource>() -> Self {
+        Self {
+            factory: |schema, value| {
+                let config = config::validate::<T::Config>(schema, value)?;
+                let mut connector = ConfiguredConnector::<T, T::Config>::new(config);
+                connector.table_source = Some(T::table_source);
+                Ok(SourceOpener::Pull(Arc::new(connector)))
+            },
+            ..Self::of::<T>()
         }
     }
 
@@ -350,6 +378,19 @@ impl SinkEntry {
         }
     }
 
+    /// Registers a sink whose tables can be verified.
+    pub const fn verifiable<T: VerifiableSink>() -> Self {
+        Self {
+            factory: |schema, value| {
+                let config = config::validate::<T::Config>(schema, value)?;
+                let mut connector = ConfiguredConnector::<T, T::Config>::new(config);
+                connector.table_target = Some(T::table_target);
+                Ok(Arc::new(connector))
+            },
+            ..Self::of::<T>()
+        }
+    }
+
     /// Registers a placeholder for a known sink type that is not compiled into this binary, so that
     /// documents using it get a clear error. It accepts no configuration.
     pub const fn unbuilt(kind: &'static str) -> Self {
@@ -430,6 +471,8 @@ pub fn sink_factory<T: SinkConnector>(config: T::Config) -> Arc<dyn SinkFactory>
 
 struct ConfiguredConnector<T, C> {
     config: C,
+    table_source: Option<TableSourceFn<C>>,
+    table_target: Option<TableTargetFn<C>>,
     // `fn() -> T` keeps the factory `Send + Sync` regardless of the connector type.
     connector: std::marker::PhantomData<fn() -> T>,
 }
@@ -438,6 +481,8 @@ impl<T, C> ConfiguredConnector<T, C> {
     fn new(config: C) -> Self {
         Self {
             config,
+            table_source: None,
+            table_target: None,
             connector: std::marker::PhantomData,
         }
     }
@@ -502,6 +547,10 @@ impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
         T::lookup(&self.config, query)
     }
 
+    fn table_source(&self, cx: &SourceContext) -> Option<Arc<dyn TableSource>> {
+        self.table_source.map(|open| open(&self.config, cx))
+    }
+
     fn traces(&self, cx: &SourceContext) -> Option<Text> {
         T::traces(&self.config, cx)
     }
@@ -561,6 +610,10 @@ impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
 
     fn scan(&self) -> ConnectorFuture<'_, Option<Box<dyn TargetScan>>> {
         Box::pin(T::scan(&self.config))
+    }
+
+    fn table_target(&self) -> Option<Arc<dyn TableTarget>> {
+        self.table_target.map(|open| open(&self.config))
     }
 
     fn journal<'a>(

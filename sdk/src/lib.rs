@@ -46,7 +46,9 @@ mod push;
 mod read_back;
 mod reference;
 mod row_schema;
+pub mod scan;
 mod schema;
+mod schema_change;
 mod secret;
 mod sink;
 mod size;
@@ -54,9 +56,12 @@ mod source;
 mod source_status;
 mod spec;
 mod suggest;
+mod table_status;
+pub mod temporal;
 mod text_file;
 mod trace_context;
 mod transform;
+mod unscaled;
 mod validator;
 
 #[cfg(feature = "testkit")]
@@ -103,6 +108,9 @@ pub use read_back::{ReadBack, ReadBackMessage, TargetScan};
 pub use reference::{ReferenceKey, reference_keys};
 pub use row_schema::{Column, ColumnKind, RowSchema, fingerprint};
 pub use schema::enum_values;
+pub use schema_change::{
+    ColumnChange, ColumnDefault, IndexDefinition, SchemaChangePolicy, TableDefinition,
+};
 pub use secret::{Secret, SecretError};
 pub use sink::{
     Batch, BatchSize, BatchToken, CommittedOffset, RecordOutcome, Sink, SinkConnector, SinkContext,
@@ -115,8 +123,10 @@ pub use spec::{
     ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee, SinkDurability,
 };
 pub use suggest::nearest;
+pub use table_status::{TableNotice, TableNoticeKind, TablePhase, TableReport};
 pub use text_file::{decode_text, read_text};
 pub use trace_context::TraceContext;
 pub use transform::{Transform, TransformError, TransformOutputs};
+pub use unscaled::{decimal_from_unscaled, decimal_to_unscaled};
 #[doc(hidden)]
 pub use validator::build_json_validator;

@@ -99,6 +99,11 @@ impl Payload {
         }
     }
 
+    /// Returns the bytes, unless they have been parsed.
+    pub fn unparsed(&self) -> Option<&Bytes> {
+        self.bytes.as_ref().filter(|_| self.value.is_none())
+    }
+
     /// Serializes a modified payload now, so that later requests for its bytes or size are cheap.
     pub fn freeze(&mut self) {
         if self.bytes.is_none() && self.value.is_some() {

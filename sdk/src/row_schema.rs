@@ -66,6 +66,7 @@ impl<'de> Deserialize<'de> for RowSchema {
 /// One column of a [`RowSchema`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Column {
     /// The column name, as in the database.
     pub name: Text,
@@ -91,6 +92,13 @@ pub struct Column {
     /// The database's own type name, such as `numeric(12,2)`.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub native: Text,
+    /// The fields of a [`Json`](ColumnKind::Json) column whose values are structs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<Column>,
+    /// Whether the type is that of this row's value, in a store without a schema. Another row may
+    /// need a wider type. A row with such a column is a whole document: it has no other fields.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub dynamic: bool,
 }
 
 impl Column {
@@ -105,6 +113,8 @@ impl Column {
             size: None,
             scale: None,
             native: Text::new(),
+            fields: Vec::new(),
+            dynamic: false,
         }
     }
 }

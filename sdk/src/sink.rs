@@ -102,6 +102,12 @@ pub trait Sink: Send {
     /// Flushes the sink and releases its resources.
     async fn close(&mut self) -> Result<(), ConnectorError>;
 
+    /// Returns the notices since the last call. It is called after every write, even a failed one,
+    /// and before the cursor advances.
+    fn take_notices(&mut self) -> Vec<crate::TableNotice> {
+        Vec::new()
+    }
+
     /// Returns the committed offsets, read from the target on open. Empty unless the sink is
     /// transactional.
     fn committed(&self) -> &[CommittedOffset] {

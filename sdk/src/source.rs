@@ -76,6 +76,11 @@ pub trait Source: Send {
         SourceReport::default()
     }
 
+    /// Returns the notices since the last call. It is called whenever the status is polled.
+    fn take_notices(&mut self) -> Vec<crate::TableNotice> {
+        Vec::new()
+    }
+
     /// Executes a user's command between two reads.
     ///
     /// # Errors

@@ -1,8 +1,9 @@
 //! Status reports and commands for running sources.
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
-use crate::Text;
+use crate::{TableReport, Text};
 
 /// The status of a running source.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -18,6 +19,9 @@ pub struct SourceReport {
     /// A condition that needs attention.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+    /// The captured tables, ordered by name. They are served on request, not with the status.
+    #[serde(skip)]
+    pub tables: Vec<TableReport>,
 }
 
 /// A metric of a running source.
@@ -67,6 +71,15 @@ pub enum SourceCommand {
         /// The tables, as `schema.table`. If empty, all tables are included.
         tables: Vec<Text>,
     },
+    /// Reads rows again while changes continue to stream, and never overwrites a newer change. Emits
+    /// each row that exists as a snapshot row, and a delete for each that does not.
+    #[non_exhaustive]
+    Repair {
+        /// The table, as `schema.table`.
+        table: Text,
+        /// At most 1,000 keys, each with the key's columns as they would appear in a payload.
+        keys: Vec<Map<String, Value>>,
+    },
 }
 
 impl SourceCommand {
@@ -75,10 +88,17 @@ impl SourceCommand {
         Self::Snapshot { tables }
     }
 
+    /// Creates a command to read rows again.
+    pub fn repair(table: impl Into<Text>, keys: Vec<Map<String, Value>>) -> Self {
+        let table = table.into();
+        Self::Repair { table, keys }
+    }
+
     /// Returns the command's name, for use in error messages.
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Snapshot { .. } => "snapshot",
+            Self::Repair { .. } => "repair",
         }
     }
 }

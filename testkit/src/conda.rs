@@ -20,7 +20,12 @@ pub(crate) fn bin_dir(name: &str) -> PathBuf {
         .name()
         .filter(|name| name.contains("::"))
     {
-        let is_chosen_by_user = std::env::var_os("HERMOD_TEST_POSTGRES").is_some();
+        let variable = if name.starts_with("mysql") {
+            "HERMOD_TEST_MYSQL"
+        } else {
+            "HERMOD_TEST_POSTGRES"
+        };
+        let is_chosen_by_user = std::env::var_os(variable).is_some();
         assert!(
             is_chosen_by_user || test.contains(&marker),
             "the name of `{test}` must contain `{marker}`"

@@ -1,15 +1,16 @@
-//! MariaDB servers for tests: dedicated, or shared by all tests in a binary.
+//! MariaDB servers for tests, or MySQL in their place: dedicated, or shared by all tests in a
+//! binary.
 
 use std::{
     path::{Path, PathBuf},
-    process::{Command, Output, Stdio},
+    process::{Command, Stdio},
     sync::LazyLock,
 };
 
 use crate::{
-    DatabaseServer, ScopedTestDatabase, SourceCanary,
+    DatabaseServer, ScopedTestDatabase, SourceCanary, conda,
     daemon::{ServerDaemon, ServerProgram, run_setup_command},
-    free_port,
+    free_port, mysql,
 };
 
 /// A test server's data is disposable, so it is killed instead of shut down gracefully.
@@ -22,8 +23,12 @@ static PROGRAM: ServerProgram = ServerProgram {
 
 /// A running MariaDB server with its own data directory. The binlog has full row images and column
 /// names. The user is `root` with no password, and the database is `test`.
+///
+/// If `HERMOD_TEST_MYSQL` is `8.4` or `9`, that version of MySQL runs instead.
 pub struct MariaDbTestServer {
     daemon: ServerDaemon,
+    /// The directory of MySQL's binaries, or `None` for MariaDB.
+    mysql_bin_dir: Option<PathBuf>,
     port: u16,
     settings: Vec<String>,
 }
@@ -55,22 +60,50 @@ impl MariaDbTestServer {
     /// # Panics
     /// If the server is not installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
+        Self::start_version(mysql::selected_version(), settings)
+    }
+
+    /// Starts MariaDB regardless of `HERMOD_TEST_MYSQL`, for tests of features that MySQL lacks.
+    ///
+    /// # Panics
+    /// If the server is not installed or fails to start.
+    pub fn start_mariadb(settings: &[(&str, &str)]) -> Self {
+        Self::start_version(None, settings)
+    }
+
+    /// Starts a version of MySQL, or MariaDB for `None`.
+    pub(crate) fn start_version(mysql_version: Option<&str>, settings: &[(&str, &str)]) -> Self {
         let settings = settings.iter();
-        let mut mariadb = Self {
-            daemon: ServerDaemon::new(&PROGRAM),
+        let mut server = Self {
+            daemon: ServerDaemon::new(mysql_version.map_or(&PROGRAM, |_| &mysql::PROGRAM)),
+            mysql_bin_dir: mysql_version.map(|version| conda::bin_dir(&format!("mysql-{version}"))),
             port: free_port(),
             settings: settings
                 .map(|(name, value)| format!("--{name}={value}"))
                 .collect(),
         };
-        let mut command = mariadb.daemon.command(find_binary("mariadb-install-db"));
-        command
-            .args(["--no-defaults", "--auth-root-authentication-method=normal"])
-            .arg("--skip-name-resolve")
-            .arg(format!("--datadir={}", mariadb.data_dir().display()));
-        run_setup_command(&mut command);
-        mariadb.launch();
-        mariadb
+        if let Some(bin_dir) = &server.mysql_bin_dir {
+            mysql::initialize(&server.daemon, bin_dir, &server.data_dir());
+        } else {
+            let mut command = server.daemon.command(find_binary("mariadb-install-db"));
+            command
+                .args(["--no-defaults", "--auth-root-authentication-method=normal"])
+                .arg("--skip-name-resolve")
+                .arg(format!("--datadir={}", server.data_dir().display()));
+            run_setup_command(&mut command);
+        }
+        server.launch();
+        if !server.is_mariadb() {
+            // MariaDB's installer creates it, outside the binlog too.
+            let created = server.run("mysql", "SET sql_log_bin = 0; CREATE DATABASE test");
+            created.unwrap_or_else(|error| panic!("{error}"));
+        }
+        server
+    }
+
+    /// Returns whether the server is MariaDB rather than MySQL.
+    pub fn is_mariadb(&self) -> bool {
+        self.mysql_bin_dir.is_none()
     }
 
     /// Creates a database for one test.
@@ -105,8 +138,8 @@ impl MariaDbTestServer {
         self.daemon.chown_to_server(path);
     }
 
-    /// Runs SQL in the `test` database with `mariadb`, an independent client, and returns
-    /// tab-separated rows.
+    /// Runs SQL in the `test` database with the server's own client, and returns tab-separated
+    /// rows.
     ///
     /// # Panics
     /// If the SQL fails.
@@ -118,7 +151,7 @@ impl MariaDbTestServer {
     /// Starts a canary on a database's tables. It assumes that every user other than `root` is
     /// Hermod.
     pub fn canary(&self, database: &str) -> SourceCanary {
-        SourceCanary::mysql(&connect(&find_binary("mariadb"), self.port), database, true)
+        SourceCanary::mysql(&self.client(), database, self.is_mariadb())
     }
 
     /// Kills the server with SIGKILL, simulating a crash.
@@ -142,25 +175,48 @@ impl MariaDbTestServer {
             "--no-defaults".to_owned(),
             format!("--datadir={}", self.data_dir().display()),
             format!("--socket={}", directory.join("socket").display()),
-            format!("--pid-file={}", directory.join("mariadbd.pid").display()),
+            format!("--pid-file={}", directory.join("server.pid").display()),
             format!("--port={}", self.port),
+            "--bind-address=127.0.0.1".to_owned(),
+            "--binlog-row-metadata=FULL".to_owned(),
         ];
-        let defaults = [
-            "--bind-address=127.0.0.1",
-            "--skip-name-resolve",
-            "--server-id=1",
-            "--log-bin=binlog",
-            "--binlog-format=ROW",
-            "--binlog-row-image=FULL",
-            "--binlog-row-metadata=FULL",
-        ];
-        arguments.extend(defaults.map(str::to_owned));
+        let program = if let Some(bin_dir) = &self.mysql_bin_dir {
+            arguments.extend(mysql::base_arguments());
+            arguments.push("--mysqlx=OFF".to_owned());
+            bin_dir.join("mysqld")
+        } else {
+            let defaults = [
+                "--skip-name-resolve",
+                "--server-id=1",
+                "--log-bin=binlog",
+                "--binlog-format=ROW",
+                "--binlog-row-image=FULL",
+            ];
+            arguments.extend(defaults.map(str::to_owned));
+            find_binary("mariadbd")
+        };
         arguments.extend_from_slice(&self.settings);
-        let (client, port) = (find_binary("mariadb"), self.port);
-        self.daemon
-            .launch(&find_binary("mariadbd"), &arguments, || {
-                query(&client, port, "test", "SELECT 1").status.success()
-            });
+        let mut probe = self.client();
+        probe.arg("--execute=SELECT 1");
+        self.daemon.launch(&program, &arguments, || {
+            probe.output().is_ok_and(|output| output.status.success())
+        });
+    }
+
+    /// Returns the server's own client, logged in as `root`.
+    fn client(&self) -> Command {
+        let mut command = Command::new(match &self.mysql_bin_dir {
+            Some(bin_dir) => bin_dir.join("mysql"),
+            None => find_binary("mariadb"),
+        });
+        command
+            .args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1"])
+            .args(["--user=root", "--default-character-set=utf8mb4"])
+            .args(["--batch", "--skip-column-names"])
+            .args((!self.is_mariadb()).then_some("--ssl-mode=DISABLED"))
+            .arg(format!("--port={}", self.port))
+            .stdin(Stdio::null());
+        command
     }
 }
 
@@ -170,10 +226,15 @@ impl DatabaseServer for MariaDbTestServer {
     }
 
     fn run(&self, database: &str, sql: &str) -> Result<String, String> {
-        let output = query(&find_binary("mariadb"), self.port, database, sql);
+        let mut client = self.client();
+        let output = client
+            .arg(format!("--execute={sql}"))
+            .arg(database)
+            .output();
+        let output = output.expect("failed to run the server's client");
         if !output.status.success() {
             let errors = String::from_utf8_lossy(&output.stderr);
-            return Err(format!("mariadb: {errors}"));
+            return Err(format!("the client failed: {errors}"));
         }
         let rows = String::from_utf8_lossy(&output.stdout);
         Ok(rows.trim_end().to_owned())
@@ -186,25 +247,6 @@ impl DatabaseServer for MariaDbTestServer {
     fn remove(&self, database: &str) {
         self.run("test", &format!("DROP DATABASE {database}")).ok();
     }
-}
-
-fn connect(client: &Path, port: u16) -> Command {
-    let mut command = Command::new(client);
-    command
-        .args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1"])
-        .args(["--user=root", "--default-character-set=utf8mb4"])
-        .args(["--batch", "--skip-column-names"])
-        .arg(format!("--port={port}"));
-    command
-}
-
-fn query(client: &Path, port: u16, database: &str, sql: &str) -> Output {
-    connect(client, port)
-        .arg(format!("--execute={sql}"))
-        .arg(database)
-        .stdin(Stdio::null())
-        .output()
-        .expect("failed to run `mariadb`")
 }
 
 /// Locates a MariaDB binary. The server is in `/usr/sbin`, which is only on root's `PATH`.

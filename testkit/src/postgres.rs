@@ -79,22 +79,36 @@ impl PostgresTestServer {
     /// If the server is not installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
         match std::env::var("HERMOD_TEST_POSTGRES") {
-            Ok(major) => Self::start_version(
+            Ok(major) if !major.is_empty() => Self::start_version(
                 major
                     .parse()
                     .expect("`HERMOD_TEST_POSTGRES` must be a major version number"),
                 settings,
             ),
-            Err(_) => Self::start_from(find_bin_dir(), settings),
+            _ => Self::start_from(find_bin_dir(), settings),
         }
     }
 
-    /// Starts the given major version from conda-forge, with additional `postgresql.conf` settings.
+    /// Starts the given major version, with additional `postgresql.conf` settings. It comes from
+    /// conda-forge unless Debian's package of that version is installed.
     ///
     /// # Panics
     /// If the server cannot be installed or fails to start.
     pub fn start_version(major: u32, settings: &[(&str, &str)]) -> Self {
+        let debian_dir = PathBuf::from(format!("/usr/lib/postgresql/{major}/bin"));
+        if debian_dir.join("initdb").exists() {
+            return Self::start_from(debian_dir, settings);
+        }
         Self::start_from(conda::bin_dir(&format!("postgresql-{major}")), settings)
+    }
+
+    /// Returns the server's major version, such as 15.
+    ///
+    /// # Panics
+    /// If the server is not running.
+    pub fn major_version(&self) -> u32 {
+        let major = self.psql("SELECT current_setting('server_version_num')::int / 10000");
+        major.parse().expect("the version is a number")
     }
 
     /// Starts a canary on the tables of a schema.

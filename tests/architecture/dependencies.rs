@@ -71,6 +71,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-sdk",
             "hermod-storage",
             "hermod-testkit",
+            "hermod-verify",
             "hermod-wal",
         ],
     },
@@ -96,7 +97,13 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-schemas",
             "hermod-sdk",
             "hermod-storage",
+            "hermod-verify",
         ],
+    },
+    PackageRule {
+        package: "hermod-verify",
+        directory: "verify",
+        allowed_dependencies: &["hermod-engine", "hermod-sdk"],
     },
     PackageRule {
         package: "hermod-alerts",

@@ -9,6 +9,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
+use hermod_engine::TableSummary;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -140,6 +141,9 @@ pub struct SourceStateExtension {
     /// configured window if keys were evicted early. Absent if the workflow stores no keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_window_seconds: Option<u64>,
+    /// How many tables the workflow has, and how many of them have diverged. Absent if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tables: Option<TableSummary>,
 }
 
 /// A sink's status, as reported by its owner.
@@ -164,6 +168,10 @@ pub struct SinkStateExtension {
     /// retained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
+    /// Number of messages that a `wait` or `collect` step holds, in addition to its backlog. Absent
+    /// if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<u64>,
     /// Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
     /// unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]

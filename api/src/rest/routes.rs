@@ -5,6 +5,7 @@ mod database;
 use std::{future::Future, sync::Arc};
 
 use hermod_alerts::{Alert, AlertNotification, AlertRules};
+use hermod_verify::{Verification, VerificationOptions};
 use hyper::Method;
 
 use super::{
@@ -36,13 +37,15 @@ use super::{
         RouteAccess, SuccessResponse, VIEWER, accepted, created, json, route, schema,
     },
     schema::{self as schemas, SchemaDraft, SchemaSettings, SchemaVersionView, SchemaView},
-    session, sessions, setting, sink_control, tap, token,
+    session, sessions, setting, sink_control,
+    tables::{self, MarkRepairedRequest},
+    tap, token,
     trace::{self, TraceRequest},
     two_factor::{
         self, PasswordConfirmation, RecoveryCodesResponse, TwoFactorCodeRequest,
         TwoFactorEnrollment, TwoFactorStatus,
     },
-    user,
+    user, verification,
     workflow::{self, SnapshotRequest, buffer::MigrateRequest},
 };
 use crate::{
@@ -53,7 +56,7 @@ use crate::{
         ConnectorDirection, DatabaseChange, DeadLetterActionResult, DeadLetterReplayRequest,
         DeadLetterSelection, DiscoveryResponse, EventHistoryResponse, MetricsHistoryResponse,
         NodeInfo, ResendMessagesRequest, ResendMessagesResponse, SkipBacklogRequest,
-        StoreConnectionSettings, TapCount, TapEnd, TappedMessage, WorkflowTraceView,
+        StoreConnectionSettings, TablePage, TapCount, TapEnd, TappedMessage, WorkflowTraceView,
         extended::{
             ExtendedConnectionTestResult, ExtendedDeadLetter, ExtendedDeadLetterGroups,
             ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
@@ -136,7 +139,9 @@ pub(crate) fn routes() -> Vec<ApiRoute> {
     table.extend(schemas());
     table.extend(workflows());
     table.extend(runtime());
+    table.extend(workflow_tables());
     table.extend(dead_letters());
+    table.extend(verifications());
     table.extend(drafts());
     table.extend(fleet());
     table.extend(platform());
@@ -291,6 +296,17 @@ fn workflows() -> Vec<ApiRoute> {
     ]
 }
 
+#[rustfmt::skip]
+fn verifications() -> Vec<ApiRoute> {
+    vec![
+        route(post("/api/workflows/{id}/verification"), "startVerification", EDITOR, "Starts comparing a workflow's tables with their copies", accepted::<Verification>(), by!(verification::start))
+            .body::<VerificationOptions>().errors(&[409]),
+        route(get("/api/workflows/{id}/verification"), "getVerification", VIEWER, "Returns a workflow's latest verification; the rows that differ require the Editor role", json::<Verification>(), by!(verification::read)),
+        route(post("/api/workflows/{id}/verification/cancel"), "cancelVerification", EDITOR, "Cancels a workflow's running verification", json::<Verification>(), by!(verification::cancel))
+            .errors(&[409]),
+    ]
+}
+
 const DEAD_LETTER_FILTERS: &[QueryParameter] = &[
     text("node", "Only dead letters stored on this node"),
     text(
@@ -351,6 +367,18 @@ const TAP_EVENTS: &[(&str, MakeSchema)] = &[
     ("count", schema::<TapCount>),
     ("end", schema::<TapEnd>),
 ];
+
+#[rustfmt::skip]
+fn workflow_tables() -> Vec<ApiRoute> {
+    vec![
+        route(get("/api/workflows/{id}/tables"), "listTables", VIEWER, "Lists a workflow's tables with their phase, lag, last schema change, last verification \
+         and divergence; diverged tables come first", json::<TablePage>(), by!(tables::list))
+            .query(&[number("page", 1, 100_000, "Page number, starting at 1"), number("limit", 1, 500, "Page size. Defaults to 100"),
+                text("search", "Only tables whose name contains this string"), flag("diverged", "Whether to list only diverged tables")]),
+        route(post("/api/workflows/{id}/tables/mark-repaired"), "markTablesRepaired", EDITOR, "Clears the divergence of tables that were repaired by other means", NO_CONTENT, by!(tables::mark_repaired))
+            .body::<MarkRepairedRequest>().errors(&[409, 422]),
+    ]
+}
 
 #[rustfmt::skip]
 fn runtime() -> Vec<ApiRoute> {

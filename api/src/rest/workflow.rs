@@ -315,6 +315,7 @@ pub(crate) async fn delete(
     deleted.map_err(precondition_failed)?;
     // A new workflow with the same ID must not inherit the paused sinks.
     super::sink_control::clear_paused(&context, id, &audit).await;
+    super::verification::remove(&context, id).await;
     let (workflows, discard) = (&context.platform.workflows, request.query_flag("discard"));
     if let Err(error) = workflows.remove_data(id, discard).await {
         tracing::warn!(workflow = id, %error, "cannot remove the data of a deleted workflow; create it and delete it again");
@@ -341,17 +342,12 @@ async fn ensure_no_backlog(context: &ApiContext, id: &str) -> Result<(), HttpPro
     let Some(status) = context.platform.workflows.status(id).await? else {
         return Ok(());
     };
-    let (buffered, dead_letters) = (
-        status.buffered.unwrap_or(0),
-        status.dead_letters.unwrap_or(0),
-    );
+    let held = status.sinks.iter().filter_map(|sink| sink.more.held);
+    let buffered = status.buffered.unwrap_or(0) + held.sum::<u64>();
     // The status does not count the dead letters on former owners.
-    let on_all_nodes = context
-        .platform
-        .dead_letters
-        .dead_letter_groups(Some(id))
-        .await;
-    let dead_letters = on_all_nodes.map_or(dead_letters, |groups| groups.total.max(dead_letters));
+    let on_all_nodes = context.platform.dead_letters.dead_letter_groups(Some(id));
+    let dead_letters = on_all_nodes.await.map_or(0, |groups| groups.total);
+    let dead_letters = dead_letters.max(status.dead_letters.unwrap_or(0));
     if buffered == 0 && dead_letters == 0 {
         return Ok(());
     }

@@ -101,7 +101,9 @@ impl LoopDisk {
         // XFS frees a deleted file's blocks in the background, but a truncated file's at once.
         let path = self.mount_point.join(FILLER);
         fs::File::create(&path)?;
-        Ok(fs::remove_file(path)?)
+        fs::remove_file(path)?;
+        // Otherwise a power loss soon afterward would bring the file back.
+        Ok(fs::File::open(&self.mount_point)?.sync_all()?)
     }
 
     /// Shuts the file system down without writing its journal or the page cache, which is how

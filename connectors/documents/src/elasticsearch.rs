@@ -8,6 +8,7 @@ mod change;
 mod client;
 mod coalesce;
 mod config;
+mod field_mappings;
 mod index_name;
 mod inspect;
 mod request;

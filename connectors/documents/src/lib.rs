@@ -10,3 +10,4 @@
 pub mod elasticsearch;
 #[cfg(feature = "mongodb")]
 pub mod mongodb;
+mod shared_targets;

@@ -5,7 +5,7 @@
 //! as the data, so it reflects exactly what the tables contain. The epoch is used only for fencing
 //! and the sequence only for skipping duplicates; they are never compared as a pair. The row with
 //! an empty stream name is the fence for the whole sink (I5), and stores table
-//! origins in place of a position.
+//! origins in place of a position. Rows whose sink is `table:…` store the state of a target table.
 
 use hermod_sdk::{Batch, ConnectorError, ErrorKind, SinkRecord};
 

@@ -59,9 +59,9 @@ impl MysqlSessionError {
             // Too many connections, globally or for this account.
             1040 | 1203 | 1226 => ErrorKind::Throttled,
             // Invalid user, password, database or host, a missing privilege, or an expired
-            // password.
-            1044 | 1045 | 1049 | 1129 | 1130 | 1142 | 1143 | 1227 | 1698 | 1820 | 1862 | 3118
-            | 4151 => ErrorKind::ACTION_REQUIRED,
+            // password. For an unknown user, MySQL may pick a plugin that it has not loaded (1524).
+            1044 | 1045 | 1049 | 1129 | 1130 | 1142 | 1143 | 1227 | 1524 | 1698 | 1820 | 1862
+            | 3118 | 4151 => ErrorKind::ACTION_REQUIRED,
             // A syntax error in a statement that Hermod generated.
             1064 => ErrorKind::Internal,
             _ => ErrorKind::Unavailable,

@@ -14,6 +14,7 @@ mod client;
 mod config;
 mod error;
 pub mod reader;
+mod scan;
 mod sink;
 pub mod source;
 

@@ -1,6 +1,7 @@
 //! MySQL and MariaDB backend for the `sql_query` source.
 
 mod native;
+pub mod scan;
 
 use std::{collections::HashMap, time::Duration};
 
@@ -95,7 +96,7 @@ fn with_hint(error: MysqlSessionError) -> ConnectorError {
         Some(1792) => "`query` must be read-only",
         Some(1142 | 1143) => "GRANT SELECT ON <table> TO <user>",
         Some(1044) => "GRANT SELECT ON <database>.* TO <user>",
-        Some(1045 | 1698) => "check `user` and `password`",
+        Some(1045 | 1524 | 1698) => "check `user` and `password`",
         Some(1046 | 1049) => "specify an existing database in `dbname` or in the connection string",
         Some(1969 | 3024) => {
             return ConnectorError::from(error)
@@ -103,7 +104,7 @@ fn with_hint(error: MysqlSessionError) -> ConnectorError {
         }
         _ => return error.into(),
     };
-    let is_denied = matches!(error.code(), Some(1044 | 1045 | 1142 | 1143 | 1698));
+    let is_denied = matches!(error.code(), Some(1044 | 1045 | 1142 | 1143 | 1524 | 1698));
     ConnectorError::new(ErrorKind::ACTION_REQUIRED, error.to_string())
         .denied_if(is_denied)
         .with_remedy(hint)
@@ -150,6 +151,24 @@ impl MysqlReader {
             }
         }
         Ok(rows)
+    }
+
+    /// Returns the select list for all columns of a table. I12: `*` omits invisible ones.
+    async fn select_list(&mut self, name: &SqlTableName) -> Result<String, ConnectorError> {
+        let schema = name.schema.as_deref();
+        let schema = schema.map_or_else(|| "DATABASE()".to_owned(), quote_literal);
+        let rows = self
+            .fetch_all(&format!(
+                "SELECT COLUMN_NAME, EXTRA LIKE '%INVISIBLE%' FROM information_schema.COLUMNS \
+                 WHERE BINARY TABLE_SCHEMA = {schema} AND BINARY TABLE_NAME = {} ORDER BY ORDINAL_POSITION",
+                quote_literal(&name.table)
+            ))
+            .await?;
+        if !rows.iter().any(|row| row.text(1) == "1") {
+            return Ok("*".to_owned());
+        }
+        let names = rows.iter().map(|row| quote_identifier(&row.text(0)));
+        Ok(names.collect::<Vec<_>>().join(", "))
     }
 
     /// Returns the type and nullability of each column of a table.
@@ -204,6 +223,12 @@ fn table_condition(schema: &str, table: &str) -> String {
     )
 }
 
+fn unsupported_type(column: &str) -> ConnectorError {
+    let message = format!("column `{column}` has an unsupported type");
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+        .with_remedy("use a `query` that omits the column or casts it to another type")
+}
+
 #[async_trait]
 impl SqlQueryReader for MysqlReader {
     async fn describe(
@@ -212,7 +237,8 @@ impl SqlQueryReader for MysqlReader {
     ) -> Result<SqlResultDescription, ConnectorError> {
         let sql = match origin {
             SqlQueryOrigin::Table(name) => {
-                format!("SELECT * FROM {}", name.quoted(quote_identifier))
+                let columns = self.select_list(name).await?;
+                format!("SELECT {columns} FROM {}", name.quoted(quote_identifier))
             }
             SqlQueryOrigin::Query(query) => query.clone(),
         };
@@ -270,14 +296,7 @@ impl SqlQueryReader for MysqlReader {
                 // Computed columns are not in the catalog.
                 column(name.clone(), &native::type_name(metadata), is_nullable)
             });
-            let Some((column, writer)) = described else {
-                let message = format!("column `{name}` has an unsupported type");
-                return Err(
-                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
-                        "use a `query` that omits the column or casts it to another type",
-                    ),
-                );
-            };
+            let (column, writer) = described.ok_or_else(|| unsupported_type(&name))?;
             self.columns.push((column.kind, writer));
             description.columns.push(column);
         }

@@ -3,9 +3,10 @@
 //!
 //! [`config`] holds the configuration and [`check`] the preflight checks. [`store`] implements the
 //! backend for the generic SQL sink: [`describe`] inspects tables, [`column_type`] maps types,
-//! [`literal`] formats values, [`statement`] builds statements, and [`error`] classifies server
+//! [`literal`] formats values, [`statement`] and [`alter`] build statements, and [`error`] classifies server
 //! errors.
 
+mod alter;
 mod check;
 mod column_type;
 mod config;
@@ -13,16 +14,16 @@ mod describe;
 mod error;
 mod literal;
 mod statement;
-mod store;
+pub(crate) mod store;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_connectors_sql::sink::{read_back::DocumentTableReader, table_sink::SqlTableSink};
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
-    SinkContext, SinkDurability, SinkWriteResult,
+    Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
 };
 
 use self::store::MysqlSinkTarget;
@@ -57,6 +58,10 @@ impl Sink for MysqlSink {
         Ok(())
     }
 
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.0.take_notices()
+    }
+
     fn committed(&self) -> &[CommittedOffset] {
         self.0.committed()
     }
@@ -79,7 +84,8 @@ impl SinkConnector for MysqlSink {
         rereadable: false,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("MariaDB 10.11 (not tested against MySQL)");
+    const VERIFIED: Option<&'static str> = Some("MySQL 8.4 and 9.6, and MariaDB 10.11");
+    const BATCH: Option<BatchSize> = Some(BatchSize::new(4096, 4 << 20));
     type Config = MysqlOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {

@@ -8,6 +8,7 @@
 //! - [`codec`]: events and rows as messages; [`catalog`]: server metadata and table selection;
 //!   [`text_result`]: the same encoding for arbitrary queries.
 //! - [`snapshot`]: existing rows; [`stream`]: the binlog. Both send messages through [`output`].
+//! - [`schema`]: how sinks follow schema changes.
 //! - [`setup`]: preflight checks; [`connector`]: the source trait implementation.
 
 mod catalog;
@@ -16,7 +17,8 @@ mod config;
 mod connector;
 mod output;
 mod position;
-mod setup;
+mod schema;
+pub(crate) mod setup;
 mod snapshot;
 pub(crate) mod stream;
 pub(crate) mod text_result;

@@ -54,6 +54,8 @@ pub(crate) fn transaction_error(error: tokio_postgres::Error) -> SqlTransactionE
                 null_column,
                 kind: error_kind(db.code()),
                 is_denied: is_denial(db.code().code()),
+                affects_all_rows: false,
+                remedy: None,
                 message: format_db_error(db),
             })
         }
@@ -61,7 +63,7 @@ pub(crate) fn transaction_error(error: tokio_postgres::Error) -> SqlTransactionE
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: *db.code() == SqlState::UNIQUE_VIOLATION,
         reason: rejection_reason(db, cause),
-        ambiguous,
+        ambiguous: ambiguous.map(Box::new),
     })
 }
 
@@ -132,6 +134,24 @@ pub(crate) fn connector_error(error: tokio_postgres::Error) -> ConnectorError {
     }
     let message = "the connection to PostgreSQL failed";
     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+}
+
+/// Converts the error of a DDL statement. It is `Rejected` if the table or its rows are the cause.
+pub(crate) fn ddl_error(error: tokio_postgres::Error) -> ConnectorError {
+    let Some(db) = error.as_db_error() else {
+        return connector_error(error);
+    };
+    let code = db.code().code();
+    let message = match code.get(..2).unwrap_or_default() {
+        // I10: the message of a data exception may contain a value.
+        "22" => format!(
+            "{} (SQLSTATE {code})",
+            rejection_description(db, PgErrorCause::Row)
+        ),
+        "0A" | "23" | "2B" | "42" | "54" if !is_denial(code) => format_db_error(db),
+        _ => return connector_error(error),
+    };
+    ConnectorError::new(ErrorKind::Rejected, message)
 }
 
 /// Returns the error for an operation that timed out.

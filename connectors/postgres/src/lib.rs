@@ -20,6 +20,7 @@ mod error;
 mod name;
 mod quote;
 pub mod reader;
+mod scan;
 mod sink;
 pub mod source;
 

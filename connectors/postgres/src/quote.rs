@@ -1,7 +1,7 @@
 //! Quoting of identifiers and literals. The replication protocol supports only simple queries,
 //! without parameters.
 
-pub(crate) use crate::name::{PgNameError, PgTableName, quoted as name};
+pub(crate) use crate::name::{PgTableName, quoted as name};
 
 /// Quotes a schema-qualified table name.
 pub(crate) fn table(schema: &str, table: &str) -> String {

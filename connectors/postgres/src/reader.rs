@@ -1,5 +1,7 @@
 //! The PostgreSQL backend of the `sql_query` source.
 
+pub mod scan;
+
 use async_trait::async_trait;
 use bytes::BytesMut;
 use futures_util::TryStreamExt as _;
@@ -169,7 +171,7 @@ impl PostgresReader {
             .query_strings(&format!(
                 "SELECT a.attname FROM (SELECT i.indkey, i.indnkeyatts FROM pg_index i WHERE i.indrelid = {table} \
                  AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
-                 AND NOT EXISTS (SELECT FROM pg_attribute n WHERE n.attrelid = {table} AND n.attnum = ANY (i.indkey) \
+                 AND NOT EXISTS (SELECT FROM pg_attribute n WHERE n.attrelid = {table} AND n.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]) \
                  AND NOT n.attnotnull) ORDER BY i.indisprimary DESC, i.indexrelid LIMIT 1) i, \
                  unnest(i.indkey) WITH ORDINALITY AS k (number, at) \
                  JOIN pg_attribute a ON a.attrelid = {table} AND a.attnum = k.number WHERE k.at <= i.indnkeyatts ORDER BY k.at"

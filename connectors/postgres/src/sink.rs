@@ -27,7 +27,7 @@ mod row;
 mod session;
 mod single_table;
 mod statement;
-mod store;
+pub(crate) mod store;
 mod table;
 mod target;
 mod yugabyte;

@@ -6,13 +6,14 @@
 //!
 //! - [`config`]: user settings; [`position`]: source positions; [`error`]: gaps.
 //! - [`client`]: the wire protocol; [`codec`]: rows as messages; [`catalog`]: table metadata.
+//! - [`scope`]: what is captured; [`schema`]: schema changes and table status.
 //! - [`slot`] and [`publication`]: the server objects involved.
 //! - [`snapshot`]: initial and incremental snapshots; [`stream`]: the replication stream. Both send
 //!   messages through [`output`] and its [`queue`], and report to [`progress`].
 //! - [`setup`]: preflight checks, discovery and cleanup; [`connector`]: the `Source`
 //!   implementation.
 
-mod catalog;
+pub(crate) mod catalog;
 pub(crate) mod client;
 pub(crate) mod codec;
 mod config;
@@ -23,6 +24,8 @@ mod position;
 mod progress;
 mod publication;
 mod queue;
+mod schema;
+mod scope;
 mod setup;
 mod slot;
 pub(crate) mod snapshot;

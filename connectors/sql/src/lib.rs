@@ -4,7 +4,9 @@
 //!
 //! - [`sink`]: the generic SQL sink; [`query`]: the interface through which the `sql_query` source
 //!   reads a database. Each database implements both.
+//! - [`scan`]: reads tables for `hermod verify`. Each database implements it too.
 //! - [`sqlite`]: their implementation for SQLite.
+//! - [`filter`]: the tables and columns that a CDC source captures.
 //! - [`name`]: table names; [`tls_mode`]: libpq's TLS modes; [`hex`]: hex decoding.
 
 #![allow(
@@ -12,9 +14,11 @@
     reason = "the docs of this internal crate are read with its source"
 )]
 
+pub mod filter;
 mod hex;
 pub mod name;
 pub mod query;
+pub mod scan;
 pub mod sink;
 pub mod sqlite;
 pub mod tls_mode;

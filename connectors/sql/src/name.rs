@@ -100,6 +100,12 @@ impl TableNameTemplate {
         parts.any(|part| part.contains("{table}"))
     }
 
+    /// Returns whether tables of different source schemas map to different target tables.
+    pub(crate) fn has_source_schema(&self) -> bool {
+        let mut parts = self.schema.iter().chain([&self.table]);
+        parts.any(|part| part.contains("{schema}"))
+    }
+
     /// Returns whether the name has a schema.
     pub(crate) fn has_schema(&self) -> bool {
         self.schema.is_some()

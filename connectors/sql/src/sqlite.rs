@@ -8,6 +8,7 @@ mod column_type;
 mod error;
 mod file;
 pub mod reader;
+mod scan;
 mod sink;
 mod statement;
 

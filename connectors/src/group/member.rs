@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ErrorPolicy, Sink, SinkContext, SinkGroupMember,
-    SinkHost, SinkWriteResult,
+    SinkHost, SinkWriteResult, TableNotice,
 };
 use tokio::{task::JoinSet, time::Instant};
 
@@ -18,6 +18,8 @@ pub(super) struct GroupMemberState {
     /// Set if the log was restored to an earlier state, so that a sink opened later is rewound too.
     rewind_point: Option<RewindPoint>,
     outage: Option<MemberOutage>,
+    /// Notices of the sink, which may have been dropped since.
+    notices: Vec<TableNotice>,
 }
 
 /// The last sequence number that is still valid; `None` if all of them will be reused.
@@ -53,6 +55,7 @@ impl GroupMemberState {
             sink: None,
             rewind_point: None,
             outage: None,
+            notices: Vec::new(),
         }
     }
 
@@ -125,6 +128,7 @@ impl GroupMemberState {
             Ok(result)
         };
         let result: Result<_, ConnectorError> = result.await;
+        self.keep_notices();
         match &result {
             Ok(_) => self.outage = None,
             // The failure may have lost messages that were accepted but not confirmed, so reopen
@@ -139,6 +143,22 @@ impl GroupMemberState {
             Err(_) => {}
         }
         result
+    }
+
+    fn keep_notices(&mut self) {
+        if let Some(sink) = &mut self.sink {
+            self.notices.extend(sink.take_notices());
+        }
+    }
+
+    /// Returns the sink's notices, each naming the member.
+    pub(super) fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.keep_notices();
+        let mut notices = std::mem::take(&mut self.notices);
+        for notice in &mut notices {
+            notice.detail = format!("member `{}`: {}", self.member.id, notice.detail);
+        }
+        notices
     }
 
     pub(super) async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {

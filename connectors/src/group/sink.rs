@@ -8,7 +8,7 @@ use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind,
     ErrorPolicy, FindingSeverity, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
     SinkContext, SinkDurability, SinkFactory, SinkGroupMember, SinkHost, SinkOrdering,
-    SinkWriteResult,
+    SinkWriteResult, TableNotice,
 };
 
 use super::member::GroupMemberState;
@@ -269,6 +269,11 @@ impl Sink for GroupSink {
     async fn close(&mut self) -> Result<(), ConnectorError> {
         let closing = self.members.iter_mut().map(GroupMemberState::close);
         join_all(closing).await.into_iter().collect()
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        let members = self.members.iter_mut();
+        members.flat_map(GroupMemberState::take_notices).collect()
     }
 
     fn committed(&self) -> &[CommittedOffset] {

@@ -8,7 +8,7 @@ use super::*;
 const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.username auth_source changes.field \
     changes.parameter changes.start changes.template client_id collection columns columns.data_type columns.source_field \
     columns.target_column consumer container content_type data_path database dbname delimiter domain durable_name encoding \
-    events exchange fallback_ids group group_id history.by history.from history.of history.to id id_header \
+    events exchange exclude_columns exclude_tables fallback_ids group group_id history.by history.from history.of history.to id id_header \
     idempotency_namespace inbox_prefix incremental_column index items key key_field key_header key_metadata key_prefix \
     message_id pages.parameter pages.path pattern payload_field pipeline primary_id proxy.username publication_name query \
     queue queue_name schedule sheet sink_ids slot_name stream stream_name subject subprotocols suffix table tables time \

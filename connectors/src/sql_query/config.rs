@@ -1,5 +1,7 @@
 //! Configuration for the `sql_query` source.
 
+mod scan;
+
 use std::path::PathBuf;
 
 use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};

@@ -27,6 +27,27 @@ fn texts(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
+async fn i12_fields_are_mapped_by_column_type_and_not_by_first_value() {
+    let (server, index) = (OpenSearchTestServer::shared(), unique_name());
+    let mut sink = open(&*factory(&server.url(), &index, json!({}))).await;
+    let schema = RowSchema::new(vec![
+        Column::new("note", ColumnKind::Text),
+        Column::new("count", ColumnKind::Unsigned),
+    ]);
+    // The first values would make these fields a `date` and a `long`, which reject the second.
+    let documents = [
+        ("1", r#"{"note":"2026-01-05","count":1}"#),
+        ("2", r#"{"note":"soon","count":18446744073709551615}"#),
+    ];
+    for (seq, (key, text)) in (1..).zip(documents) {
+        let typed = row(Operation::Create, key, text).with_row(RowMetadata::new(schema.clone()));
+        let outcomes = write(&mut *sink, &numbered_batch(1, seq, [typed])).await;
+        assert_eq!(outcomes, [RecordOutcome::Written]);
+    }
+    assert_eq!(stored_documents(server, &index), texts(&documents));
+}
+
+#[tokio::test]
 async fn rows_are_created_updated_and_deleted_by_key() {
     let (server, prefix) = (OpenSearchTestServer::shared(), unique_name());
     let index = format!("{prefix}-orders");

@@ -33,7 +33,7 @@ async fn upsert_does_not_touch_rows_with_other_keys() {
     let outcomes = write(&mut sink, &batch(3, conflicting)).await;
     assert_eq!(outcome_codes(&outcomes), "xr");
     assert!(
-        format!("{:?}", outcomes[0]).contains("key `note`"),
+        format!("{:?}", outcomes[0]).contains("note`, error 1062"),
         "{outcomes:?}"
     );
     // A unique value may move between rows, as it did in the source.
@@ -57,7 +57,7 @@ async fn upsert_does_not_touch_rows_with_other_keys() {
 async fn narrow_column_error_includes_alter_statement() {
     let database = MariaDbTestServer::shared().database();
     database.sql("CREATE TABLE t (id bigint PRIMARY KEY, note varchar(3) CHARACTER SET utf8mb3)");
-    let mut sink = open(&database, json!({})).await;
+    let mut sink = open(&database, json!({"on_schema_change": "ignore"})).await;
     let changes = [
         note_change("t", CREATE, 1, "abc"),
         note_change("t", CREATE, 2, "abcd"),
@@ -175,7 +175,8 @@ async fn check_reports_unsafe_settings_and_missing_privileges_with_fixes() {
     let assert_has_fix =
         |part: &str| assert!(fixes.iter().any(|fix| fix.contains(part)), "{fixes:?}");
     // With MariaDB's default setting, a crash can lose committed transactions.
-    assert_has_fix("SET GLOBAL sync_binlog = 1");
+    let has_sync_fix = fixes.contains(&"SET GLOBAL sync_binlog = 1");
+    assert_eq!(has_sync_fix, server.is_mariadb(), "{fixes:?}");
     assert_has_fix("GRANT UPDATE, DELETE, CREATE, ALTER, CREATE TEMPORARY TABLES ON");
     assert_has_fix("COLLATE utf8mb4_bin");
     let myisam = factory(&config(

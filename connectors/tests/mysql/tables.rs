@@ -85,6 +85,12 @@ async fn creates_tables_with_source_types_and_preserves_values() {
         "at":"2126-12-20T10:00:00.25Z","stamp":"2026-12-20T10:00:00Z","day":"0000-00-00","span":"-838:59:59",
         "doc":{"a":[0.10,"é"]},"flag":true}"#;
     let mut sink = open(&database, json!({})).await;
+    // MariaDB keeps the text of a JSON value, and shows display widths.
+    let (document, json, bigint) = if MariaDbTestServer::shared().is_mariadb() {
+        (r#"{"a":[0.10,"é"]}"#, "longtext", "bigint(20)")
+    } else {
+        (r#"{"a": [0.1, "é"]}"#, "json", "bigint")
+    };
     for (first, operation) in [(1, Operation::Snapshot), (2, UPDATE)] {
         let mut message = change("all", operation, &schema, &json!({}));
         message.payload = row.to_owned().into();
@@ -95,14 +101,18 @@ async fn creates_tables_with_source_types_and_preserves_values() {
         let select = "SELECT id, big, price, ratio, code = 'a\\'\"\\\\\\n😀', HEX(raw), at, stamp, day, span, doc, flag FROM `all`";
         assert_eq!(
             rows(&database, select),
-            r#"9007199254740993|18446744073709551615|12.50|0.1|1|00FF|2126-12-20 10:00:00.250000|2026-12-20 10:00:00|0000-00-00|-838:59:59|{"a":[0.10,"é"]}|1"#
+            format!(
+                "9007199254740993|18446744073709551615|12.50|0.1|1|00FF|2126-12-20 10:00:00.250000|2026-12-20 10:00:00|0000-00-00|-838:59:59|{document}|1"
+            )
         );
     }
     let types = "SELECT GROUP_CONCAT(COLUMN_TYPE ORDER BY ORDINAL_POSITION SEPARATOR ' ') FROM information_schema.COLUMNS \
                  WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'all'";
     assert_eq!(
         rows(&database, types),
-        "bigint(20) bigint(20) unsigned decimal(12,2) double varchar(9) longblob datetime(6) timestamp date time longtext tinyint(1)"
+        format!(
+            "{bigint} {bigint} unsigned decimal(12,2) double varchar(9) longblob datetime(6) timestamp date time {json} tinyint(1)"
+        )
     );
 }
 

@@ -126,7 +126,7 @@ async fn truncate_is_applied_in_order_within_batch() {
          CREATE TABLE {schema}.child (id bigint PRIMARY KEY REFERENCES {schema}.parent, note text)"
     ));
     let config = minimal_config(&schema, json!({}));
-    assert_eq!(factory(&config).terms().events.len(), 1);
+    assert_eq!(factory(&config).terms().events.len(), 2);
     let mut sink = open(&config).await;
     let row = |table, id| {
         change(

@@ -1,13 +1,29 @@
 //! Writing and reading Parquet files.
 
-use hermod_sdk::{Column, ColumnKind, Message, RowMetadata, RowSchema};
+use hermod_sdk::{Column, ColumnKind, Message, Operation, Payload, RowMetadata, RowSchema};
 use hermod_testkit::S3TestServer;
+use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use serde_json::{Value, json};
 
 use super::{S3TestReader, batch_from, create_bucket, flush, open, shared_config, write};
 
 fn source_config(bucket: &str) -> Value {
     shared_config(bucket, &json!({"format": "parquet", "mode": "once"}))
+}
+
+/// Writes rows to a Parquet file, and reads them again with the types that the file declares.
+pub(crate) async fn through_parquet(rows: &[Message]) -> Vec<Message> {
+    let bucket = create_bucket();
+    let mut sink = open(&shared_config(&bucket, &json!({"format": "parquet"}))).await;
+    let rejections = write(&mut *sink, &batch_from(0, rows.to_vec())).await;
+    assert!(rejections.iter().all(Option::is_none), "{rejections:?}");
+    flush(&mut *sink).await;
+    let mut reader = S3TestReader::open(&source_config(&bucket), None).await;
+    let mut read = Vec::new();
+    while let Some(messages) = reader.read_batch(super::LIMIT).await.unwrap() {
+        read.extend(messages);
+    }
+    read
 }
 
 #[tokio::test]
@@ -82,6 +98,93 @@ async fn parquet_columns_use_source_column_types() {
     assert_eq!(rows, [text, text, r#"{"id":"a"}"#]);
 }
 
+/// Returns the schema of each file, as the Parquet library prints it.
+fn file_schemas(bucket: &str) -> Vec<String> {
+    let server = S3TestServer::shared();
+    let schema = |name: &String| {
+        let file = SerializedFileReader::new(bytes::Bytes::from(server.get(bucket, name))).unwrap();
+        let mut text = Vec::new();
+        parquet::schema::printer::print_schema(&mut text, file.metadata().file_metadata().schema());
+        String::from_utf8(text).unwrap()
+    };
+    server.list(bucket).iter().map(schema).collect()
+}
+
+#[tokio::test]
+async fn i12_files_of_a_table_share_one_schema_and_mark_deletes() {
+    let bucket = create_bucket();
+    let mut sink = open(&shared_config(&bucket, &json!({"format": "parquet"}))).await;
+    let mut total = Column::new("total", ColumnKind::Decimal);
+    (total.size, total.scale) = (Some(20), Some(4));
+    let mut days = Column::new("days", ColumnKind::Date);
+    days.list = true;
+    let mut lines = Column::new("lines", ColumnKind::Json);
+    (lines.list, lines.fields) = (true, vec![Column::new("n", ColumnKind::Unsigned), days]);
+    let price = Column::new("price", ColumnKind::Decimal);
+    let row_schema = RowSchema::new(vec![price, total, lines]);
+    let change = |operation: Operation, text: &'static str| {
+        let message = Message::new(text, text).with_operation(operation);
+        message.with_row(RowMetadata::new(row_schema.clone()))
+    };
+    let first = change(
+        Operation::Snapshot,
+        r#"{"price":10,"total":1.5,"lines":[]}"#,
+    );
+    write(&mut *sink, &batch_from(0, [first])).await;
+    flush(&mut *sink).await;
+    let second = r#"{"price":10.25,"total":-1234567890123456.7891,"lines":[{"n":18446744073709551615,"days":["9999-12-31",null]},null,{"n":1,"days":[]}]}"#;
+    let mut delete = change(Operation::Delete, "");
+    (delete.payload, delete.before) = (Payload::absent(), Some(r#"{"price":10}"#.into()));
+    let zero_date = change(Operation::Create, r#"{"lines":[{"days":["0000-00-00"]}]}"#);
+    let messages = [change(Operation::Create, second), delete, zero_date];
+    let rejections = write(&mut *sink, &batch_from(1, messages)).await;
+    let reason = "column `lines.days` has a value that DATE cannot hold".to_owned();
+    assert_eq!(rejections, [None, None, Some(reason)]);
+    flush(&mut *sink).await;
+
+    let schemas = file_schemas(&bucket);
+    assert!(
+        schemas.len() == 2 && schemas[0] == schemas[1],
+        "{schemas:?}"
+    );
+    for expected in ["DECIMAL(38,4)", "lines (LIST)", "days (LIST)"] {
+        assert!(schemas[0].contains(expected), "{}", schemas[0]);
+    }
+    let mut reader = S3TestReader::open(&source_config(&bucket), None).await;
+    let expected = [
+        r#"{"price":"10","total":1.5000,"lines":[],"_operation":"snapshot","_deleted":false,"_unchanged":null}"#,
+        r#"{"price":"10.25","total":-1234567890123456.7891,"lines":[{"n":18446744073709551615,"days":["9999-12-31",null]},null,{"n":1,"days":[]}],"_operation":"create","_deleted":false,"_unchanged":null}"#,
+        r#"{"price":"10","total":null,"lines":null,"_operation":"delete","_deleted":true,"_unchanged":null}"#,
+    ];
+    assert_eq!(reader.read_to_end().await, expected);
+}
+
+#[tokio::test]
+async fn documents_with_different_fields_share_a_file() {
+    let bucket = create_bucket();
+    let mut sink = open(&shared_config(&bucket, &json!({"format": "parquet"}))).await;
+    let document = |text: &'static str, fields: &[(&str, ColumnKind)]| {
+        let columns = fields.iter().map(|(name, kind)| {
+            let mut column = Column::new(*name, *kind);
+            column.dynamic = true;
+            column
+        });
+        Message::new(text, text).with_row(RowMetadata::new(RowSchema::new(columns.collect())))
+    };
+    let later = [("price", ColumnKind::Float), ("at", ColumnKind::Instant)];
+    let documents = [
+        document(r#"{"price":10}"#, &[("price", ColumnKind::Integer)]),
+        document(r#"{"price":10.5,"at":"2026-12-20T10:00:00Z"}"#, &later),
+    ];
+    write(&mut *sink, &batch_from(0, documents)).await;
+    flush(&mut *sink).await;
+    let schemas = file_schemas(&bucket);
+    assert_eq!(schemas.len(), 1);
+    for expected in ["DOUBLE price", "at (TIMESTAMP(MICROS,true))"] {
+        assert!(schemas[0].contains(expected), "{}", schemas[0]);
+    }
+}
+
 #[tokio::test]
 async fn resumes_in_middle_of_file() {
     let bucket = create_bucket();
@@ -134,22 +237,16 @@ fn parquet_file(annotation: &str) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn i13_an_unsupported_or_oversized_file_is_one_dead_letter() {
+async fn i13_an_oversized_file_is_one_dead_letter() {
     let (server, bucket) = (S3TestServer::shared(), create_bucket());
-    server.put(&bucket, "1", &parquet_file("(INTERVAL)"));
     // The header of the first page claims 2 GiB.
     let mut bomb = parquet_file("");
     bomb[7..12].copy_from_slice(&[0xfe, 0xff, 0xff, 0xff, 0x0f]);
     server.put(&bucket, "2", &bomb);
-    server.put(&bucket, "3", &parquet_file(""));
+    server.put(&bucket, "3", &parquet_file("(INTERVAL)"));
     let mut reader = S3TestReader::open(&source_config(&bucket), None).await;
-    for cause in ["`took` has unsupported type INTERVAL", "more than 512 MiB"] {
-        let batch = reader.read_batch(super::LIMIT).await.unwrap().unwrap();
-        let reason = batch[0].unreadable().unwrap();
-        assert!(reason.contains(cause), "{reason}");
-    }
-    assert_eq!(
-        reader.read_to_end().await,
-        [r#"{"took":"AAAAAAAAAAAAAAAA"}"#]
-    );
+    let batch = reader.read_batch(super::LIMIT).await.unwrap().unwrap();
+    let reason = batch[0].unreadable().unwrap();
+    assert!(reason.contains("more than 512 MiB"), "{reason}");
+    assert_eq!(reader.read_to_end().await, [r#"{"took":"P0M0DT0.000S"}"#]);
 }

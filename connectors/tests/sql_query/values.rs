@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{config, open, payloads, read, sqlite, sqlite_url};
 use crate::postgres::{batch, context};
 
-async fn sink(kind: &str, config: Value) -> Box<dyn Sink> {
+pub(super) async fn sink(kind: &str, config: Value) -> Box<dyn Sink> {
     let entry = hermod_connectors::sink(kind).expect("the connector is registered");
     let factory = entry.configure(&config);
     let factory = factory.unwrap_or_else(|problems| panic!("{problems}"));
@@ -15,7 +15,7 @@ async fn sink(kind: &str, config: Value) -> Box<dyn Sink> {
     sink.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-async fn write(sink: &mut Box<dyn Sink>, rows: Vec<Message>) {
+pub(super) async fn write(sink: &mut Box<dyn Sink>, rows: Vec<Message>) {
     let written = sink.write(&batch(1, rows)).await;
     let written = written.unwrap_or_else(|error| panic!("{}", error.report()));
     assert_eq!(written, SinkWriteResult::All);

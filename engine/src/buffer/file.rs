@@ -97,12 +97,16 @@ impl FileBuffer {
             .log
             .enqueue(|| {
                 let mut batch = Batch::with_capacity(bytes);
-                for row_schema in self.row_schemas.missing(messages) {
-                    self.row_schemas.put(row_schema, &mut batch);
-                }
+                let inline = self.row_schemas.register(messages, &mut batch);
                 for message in messages {
+                    let encoding = match message.row() {
+                        Some(row) if inline.contains(&row.shape().id()) => {
+                            RowSchemaEncoding::Inline
+                        }
+                        _ => RowSchemaEncoding::ById,
+                    };
                     batch.append_with(self.stream, |out| {
-                        envelope::encode(message, None, RowSchemaEncoding::ById, out);
+                        envelope::encode(message, None, encoding, out);
                     });
                 }
                 extend(&mut batch);

@@ -8,7 +8,7 @@ use hermod_wal::{Batch, Log, StreamId};
 
 use crate::{
     plan::AcknowledgmentLevel,
-    storage::{cursor::StoredCursor, epoch, keys, row_schemas},
+    storage::{cursor::StoredCursor, epoch, held, keys, row_schemas},
 };
 
 /// A buffer stream, either active or orphaned.
@@ -67,6 +67,11 @@ pub(crate) fn backlog(log: &Log, scope: &str) -> Option<BufferBacklog> {
         cursor: cursor.max(bounds.first.0),
         end: bounds.durable.0,
     })
+}
+
+/// Returns the number of messages in a workflow's backlog or held by its steps.
+pub(crate) fn undelivered(log: &Log, workflow: &str) -> u64 {
+    backlog(log, workflow).map_or(0, |backlog| backlog.messages()) + held::total(log, workflow)
 }
 
 pub(crate) fn stream_of(log: &Log, scope: &str) -> Option<(String, StreamId)> {
@@ -185,6 +190,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::buffer(scope),
         keys::epoch(scope),
         keys::level(scope),
+        keys::pending_replays(scope),
         keys::replayed(scope),
         keys::store(scope),
     ];
@@ -195,6 +201,8 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
     let prefixes = [
         keys::cursors(scope),
         keys::graphs(scope),
+        keys::held_by(scope, ""),
+        keys::parked(scope),
         keys::sink_watermarks(scope),
     ];
     for prefix in prefixes {

@@ -81,6 +81,26 @@ pub trait PositionReplica: Send + Sync + 'static {
         None
     }
 
+    /// Returns once the store has the status of the workflow's tables, which the next owner gets
+    /// from [`tables`](Self::tables) (I12). Waits for as long as the store is unreachable.
+    ///
+    /// With the default implementation, the next run does not know which tables have diverged.
+    ///
+    /// # Errors
+    /// See [`keep`](Self::keep).
+    ///
+    /// # Cancel safety
+    /// See [`keep`](Self::keep).
+    async fn keep_tables(&self, status: &Bytes) -> Result<(), OwnerFenced> {
+        let _ = status;
+        Ok(())
+    }
+
+    /// Returns the status of the workflow's tables that the previous run stored.
+    fn tables(&self) -> Option<Bytes> {
+        None
+    }
+
     /// Returns once previous owners have delivered the messages that must precede those in the
     /// buffer `stream` (I4). Until then, the workflow ingests but writes to no sink.
     async fn wait_for_previous_owners(&self, stream: &str) {

@@ -68,11 +68,15 @@ impl ProgressState {
     /// I3, I4: the shared mark is the minimum, so an acknowledgment never covers an undelivered
     /// message.
     fn low(&self) -> ProgressMark {
-        let lowest = self.sinks.iter().min_by_key(|sink| sink.mark.next);
+        self.mark_of(self.sinks.iter().min_by_key(|sink| sink.mark.next))
+    }
+
+    /// Returns a sink's mark, including a position that arrived without messages.
+    fn mark_of(&self, sink: Option<&SinkProgress>) -> ProgressMark {
         let SinkProgress {
             mut mark,
             position_seq,
-        } = lowest.cloned().unwrap_or_default();
+        } = sink.cloned().unwrap_or_default();
         if let Some(position) = &self.idle_mark.position
             && (position_seq..=mark.next).contains(&self.idle_mark.next)
         {
@@ -201,6 +205,12 @@ impl DeliveryProgress {
     pub(crate) fn cursors(&self) -> Vec<u64> {
         let cursor = |cursor: &SinkProgress| cursor.mark.next;
         self.lock().sinks.iter().map(cursor).collect()
+    }
+
+    /// Returns the mark that one sink has passed.
+    pub(crate) fn mark_of(&self, sink: usize) -> ProgressMark {
+        let state = self.lock();
+        state.mark_of(state.sinks.get(sink))
     }
 
     /// Returns the mark that all sinks have passed.

@@ -26,6 +26,8 @@ pub(crate) struct ReplayCoordinator {
     startup_replayed: CancellationToken,
     outages: Mutex<SinkOutages>,
     notify: Notify,
+    /// Notified when a former owner has handed over its dead letters.
+    adopted: Notify,
 }
 
 /// Sinks that have had an outage.
@@ -54,12 +56,42 @@ impl ReplayCoordinator {
             startup_replayed: CancellationToken::new(),
             outages: Mutex::default(),
             notify: Notify::new(),
+            adopted: Notify::new(),
         };
         if !is_enabled {
             coordinator.indexed.cancel();
             coordinator.startup_replayed.cancel();
         }
         coordinator
+    }
+
+    /// Creates the coordinator of a drain, which keeps each key's order but replays nothing.
+    pub(crate) fn without_replays() -> Self {
+        Self {
+            indexed: CancellationToken::new(),
+            ..Self::new(false)
+        }
+    }
+
+    /// Returns whether the keys with open dead letters have yet to be indexed.
+    pub(crate) fn needs_index(&self) -> bool {
+        !self.indexed.is_cancelled()
+    }
+
+    /// Returns whether the workflow ingests, but has put off the startup replay until previous
+    /// owners have delivered their backlogs.
+    pub(crate) fn is_deferred(&self) -> bool {
+        self.is_enabled && self.startup_replayed.is_cancelled() && self.needs_index()
+    }
+
+    /// Records that a former owner has handed over its dead letters.
+    pub(crate) fn record_adopted(&self) {
+        self.adopted.notify_one();
+    }
+
+    /// Waits until a former owner has handed over its dead letters.
+    pub(crate) async fn wait_for_adoption(&self) {
+        self.adopted.notified().await;
     }
 
     /// Waits until sinks may start.

@@ -24,6 +24,16 @@ pub(crate) const WAITS: &str = "waits";
 /// Unix epoch, and its original sequence number.
 type QueueRank = (i64, u64);
 
+impl DeadLetter {
+    pub(super) fn queue_rank(&self) -> QueueRank {
+        let original_seq = self.replay_of.map_or(self.seq, |previous| previous.seq);
+        (self.first_ms(), original_seq)
+    }
+}
+
+/// Identifies a run of a workflow, or of the drain of one of its buffers: its scope and its epoch.
+pub(crate) type KeyQueueOwner = (Text, u64);
+
 /// The per-key queues of one workflow. They exist only while it runs with automatic replay enabled.
 #[derive(Default)]
 pub(crate) struct KeyQueues {
@@ -32,8 +42,7 @@ pub(crate) struct KeyQueues {
 
 #[derive(Default)]
 struct KeyQueueState {
-    // Identifies the workflow run that owns the queues.
-    epoch: u64,
+    owner: KeyQueueOwner,
     // Keyed by hash. Colliding keys wait for each other, which is harmless.
     queues: HashMap<(Text, u64), BTreeMap<QueueRank, KeyQueueItem>>,
     /// Queues that may make progress. Most dead letters wait for a user.
@@ -148,19 +157,28 @@ impl KeyQueues {
     }
 
     /// Starts tracking order for the sinks of a run, each with its ordering key.
-    pub(crate) fn start(&self, epoch: u64, sinks: impl IntoIterator<Item = (Text, SinkOrdering)>) {
+    pub(crate) fn start(
+        &self,
+        owner: KeyQueueOwner,
+        sinks: impl IntoIterator<Item = (Text, SinkOrdering)>,
+    ) {
         let state = KeyQueueState {
-            epoch,
+            owner,
             orderings: sinks.into_iter().collect(),
             ..KeyQueueState::default()
         };
         *self.lock() = Some(state);
     }
 
-    /// Clears all queues, unless a newer run has started.
-    pub(crate) fn stop(&self, epoch: u64) {
+    /// Returns whether a run is tracking order.
+    pub(crate) fn is_started(&self) -> bool {
+        self.lock().is_some()
+    }
+
+    /// Clears all queues, unless another run has started.
+    pub(crate) fn stop(&self, owner: &KeyQueueOwner) {
         let mut state = self.lock();
-        if state.as_ref().is_some_and(|state| state.epoch == epoch) {
+        if state.as_ref().is_some_and(|state| state.owner == *owner) {
             *state = None;
         }
     }
@@ -172,20 +190,49 @@ impl KeyQueues {
                 .iter()
                 .filter(|dead_letter| !dead_letter.is_lost())
             {
-                let original_seq = dead_letter
-                    .replay_of
-                    .map_or(dead_letter.seq, |previous| previous.seq);
-                let rank = (dead_letter.first_ms(), original_seq);
                 let has_failed = *dead_letter.kind != *WAITS;
                 state.add(
                     dead_letter.seq,
-                    rank,
+                    dead_letter.queue_rank(),
                     has_failed,
                     &dead_letter.sinks,
                     &dead_letter.message,
                 );
             }
         }
+    }
+
+    /// Adds a replay that an earlier run appended to the buffer, unless it has failed again since.
+    pub(super) fn load_replay(
+        &self,
+        origin: ReplayOf,
+        replay_seq: u64,
+        sinks: &[Text],
+        message: &Message,
+    ) {
+        let Some(state) = &mut *self.lock() else {
+            return;
+        };
+        let Some(first_ms) = origin.first_ms else {
+            return;
+        };
+        for sink in sinks {
+            if let Some(queue_key) = state.queue_key(sink, message) {
+                let item = KeyQueueItem {
+                    seq: origin.seq,
+                    has_failed: true,
+                    replay_seq: Some(replay_seq),
+                };
+                state.active.insert(queue_key.clone());
+                let queue = state.queues.entry(queue_key).or_default();
+                queue.entry((first_ms, origin.seq)).or_insert(item);
+            }
+        }
+    }
+
+    /// Returns the hash that selects a message's queue, if it has one.
+    pub(crate) fn key_hash(&self, sink: &Text, message: &Message) -> Option<u64> {
+        Some(self.lock().as_ref()?.queue_key(sink, message)?.1)
     }
 
     /// Adds newly written dead letters, numbered from `first`.

@@ -6,7 +6,7 @@ use hermod_wal::Batch;
 
 use super::{
     DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState, QUARANTINED,
-    UNDECODED, replay_buffer::ReplayBuffer,
+    UNDECODED, pending_replays, replay_buffer::ReplayBuffer,
 };
 use crate::storage::{
     envelope::{self, ReplayInfo, ReplayOf, ReplayTarget, RowSchemaEncoding},
@@ -153,6 +153,8 @@ impl DeadLetterQueue {
     ) -> Result<(), LogError> {
         let replays: Vec<_> = dead_letters.iter().map(DeadLetter::to_replay).collect();
         let log = self.log.log();
+        let next = log.bounds(buffer.stream).map_or(0, |bounds| bounds.next.0);
+        let start = pending_replays::range(log, &buffer.scope).map_or(next, |range| range.start);
         let build_batch = || {
             let mut batch = Batch::new();
             for (message, replay) in &replays {
@@ -162,6 +164,7 @@ impl DeadLetterQueue {
                 });
             }
             buffer.record(log, dead_letters, &mut batch);
+            pending_replays::record(&mut batch, &buffer.scope, start..u64::MAX);
             self.put_marks(dead_letters, DeadLetterState::Replayed, &mut batch);
             batch
         };
@@ -177,11 +180,11 @@ impl DeadLetterQueue {
         let result = ticket.await.map_err(LogError::from);
         result.inspect_err(|_| self.key_queues.on_replay_failed(dead_letters))?;
         let mut batch = Batch::new();
-        buffer.record_end(log, first + dead_letters.len() as u64, &mut batch);
-        if !batch.is_empty() {
-            // No need to wait: until this write lands, the buffer is assumed to contain replays.
-            drop(log.append(batch));
-        }
+        let end = first + dead_letters.len() as u64;
+        buffer.record_end(log, end, &mut batch);
+        pending_replays::record(&mut batch, &buffer.scope, start..end);
+        // No need to wait: until this write lands, the buffer is assumed to contain replays.
+        drop(log.append(batch));
         Ok(())
     }
 

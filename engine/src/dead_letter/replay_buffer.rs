@@ -23,7 +23,7 @@ const REPLAY_INSTANCE_PREFIX: &str = "replays-";
 /// A buffer for replayed dead letters.
 pub(crate) struct ReplayBuffer {
     /// Scope of the buffer's registers in the log.
-    scope: String,
+    pub(super) scope: String,
     name: Text,
     pub(super) stream: StreamId,
     /// Whether the buffer was created for this replay.

@@ -1,8 +1,9 @@
 //! Stores dead letters, waiting while the log is full or the workflow is over its quota.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use hermod_sdk::Text;
+use hermod_wal::Batch;
 
 use super::{DeadLetterEntry, DeadLetterQueue, chunk_len};
 use crate::{
@@ -43,11 +44,26 @@ pub(crate) async fn store_dead_letters(
     metrics: &EngineMetrics,
     workflow: &Text,
 ) -> Result<(), StopReason> {
-    let mut rest = entries;
-    while !rest.is_empty() {
-        let (chunk, remaining) = rest.split_at(chunk_len(rest));
-        store_chunk(dead_letters, chunk, status, metrics, workflow).await?;
-        rest = remaining;
+    store_dead_letters_with(dead_letters, entries, status, metrics, workflow, |_, _| {}).await
+}
+
+/// Like [`store_dead_letters`], but adds operations to the write of each range of the entries.
+pub(crate) async fn store_dead_letters_with(
+    dead_letters: &DeadLetterQueue,
+    entries: &[DeadLetterEntry],
+    status: &WorkflowStatusReporter,
+    metrics: &EngineMetrics,
+    workflow: &Text,
+    add_operations: impl Fn(Range<usize>, &mut Batch),
+) -> Result<(), StopReason> {
+    let mut start = 0;
+    while start < entries.len() {
+        let end = start + chunk_len(&entries[start..]);
+        let (chunk, add) = (&entries[start..end], |batch: &mut Batch| {
+            add_operations(start..end, batch);
+        });
+        store_chunk(dead_letters, chunk, status, metrics, workflow, add).await?;
+        start = end;
     }
     Ok(())
 }
@@ -58,13 +74,14 @@ async fn store_chunk(
     status: &WorkflowStatusReporter,
     metrics: &EngineMetrics,
     workflow: &Text,
+    add_operations: impl Fn(&mut Batch),
 ) -> Result<(), StopReason> {
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
     let mut is_reported = false;
     loop {
         let error = match dead_letters.over_quota() {
             Some(shortage) => shortage.to_string(),
-            None => match dead_letters.write(entries).await {
+            None => match dead_letters.write_with(entries, &add_operations).await {
                 Ok(()) => break,
                 Err(error @ LogError::Full(_)) => error.to_string(),
                 Err(error @ LogError::Failed(_)) => {

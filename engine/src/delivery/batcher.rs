@@ -242,6 +242,8 @@ impl SinkBatcher {
         let mut keys = HashSet::new();
         let mut has_keyless = false;
         let key = |record: &SinkRecord| match self.unique_by {
+            // I4: a table event is ordered relative to all rows.
+            _ if record.message.table_event().is_some() => None,
             Some(SinkOrdering::Id) => Some(record.message.id.as_bytes().clone()),
             _ => record.message.key.clone(),
         };

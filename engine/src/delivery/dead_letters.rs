@@ -1,12 +1,15 @@
 //! Dead-letters the messages that a sink does not receive. Each dead letter is durable before the
 //! cursor passes it (I3).
 
+use std::ops::Range;
+
 use hermod_sdk::{ErrorKind, Message, Text};
+use hermod_wal::Batch;
 
 use super::{SinkDelivery, pending_batch::PendingRecord};
 use crate::{
     buffer::{LostRange, progress::ProgressMark},
-    dead_letter::{self, DeadLetterOrigin, store_dead_letters},
+    dead_letter::{self, DeadLetterOrigin, store_dead_letters_with},
     primitives::{clock, stop::StopReason},
 };
 
@@ -89,6 +92,15 @@ impl SinkDelivery {
         &self,
         entries: Vec<dead_letter::DeadLetterEntry>,
     ) -> Result<(), StopReason> {
+        self.dead_letter_with(entries, |_, _| {}).await
+    }
+
+    /// Like [`Self::dead_letter`], but adds operations to the write of each range of the entries.
+    pub(super) async fn dead_letter_with(
+        &self,
+        entries: Vec<dead_letter::DeadLetterEntry>,
+        add_operations: impl Fn(Range<usize>, &mut Batch),
+    ) -> Result<(), StopReason> {
         let Some(first) = entries.first() else {
             return Ok(());
         };
@@ -104,13 +116,15 @@ impl SinkDelivery {
                 kind = %entry.kind, reason = %entry.reason, "message sent to the dead-letter queue"
             );
         }
+        self.track_dead_letters(&entries);
         // I3: the cursor passes these only after they are durable.
-        store_dead_letters(
+        store_dead_letters_with(
             dead_letters,
             &entries,
             &self.status,
             &self.metrics,
             &self.workflow,
+            add_operations,
         )
         .await?;
         self.status

@@ -1,9 +1,44 @@
 //! Holds back messages that follow a dead letter with the same key.
 
+use std::{collections::HashSet, mem, sync::Arc};
+
 use hermod_sdk::{ErrorKind, Text};
 
-use super::{SinkDelivery, pending_batch::PendingBatch};
-use crate::{dead_letter::WAITS, primitives::stop::StopReason};
+use super::{
+    SinkDelivery,
+    parked::{ParkedId, ParkedRecords},
+    pending_batch::PendingBatch,
+};
+use crate::{
+    buffer::WorkflowBuffer,
+    dead_letter::{DeadLetterEntry, DeadLetterQueue, WAITS},
+    primitives::stop::StopReason,
+};
+
+pub(super) fn load_parked(
+    buffer: &WorkflowBuffer,
+    scope: &str,
+    sink: &str,
+) -> Option<Arc<ParkedRecords>> {
+    let WorkflowBuffer::File(file) = buffer else {
+        return None;
+    };
+    let stream = buffer.stream().clone();
+    Some(Arc::new(ParkedRecords::load(
+        file.log(),
+        scope,
+        sink,
+        stream,
+    )))
+}
+
+/// Messages that must wait, and are not in their key's queue until they are stored.
+#[derive(Default)]
+struct WaitingMessages {
+    entries: Vec<DeadLetterEntry>,
+    ids: Vec<ParkedId>,
+    keys: HashSet<Option<u64>>,
+}
 
 impl SinkDelivery {
     /// Dead-letters messages whose key has an earlier open dead letter, if automatic replay is
@@ -12,19 +47,23 @@ impl SinkDelivery {
         &self,
         batch: &mut PendingBatch,
     ) -> Result<(), StopReason> {
-        let queue = self.dead_letters.as_ref();
-        let Some(queue) = queue.filter(|queue| !queue.key_queues().is_idle()) else {
+        self.drop_parked(batch);
+        let queues = self.dead_letters.as_ref().map(DeadLetterQueue::key_queues);
+        let Some(queues) = queues.filter(|queues| !queues.is_idle()) else {
             return Ok(());
         };
-        let mut waiting = Vec::new();
+        let mut waiting = WaitingMessages::default();
         for pending in batch.drain() {
-            let seq = pending.record.seq;
-            let message = &pending.record.message;
-            let replay_of = || self.buffer.replay_of(seq);
-            let Some(blocker) = queue
-                .key_queues()
-                .find_blocker(&self.id, seq, message, replay_of)
-            else {
+            let (seq, message) = (pending.record.seq, &pending.record.message);
+            let find_blocker =
+                || queues.find_blocker(&self.id, seq, message, || self.buffer.replay_of(seq));
+            let (key, mut blocker) = (queues.key_hash(&self.id, message), find_blocker());
+            if blocker.is_none() && waiting.keys.contains(&key) {
+                // I4: it may have to wait behind a message of this batch.
+                self.park(mem::take(&mut waiting)).await?;
+                blocker = find_blocker();
+            }
+            let Some(blocker) = blocker else {
                 batch.push(pending);
                 continue;
             };
@@ -32,11 +71,40 @@ impl SinkDelivery {
                 "waiting for dead letter {}, which has the same key",
                 blocker.seq
             );
+            let parked = self.parked.as_ref();
+            let id = parked.map(|parked| parked.id_of(&pending.record));
             let mut entry = self.dead_letter_entry(pending, ErrorKind::Rejected, &reason);
             entry.kind = Text::from_static(WAITS);
             entry.time_ms = entry.time_ms.max(blocker.since_ms);
-            waiting.push(entry);
+            waiting.entries.push(entry);
+            waiting.ids.extend(id);
+            waiting.keys.insert(key);
         }
-        self.dead_letter(waiting).await
+        self.park(waiting).await
+    }
+
+    async fn park(&self, waiting: WaitingMessages) -> Result<(), StopReason> {
+        let WaitingMessages { entries, ids, .. } = waiting;
+        let stored = self.dead_letter_with(entries, |chunk, batch| {
+            if let Some(parked) = &self.parked {
+                parked.record(&ids[chunk], batch);
+            }
+        });
+        stored.await
+    }
+
+    /// Removes the records that an earlier run has already dead-lettered.
+    fn drop_parked(&self, batch: &mut PendingBatch) {
+        let Some(parked) = self.parked.as_ref().filter(|parked| parked.has_earlier()) else {
+            return;
+        };
+        for pending in batch.drain() {
+            let seq = pending.record.seq;
+            if parked.take_earlier(&pending.record) {
+                self.progress.exclude(seq..seq + 1);
+            } else {
+                batch.push(pending);
+            }
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy, Sink, SinkContext, SinkFactory,
-    SinkHost, SinkWriteResult,
+    SinkHost, SinkWriteResult, TableNotice,
 };
 
 /// Kind of a sink that an embedding application passes as an object. Such a sink cannot be
@@ -93,6 +93,11 @@ impl Sink for ReauthenticatingSink {
             Some(sink) => sink.close().await,
             None => Ok(()),
         }
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        let sink = self.sink.as_mut();
+        sink.map_or_else(Vec::new, |sink| sink.take_notices())
     }
 
     fn committed(&self) -> &[CommittedOffset] {

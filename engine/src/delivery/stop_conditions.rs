@@ -1,6 +1,6 @@
 //! Handles messages that stop the workflow, and table-level events that only some sinks support.
 
-use hermod_sdk::{Message, SinkRecord, TableEventKind};
+use hermod_sdk::{Message, SinkRecord, TableEvent, TableEventKind};
 
 use super::SinkDelivery;
 use crate::{graph::STOP_REASON, primitives::stop::StopReason};
@@ -9,6 +9,8 @@ impl SinkDelivery {
     /// Removes events that the sink does not support. If a message must stop the workflow, returns
     /// the records before it and the reason: either a schema violation, or an event after which the
     /// target would diverge from the source. Writing a TRUNCATE as a row would be meaningless.
+    ///
+    /// A truncate that only precedes a snapshot is nothing that the user did, so it stops nothing.
     pub(super) fn filter_supported(
         &self,
         mut records: Vec<SinkRecord>,
@@ -23,7 +25,8 @@ impl SinkDelivery {
                 return Some(schema_violation(&record.message, reason));
             }
             let kind = unsupported(record).filter(|kind| kind.changes_rows())?;
-            (!self.ignores_table_events).then(|| self.unsupported_event(kind, &record.message))
+            let stops = !self.ignores_table_events && !precedes_snapshot(&record.message);
+            stops.then(|| self.unsupported_event(kind, &record.message))
         };
         let mut first_stop = records.iter().enumerate();
         let first_stop = first_stop.find_map(|(index, record)| Some((index, stop_reason(record)?)));
@@ -31,7 +34,15 @@ impl SinkDelivery {
             records.truncate(index);
             cause
         });
-        records.retain(|record| unsupported(record).is_none());
+        records.retain(|record| {
+            let is_supported = unsupported(record).is_none();
+            if !is_supported {
+                self.record_unsupported(&record.message);
+            }
+            is_supported
+        });
+        self.record_unfollowed(&records, TableEventKind::SchemaChange);
+        self.check_replay_order(&mut records);
         (records, cause)
     }
 
@@ -47,6 +58,16 @@ impl SinkDelivery {
             kind.name()
         ))
     }
+}
+
+fn precedes_snapshot(message: &Message) -> bool {
+    matches!(
+        message.table_event(),
+        Some(TableEvent::Truncate {
+            before_snapshot: true,
+            ..
+        })
+    )
 }
 
 fn schema_violation(message: &Message, reason: &str) -> StopReason {

@@ -97,7 +97,7 @@ impl SinkDelivery {
                 }
             }
             let messages = batch.len();
-            let (result, started) = self.write_once(sink, &mut batch).await;
+            let (result, started) = self.write_once(sink, &mut batch).await?;
             let outcome = match result {
                 Ok(SinkWriteResult::All) => {
                     self.record_confirmed(messages, batch.oldest_ms());
@@ -114,7 +114,7 @@ impl SinkDelivery {
                         return Ok(BatchWriteEnd::Rejected(batch));
                     }
                     ErrorPolicy::DeadLetter => self.handle_rejection(&mut batch, &error).await?,
-                    ErrorPolicy::Pause if self.should_give_up(attempts.outages) => {
+                    ErrorPolicy::Pause if self.should_give_up(attempts.outages, &batch) => {
                         self.give_up(&mut batch, &error).await?;
                         AttemptOutcome::GaveUp
                     }
@@ -134,6 +134,7 @@ impl SinkDelivery {
             self.finish_attempt(outcome, messages, started, &batch, attempts)
                 .await;
         }
+        self.save_divergences().await?;
         self.status.set_lane_error(self.sink_lane(), None);
         self.status.set_oldest_in_flight(self.sink_lane(), None);
         Ok(BatchWriteEnd::Done(batch.mark()))
@@ -144,7 +145,7 @@ impl SinkDelivery {
         &self,
         sink: &mut dyn Sink,
         pending: &mut PendingBatch,
-    ) -> (Result<SinkWriteResult, ConnectorError>, Instant) {
+    ) -> Result<(Result<SinkWriteResult, ConnectorError>, Instant), StopReason> {
         if let Some(limiter) = &self.rate_limiter {
             limiter.wait(pending.len()).await;
         }
@@ -158,20 +159,20 @@ impl SinkDelivery {
         if let Ok(outcomes) = &result {
             self.trace(pending, outcomes, started);
         }
-        (result, started)
+        self.collect_notices(sink, pending.records()).await?;
+        Ok((result, started))
     }
 
     /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
     /// deliberate and counted).
     fn drop_skipped(&self, batch: &mut PendingBatch) -> usize {
         let skip_until = self.flow.skip_until();
-        for record in batch
-            .records()
-            .iter()
-            .take_while(|record| record.seq < skip_until)
-        {
+        let records = batch.records();
+        let records = &records[..records.partition_point(|record| record.seq < skip_until)];
+        for record in records {
             self.progress.exclude(record.seq..record.seq + 1);
         }
+        self.record_skipped(records);
         let skipped = batch.remove_below(skip_until);
         if skipped > 0 {
             self.skipped.inc_by(skipped as u64);
@@ -239,8 +240,14 @@ impl SinkDelivery {
         }
     }
 
-    fn should_give_up(&self, outages: u32) -> bool {
-        self.plan.on_outage == OnOutage::DeadLetter && outages >= self.plan.retry.outage_retries()
+    /// I4: an outage never turns a table event into a dead letter, because later rows would overtake
+    /// it.
+    fn should_give_up(&self, outages: u32, batch: &PendingBatch) -> bool {
+        self.plan.on_outage == OnOutage::DeadLetter
+            && outages >= self.plan.retry.outage_retries()
+            && batch
+                .messages()
+                .all(|message| message.table_event().is_none())
     }
 
     fn record_confirmed(&self, messages: usize, oldest_ms: Option<i64>) {
@@ -321,7 +328,7 @@ impl SinkDelivery {
             return Err(StopReason::failed(reason));
         }
         let oldest_ms = batch.oldest_ms();
-        let give_up = self.should_give_up(*outages);
+        let give_up = self.should_give_up(*outages, batch);
         let OutcomeTally {
             written,
             wait,

@@ -10,6 +10,7 @@ use hermod_sdk::{
 use super::{
     CompiledGraph, SinkSet,
     branch::ERROR,
+    lineage::forward_event,
     lookups::LookupResults,
     schema_gate::SchemaVerdict,
     step::{MISS, StepAction, StepErrorPolicy, StepProgress},
@@ -431,7 +432,8 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
             {
                 self.broadcast(step, message);
             }
-            action @ (StepAction::Transform(_) | StepAction::Lookup(_)) => {
+            action
+            @ (StepAction::Transform(_) | StepAction::Reshape(_) | StepAction::Lookup(_)) => {
                 let continues = self.graph.topology[step].has_error_edge
                     || self.graph.steps[step].on_error != StepErrorPolicy::Fail;
                 let original = continues.then(|| message.clone());
@@ -471,7 +473,9 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
                 let lookups = &mut self.out.lookups;
                 lookup.apply(step, message, has_miss_edge, outputs, lookups)
             }
-            StepAction::Transform(transform) => self.transform(&**transform, message, outputs),
+            StepAction::Transform(transform) | StepAction::Reshape(transform) => {
+                self.transform(&**transform, message, outputs)
+            }
             _ => Ok(StepProgress::Done),
         }
     }
@@ -525,7 +529,13 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
         for branch in others {
             self.follow(step, branch, message.clone());
         }
-        self.follow(step, last, message);
+        let message = match &self.graph.steps[step].action {
+            StepAction::Lookup(lookup) => forward_event(&**lookup, None, message),
+            _ => Some(message),
+        };
+        if let Some(message) = message {
+            self.follow(step, last, message);
+        }
     }
 
     /// Encodes a message and outputs it to the sink that a step refers to.

@@ -82,6 +82,12 @@ pub(crate) trait StatefulOperator: Send + Sync {
         let _ = cx;
         false
     }
+
+    /// Returns the number of input messages that are stored to be emitted later.
+    fn held_messages(&self, store: &OperatorStateStore) -> u64 {
+        let _ = store;
+        0
+    }
 }
 
 /// A stateful step of a compiled graph.

@@ -18,6 +18,7 @@ mod lookup;
 mod lua;
 mod mapping;
 mod mask;
+mod outbox;
 mod pivot;
 mod rename;
 mod route;
@@ -34,7 +35,12 @@ use hermod_formats::{Decoder, Encoder};
 use hermod_sdk::{ConfigProblem, ConfigProblems, Transform};
 use serde_json::{Map, Value};
 
-use super::{GraphTarget, branch::OutputBranches, operator::StatefulOperator};
+use super::{
+    GraphTarget,
+    branch::OutputBranches,
+    lineage::{TraceFields, TracedTransform},
+    operator::StatefulOperator,
+};
 use crate::plan::{
     DocumentSection, LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, StepDocument,
     UnparsedKeys, ValidationReport, WORKFLOW_SETTINGS, nearest,
@@ -64,6 +70,7 @@ static TYPES: &[StepType] = &[
     typed::<lua::LuaStep>("lua", &["lua"]),
     mapping::TYPE,
     typed::<mask::MaskStep>("mask", &["mask"]),
+    typed::<outbox::OutboxStep>("outbox", &[]),
     typed::<pivot::PivotStep>("pivot", &[]),
     typed::<rename::RenameStep>("rename", &[]),
     route::ROUTER,
@@ -189,6 +196,8 @@ pub(super) enum StepAction {
     /// The sink's index in the plan, if it is in the plan, and an optional encoder.
     Sink(Option<usize>, Option<Arc<dyn Encoder>>),
     Transform(Box<dyn Transform>),
+    /// A transform that changes the fields of rows, and therefore receives table events too.
+    Reshape(Box<dyn Transform>),
     /// Enriches messages with lookup results.
     Lookup(Box<LookupStep>),
     /// A stateful operator: consumes messages like a sink, and emits new ones.
@@ -207,9 +216,17 @@ pub(super) struct StatefulAction {
 }
 
 impl StepAction {
+    /// Returns the action of a step that changes fields, whose types then follow them.
+    fn traced(step: impl Transform + TraceFields + 'static) -> Self {
+        Self::Reshape(Box::new(TracedTransform::new(step)))
+    }
+
     /// Returns whether the step can fail on a message.
     pub(super) fn can_fail(&self) -> bool {
-        matches!(self, Self::Transform(_) | Self::Lookup(_))
+        matches!(
+            self,
+            Self::Transform(_) | Self::Reshape(_) | Self::Lookup(_)
+        )
     }
 }
 

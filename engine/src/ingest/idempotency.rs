@@ -16,6 +16,7 @@ mod maintenance;
 mod records;
 pub(crate) mod resend;
 mod run;
+pub(crate) mod transfer;
 
 use std::{
     collections::HashMap,

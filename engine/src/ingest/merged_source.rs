@@ -17,7 +17,8 @@ use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError, ErrorKind, ErrorPolicy, Message, Position, PositionError, PreflightFinding,
     ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch, SourceCapabilities, SourceCommand,
-    SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput, Text,
+    SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput, TableNotice, TableReport,
+    Text,
 };
 
 use crate::primitives::{backoff::Backoff, retry_log::RetryLog};
@@ -198,6 +199,9 @@ struct MergedMemberReader {
     last_error: Option<String>,
     /// The `mark_each` setting to apply once the member is open.
     marks_each: Option<bool>,
+    /// The notices and tables that the member had when it was last closed.
+    notices: Vec<TableNotice>,
+    tables: Vec<TableReport>,
 }
 
 impl MergedMemberReader {
@@ -211,6 +215,8 @@ impl MergedMemberReader {
             retry_log: RetryLog::default(),
             last_error: None,
             marks_each: None,
+            notices: Vec::new(),
+            tables: Vec::new(),
         };
         reader.state = MemberReaderState::Opening(reader.open(Duration::ZERO));
         reader
@@ -225,8 +231,17 @@ impl MergedMemberReader {
         })
     }
 
+    /// Keeps what an open member has to say about its tables, before it is dropped.
+    fn keep_table_status(&mut self) {
+        if let MemberReaderState::Open(source) = &mut self.state {
+            self.notices.extend(source.take_notices());
+            self.tables = source.report().tables;
+        }
+    }
+
     /// Schedules a reopen if the error is transient, and returns the error otherwise.
     fn fail(&mut self, error: ConnectorError) -> Result<(), ConnectorError> {
+        self.keep_table_status();
         if error.kind().policy() != ErrorPolicy::Pause {
             return Err(error);
         }
@@ -266,6 +281,7 @@ impl MergedMemberReader {
         };
         match read {
             Ok(ReadOutcome::End) => {
+                self.keep_table_status();
                 if let MemberReaderState::Open(mut source) =
                     std::mem::replace(&mut self.state, MemberReaderState::Ended)
                 {
@@ -427,10 +443,12 @@ impl Source for MergedSource {
         for member in &self.members {
             let MemberReaderState::Open(source) = &member.state else {
                 merged.warning = merged.warning.or_else(|| member.last_error.clone());
+                merged.tables.extend_from_slice(&member.tables);
                 continue;
             };
             let report = source.report();
             merged.warning = merged.warning.or(report.warning);
+            merged.tables.extend(report.tables);
             merged
                 .gauges
                 .extend(report.gauges.into_iter().map(|mut gauge| {
@@ -438,20 +456,64 @@ impl Source for MergedSource {
                     gauge
                 }));
         }
+        // I12: of two tables with the same name, a diverged one is reported.
+        let tables = &mut merged.tables;
+        tables.sort_by_cached_key(|table| (table.name.clone(), table.diverged.is_none()));
+        tables.dedup_by(|a, b| a.name == b.name);
         merged
     }
 
-    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
-        let mut last_error = ConnectorError::new(ErrorKind::Unavailable, "no source is open");
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        let mut notices = Vec::new();
         for member in &mut self.members {
+            notices.append(&mut member.notices);
             if let MemberReaderState::Open(source) = &mut member.state {
-                match source.command(command.clone()).await {
-                    Ok(()) => return Ok(()),
-                    Err(error) => last_error = error,
-                }
+                notices.extend(source.take_notices());
             }
         }
-        Err(last_error)
+        notices
+    }
+
+    /// Sends the command to every member that it concerns, and succeeds if one accepts it.
+    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
+        let mut last_error = ConnectorError::new(ErrorKind::Unavailable, "no source is open");
+        let mut is_accepted = false;
+        let listed = self.report().tables;
+        for member in &mut self.members {
+            let MemberReaderState::Open(source) = &mut member.state else {
+                continue;
+            };
+            let Some(share) = member_share(&command, &source.report().tables, &listed) else {
+                continue;
+            };
+            match source.command(share).await {
+                Ok(()) => is_accepted = true,
+                Err(error) => last_error = error,
+            }
+        }
+        if is_accepted { Ok(()) } else { Err(last_error) }
+    }
+}
+
+/// Returns a command without the tables that only other members capture, or `None` if none remain.
+fn member_share(
+    command: &SourceCommand,
+    own: &[TableReport],
+    all: &[TableReport],
+) -> Option<SourceCommand> {
+    let has = |tables: &[TableReport], name: &Text| tables.iter().any(|table| table.name == *name);
+    let concerns = |name: &Text| has(own, name) || !has(all, name);
+    match command {
+        SourceCommand::Snapshot { tables, .. } if !tables.is_empty() => {
+            let share: Vec<_> = tables
+                .iter()
+                .filter(|name| concerns(name))
+                .cloned()
+                .collect();
+            (!share.is_empty()).then(|| SourceCommand::snapshot(share))
+        }
+        SourceCommand::Repair { table, .. } if !concerns(table) => None,
+        _ => Some(command.clone()),
     }
 }
 

@@ -20,7 +20,10 @@ use super::{
     stamp::IngestStamper,
 };
 use crate::{
-    buffer::{FileBuffer, WorkflowBuffer, checkpoint::Checkpointer, shortage::CapacityShortage},
+    buffer::{
+        FileBuffer, WorkflowBuffer, checkpoint::Checkpointer, shortage::CapacityShortage,
+        table_store::TableStore,
+    },
     observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
     plan::AcknowledgmentLevel,
     primitives::{backoff::Backoff, retry_log::RetryLog, stop::StopReason},
@@ -93,6 +96,7 @@ pub(crate) struct SourceReader {
     pub(crate) commands: mpsc::Receiver<SourceCommandRequest>,
     /// Publishes the source's report.
     pub(crate) mailbox: Arc<SourceMailbox>,
+    pub(crate) tables: Arc<TableStore>,
     /// Dead-letters messages that are too large for the log.
     pub(crate) oversized: OversizedMessageHandler,
     pub(crate) status: WorkflowStatusReporter,
@@ -170,10 +174,11 @@ impl SourceReader {
             let Some(mut source) = self.open(&mut backoff).await? else {
                 return Ok(outcome);
             };
-            match self
+            let ended = self
                 .read_loop(&mut *source, &mut outcome, &mut backoff)
-                .await?
-            {
+                .await;
+            self.collect_notices(&mut *source);
+            match ended? {
                 Some(complete) => {
                     outcome.complete = complete;
                     outcome.source = Some(source);
@@ -249,6 +254,7 @@ impl SourceReader {
                     }
                 }
                 SourceReaderEvent::Read(Ok(ReadOutcome::End)) => {
+                    self.publish_report(source);
                     self.drain_pending(source, &mut pending, outcome).await?;
                     return Ok(Some(true));
                 }
@@ -283,13 +289,22 @@ impl SourceReader {
         }
     }
 
-    /// Publishes the source's report and gauges.
-    fn publish_report(&mut self, source: &dyn Source) {
+    fn collect_notices(&self, source: &mut dyn Source) {
+        let notices = source.take_notices();
+        self.tables.tracker.apply_notices(None, &notices);
+    }
+
+    /// Publishes the source's report, gauges and tables.
+    fn publish_report(&mut self, source: &mut dyn Source) {
+        // First, so that the report is not older than a reset.
+        self.collect_notices(source);
         let mut report = source.report();
         if report.warning.is_none() {
             report.warning.clone_from(&self.oversized.latest_warning);
         }
         self.report_timer.has_reported |= report != SourceReport::default();
+        let tables = std::mem::take(&mut report.tables);
+        self.tables.tracker.apply_listing(&tables);
         for gauge in &report.gauges {
             let labels = [&*self.context.workflow, &*self.context.source, &*gauge.name];
             let metric = self.metrics.source_gauges.with_label_values(&labels);
@@ -327,6 +342,8 @@ impl SourceReader {
             last.position.get_or_insert_with(|| position.clone());
         }
         self.stamper.apply(&mut messages);
+        self.tables.tracker.count_ingested(&messages);
+        self.collect_notices(source);
         match self.buffer.clone() {
             WorkflowBuffer::Ring(ring) if messages.is_empty() => {
                 self.checkpoint

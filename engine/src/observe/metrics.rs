@@ -8,6 +8,7 @@ use prometheus::{
 use super::{
     flow::{BreakerState, SinkFlow},
     spans::SpanRecorder,
+    tables::status::TableSummary,
 };
 use crate::{WorkflowPlan, graph::CompiledGraph};
 
@@ -38,6 +39,8 @@ pub struct EngineMetrics {
     pub(crate) active: IntGaugeVec,
     pub(crate) dead_letters_open: IntGaugeVec,
     pub(crate) taps: IntGaugeVec,
+    tables: IntGaugeVec,
+    tables_diverged: IntGaugeVec,
     breaker: IntGaugeVec,
     batch_size: IntGaugeVec,
     pub(crate) source_gauges: GaugeVec,
@@ -113,6 +116,8 @@ impl EngineMetrics {
             active: gauge("hermod_worker_active_workflows_total", &["worker_id"], "Workflows running on this worker"),
             dead_letters_open: gauge(&engine("dead_letters_open"), workflow, "Dead letters that have not been replayed or discarded"),
             taps: gauge(&engine("taps"), workflow, "Live taps open on the workflow's edges"),
+            tables: gauge("hermod_tables_tracked", workflow, "Tables whose changes the workflow reads"),
+            tables_diverged: gauge("hermod_tables_diverged", workflow, "Tables whose copies may differ from the source"),
             breaker: gauge(&engine("sink_breaker"), sink, "Circuit breaker state of a sink: 0 closed (writing), 1 half-open (probing with a \
              small batch), 2 open (paused after outages)"),
             batch_size: gauge(&engine("sink_batch_messages"), sink, "Current maximum batch size of a sink, in messages"),
@@ -152,6 +157,8 @@ impl EngineMetrics {
             &self.buffered,
             &self.dead_letters_open,
             &self.taps,
+            &self.tables,
+            &self.tables_diverged,
             &self.idempotency_stored,
             &self.idempotency_window,
         ] {
@@ -171,6 +178,14 @@ impl EngineMetrics {
         stored.set(keys as i64);
         let window = self.idempotency_window.with_label_values(&[workflow]);
         window.set(window_seconds as i64);
+    }
+
+    /// Publishes the number of a workflow's tables, and how many of them have diverged.
+    pub(crate) fn record_tables(&self, workflow: &str, summary: &TableSummary) {
+        let tables = self.tables.with_label_values(&[workflow]);
+        tables.set(summary.count as i64);
+        let diverged = self.tables_diverged.with_label_values(&[workflow]);
+        diverged.set(summary.diverged as i64);
     }
 
     /// Publishes a sink's circuit breaker state and batch size.

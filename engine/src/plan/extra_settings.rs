@@ -37,12 +37,16 @@ pub(crate) const KEEP: &str = "keep";
 /// Workflow key: how repeated push requests are recognized.
 pub(crate) const IDEMPOTENCY: &str = "idempotency";
 
+/// Workflow key: when its tables are verified.
+pub(crate) const VERIFY: &str = "verify";
+
 /// Key in the source step under which the graph stores the workflow's schema.
 pub(crate) const SCHEMA: &str = "schema";
 
 /// Workflow-level settings that are stored in the source step.
-pub(crate) const WORKFLOW_SETTINGS: [&str; 8] = [
+pub(crate) const WORKFLOW_SETTINGS: [&str; 9] = [
     SCHEMA,
+    VERIFY,
     KEEP,
     IDEMPOTENCY,
     PRIORITIZE_DEAD_LETTERS,
@@ -96,7 +100,11 @@ impl WorkflowPlan {
 
     /// Returns whether dead letters are replayed automatically after an outage.
     pub(crate) fn replays_automatically(&self) -> bool {
-        self.prioritizes_dead_letters() || self.workflow_setting(DEAD_LETTER_SINK).is_some()
+        self.prioritizes_dead_letters() || self.has_dead_letter_sink()
+    }
+
+    pub(crate) fn has_dead_letter_sink(&self) -> bool {
+        self.workflow_setting(DEAD_LETTER_SINK).is_some()
     }
 
     /// Removes and returns the dead-letter sink, which is not in the graph and receives no regular

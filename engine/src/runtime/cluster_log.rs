@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use hermod_wal::{Batch, Log};
 use tokio_util::sync::CancellationToken;
 
@@ -85,21 +84,6 @@ impl ClusterLog {
         self.dead_letter_queues.find(&self.log, workflow)
     }
 
-    /// Appends the dead letters that a former owner of a workflow
-    /// [hands over](crate::Engine::hand_over_dead_letters).
-    ///
-    /// # Errors
-    /// Fails if a record is invalid or this log cannot be written.
-    pub async fn adopt_dead_letters(
-        &self,
-        workflow: &str,
-        records: Vec<Bytes>,
-    ) -> Result<(), migration::MigrationError> {
-        let queues = &self.dead_letter_queues;
-        let queue = queues.get_or_create(&self.log, &workflow.into())?;
-        Ok(queue.adopt(records).await?)
-    }
-
     /// Moves a stopped workflow's backlog, cursors, positions, dead letters and operator state here
     /// from the log of its previous owner, if it had one. Sequence numbers are preserved, so sinks
     /// continue where they left off. An interrupted import can be repeated.
@@ -156,7 +140,7 @@ impl ClusterLog {
         let is_complete =
             self.holds(workflow) || log.register(&keys::import_digest(workflow)).is_some();
         if is_complete && !may_discard {
-            let messages = orphaned::backlog(log, workflow).map_or(0, |backlog| backlog.messages());
+            let messages = orphaned::undelivered(log, workflow);
             let dead_letters = queue.as_ref().map_or(0, DeadLetterQueue::count);
             if messages > 0 || dead_letters > 0 {
                 return Err(ClusterReleaseError::NotEmpty {

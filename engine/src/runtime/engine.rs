@@ -2,6 +2,7 @@
 
 mod buffer_change;
 mod cluster;
+mod transfer;
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -208,8 +209,7 @@ impl Engine {
             reason,
         };
         let node_log = self.log().ok_or(StartError::NoLog)?;
-        let undelivered =
-            orphaned::backlog(node_log.log(), workflow).map_or(0, |backlog| backlog.messages());
+        let undelivered = orphaned::undelivered(node_log.log(), workflow);
         if undelivered > 0 {
             return Err(unusable(format!(
                 "has {undelivered} undelivered messages; run the workflow with \
@@ -499,6 +499,7 @@ impl Engine {
                 .taps
                 .with_label_values(&labels)
                 .set(workflow.taps() as i64);
+            metrics.record_tables(&status.id, &workflow.table_summary());
             if let Some(idempotency) = workflow.idempotency() {
                 let window_seconds = idempotency.effective_window.as_secs();
                 metrics.record_idempotency(&status.id, idempotency.keys, window_seconds);

@@ -7,6 +7,7 @@ mod quota;
 mod reading;
 mod savepoints;
 mod shutdown;
+mod tables;
 mod workflow;
 
 use std::{
@@ -34,6 +35,7 @@ use crate::{
         checkpoint::{CheckpointSetup, Checkpointer},
         ownership::PositionReplica,
         progress::DeliveryProgress,
+        table_store::TableStore,
     },
     dead_letter::{
         DeadLetterQueue,
@@ -86,6 +88,7 @@ pub(crate) struct PipelineShared {
     /// Entry points for pushed messages.
     pub(crate) ingresses: Vec<Ingress>,
     pub(crate) source_mailbox: Arc<SourceMailbox>,
+    pub(crate) tables: Arc<TableStore>,
     pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     /// Flow control state of each sink.
     pub(crate) flows: Vec<Arc<FlowControl>>,
@@ -178,12 +181,12 @@ impl Pipeline {
     ) -> Result<Self, StartError> {
         let is_draining_orphan = takeover.is_draining_orphan(&plan);
         let stopped = CancellationToken::new();
+        let tables = tables::open(&plan, &takeover, log.as_ref());
         let (buffer, position) = (takeover.buffer, takeover.position);
         let progress = Arc::new(DeliveryProgress::new(&takeover.cursors, buffer.ring()));
         let status = WorkflowStatusReporter::new(plan.sinks.len());
-        let auto_replays =
-            plan.replays_automatically() && dead_letters.is_some() && !is_draining_orphan;
-        let replay_coordinator = Arc::new(ReplayCoordinator::new(auto_replays));
+        let auto_replays = plan.replays_automatically() && dead_letters.is_some();
+        let replay_coordinator = replay_coordinator(auto_replays, is_draining_orphan);
         let inputs = (!is_draining_orphan).then(|| {
             open_inputs(
                 &plan,
@@ -212,6 +215,7 @@ impl Pipeline {
             dead_letters,
             ingresses,
             source_mailbox: Arc::new(SourceMailbox::new()),
+            tables,
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
             stopped,
@@ -285,6 +289,7 @@ impl Pipeline {
                 (WorkflowRunState::Failed, Some(error))
             }
         };
+        self.save_tables().await;
         if let Some(error) = &reason {
             tracing::error!(%workflow, error, "workflow failed");
             let failures = &self.options.metrics.workflow_failures;
@@ -297,7 +302,8 @@ impl Pipeline {
         self.shared.status.transition(state, reason);
         if let Some(dead_letters) = &self.shared.dead_letters {
             // I4: only after the sinks have stopped.
-            dead_letters.key_queues().stop(self.shared.epoch);
+            let run = (self.shared.scope.clone(), self.shared.epoch);
+            dead_letters.key_queues().stop(&run);
         }
         if let Err(panic) = panics::catch_async(cleanup).await {
             tracing::error!(%workflow, "closing the remote buffer {panic}");
@@ -346,16 +352,16 @@ impl Pipeline {
         self.spawn_component(&tasks, "replica", &failure_tx, async move {
             checkpoint.replicate().await
         });
+        if !self.is_draining_orphan() {
+            let maintenance = tables::maintain(self.shared.clone());
+            self.spawn_component(&tasks, "table status", &failure_tx, maintenance);
+        }
         if let Some(store) = self.shared.idempotency().cloned() {
             self.spawn_component(&tasks, "idempotency", &failure_tx, store.run());
         }
         for operator in &self.operators {
-            self.spawn_component(
-                &tasks,
-                "timer",
-                &failure_tx,
-                operator.clone().supervise_timer(),
-            );
+            let timer = operator.clone().supervise_timer();
+            self.spawn_component(&tasks, "timer", &failure_tx, timer);
         }
         if let Some(savepoint_writer) = self.savepoint_writer() {
             self.spawn_component(&tasks, "savepoints", &failure_tx, async move {
@@ -489,8 +495,11 @@ impl Pipeline {
             let replay_coordinator = self.shared.replay_coordinator.clone();
             self.spawn_component(tasks, "delivery", failure_tx, async move {
                 let is_ready = async {
-                    replay_coordinator.wait_until_indexed().await;
-                    probes.wait_for_sink(index, &sink.id, &*sink.factory).await
+                    let responds = probes.wait_for_sink(index, &sink.id, &*sink.factory).await;
+                    if responds {
+                        replay_coordinator.wait_until_indexed().await;
+                    }
+                    responds
                 };
                 let is_ready = tokio::select! {
                     biased;
@@ -560,6 +569,7 @@ impl Pipeline {
         }
         SinkDelivery::new(delivery::DeliverySetup {
             index,
+            scope: self.shared.scope.clone(),
             ignores_table_events: plan.ignores_table_events(&sink.id),
             rate_limit: plan.rate_limit(&sink.id),
             context: SinkContext {
@@ -589,6 +599,7 @@ impl Pipeline {
             shutdown,
             flow: self.shared.flows[index].clone(),
             crash_watch: self.evaluator.crash_watch.clone(),
+            tables: self.shared.tables.clone(),
         })
     }
 
@@ -615,6 +626,14 @@ fn init_metrics(
     if let Some(current) = versions.current() {
         metrics.init_workflow(plan, &current.graph);
     }
+}
+
+fn replay_coordinator(auto_replays: bool, is_draining_orphan: bool) -> Arc<ReplayCoordinator> {
+    Arc::new(if auto_replays && is_draining_orphan {
+        ReplayCoordinator::without_replays()
+    } else {
+        ReplayCoordinator::new(auto_replays)
+    })
 }
 
 fn flows(plan: &WorkflowPlan) -> Vec<Arc<FlowControl>> {

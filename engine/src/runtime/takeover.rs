@@ -18,7 +18,9 @@ use crate::{
     delivery::dispatcher::GraphVersions,
     graph::{CompiledGraph, GraphTarget},
     plan::{BufferPlan, GraphDocument, WorkflowPlan},
-    storage::{cursor::StoredCursor, epoch, keys, log::DataLog, row_schemas, source_position},
+    storage::{
+        cursor::StoredCursor, epoch, held, keys, log::DataLog, row_schemas, source_position,
+    },
 };
 use restored_state::RestoredOperatorState;
 
@@ -423,6 +425,33 @@ fn cursors(
     plan.sinks.iter().map(|sink| next_seq(&sink.id)).collect()
 }
 
+/// Fails if a step holds messages that it could no longer emit, because it has another type or no
+/// output. To those messages, that is the same as its removal (I3).
+fn ensure_held_messages_have_outlet(
+    log: &Log,
+    plan: &WorkflowPlan,
+    scope: &str,
+    droppable_sinks: &[Text],
+) -> Result<(), StartError> {
+    for step in &plan.sinks {
+        let backlog = held::by_step(log, scope, &step.id);
+        let has_output = || {
+            plan.graph
+                .edges
+                .iter()
+                .any(|edge| *edge.source_id == *step.id)
+        };
+        if backlog > 0
+            && (!has_output() || held::has_other_kind(log, scope, &step.id, step.kind))
+            && !droppable_sinks.contains(&step.id)
+        {
+            let sink = step.id.to_string();
+            return Err(StartError::RemovedSink { sink, backlog });
+        }
+    }
+    Ok(())
+}
+
 /// Returns the registers of removed sinks that can be deleted.
 fn removed_sinks(
     log: &Log,
@@ -432,6 +461,7 @@ fn removed_sinks(
     end: u64,
     droppable_sinks: &[Text],
 ) -> Result<Vec<String>, StartError> {
+    ensure_held_messages_have_outlet(log, plan, scope, droppable_sinks)?;
     let prefix = keys::cursors(scope);
     let mut removed = Vec::new();
     for (name, bytes) in log.registers(&prefix) {
@@ -441,6 +471,7 @@ fn removed_sinks(
         }
         let cursor = StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *stream);
         let backlog = cursor.map_or(0, |cursor| end.saturating_sub(cursor.next));
+        let backlog = backlog + held::by_step(log, scope, sink);
         if backlog > 0 && !droppable_sinks.iter().any(|name| &**name == sink) {
             return Err(StartError::RemovedSink {
                 sink: sink.to_owned(),
@@ -451,6 +482,7 @@ fn removed_sinks(
             tracing::warn!(workflow = %plan.id, sink, backlog, "discarding the backlog of a removed sink");
         }
         removed.push(keys::sink_watermark(scope, sink));
+        removed.push(keys::held_by(scope, sink));
         removed.push(name);
     }
     Ok(removed)

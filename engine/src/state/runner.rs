@@ -27,7 +27,7 @@ use crate::{
     },
     storage::{
         envelope::{self, RowSchemaEncoding},
-        keys,
+        held, keys,
         log::{DataLog, LogError},
         wire::WireError,
     },
@@ -103,6 +103,8 @@ struct OperatorWrite {
     delta: StateDelta,
     output: Vec<Message>,
     dead_letters: Vec<dead_letter::DeadLetterEntry>,
+    /// The number of held messages, if it has changed.
+    held: Option<u64>,
 }
 
 impl OperatorRuntimeState {
@@ -467,7 +469,9 @@ impl OperatorRunnerInner {
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         }
         if state.pending_write.is_none() {
+            let held = self.changed_held_count(&state.store);
             let is_idle = !state.store.is_changed()
+                && held.is_none()
                 && state.output.is_empty()
                 && state.dead_letters.is_empty();
             if is_idle {
@@ -483,6 +487,7 @@ impl OperatorRunnerInner {
                 delta: state.store.take_delta(budget),
                 output: std::mem::take(&mut state.output),
                 dead_letters: std::mem::take(&mut state.dead_letters),
+                held,
             });
             state.pending_bytes = 0;
         }
@@ -513,6 +518,18 @@ impl OperatorRunnerInner {
         }
     }
 
+    /// Returns the number of held messages if the log has another.
+    fn changed_held_count(&self, store: &OperatorStateStore) -> Option<u64> {
+        let OperatorSetup {
+            operator,
+            log,
+            scope,
+            ..
+        } = &self.setup;
+        let count = operator.logic.held_messages(store);
+        (count != held::by_step(log.log(), scope, &operator.step_id)).then_some(count)
+    }
+
     /// Returns the sequence number of the appended state record.
     async fn append(&self, pending: &OperatorWrite, first_needed: u64) -> Result<u64, LogError> {
         let log = self.setup.log.log();
@@ -527,6 +544,15 @@ impl OperatorRunnerInner {
             }
             batch.append(self.stream, &pending.delta.record);
             batch.trim(self.stream, Seq(first_needed));
+            if let Some(count) = pending.held {
+                held::set(
+                    batch,
+                    &self.setup.scope,
+                    &self.setup.operator.step_id,
+                    self.setup.operator.kind,
+                    count,
+                );
+            }
         };
         if !pending.dead_letters.is_empty() {
             self.setup

@@ -21,6 +21,10 @@
 //! | `replayed/{workflow}` | register | sequence number after the last replayed dead letter in the buffer, u64 |
 //! | `store/{workflow}` | register | the metadata store whose lease issued the last epoch; absent without a store |
 //! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::state`]) |
+//! | `held/{workflow}/{node}` | register | number of messages that a stateful operator holds, u64 ([`super::held`]) |
+//! | `parked/{workflow}/{sink}/{hash}` | register | messages ahead of the cursor that are waiting behind a dead letter |
+//! | `replaying/{workflow}` | register | range of the buffer that may hold undelivered replays |
+//! | `adopted/{workflow}` | register | IDs of the last chunks of dead letters received from former owners |
 //! | `idem/{workflow}` | stream | new idempotency keys ([`crate::ingest::idempotency`]) |
 //! | `idem-packed/{workflow}` | stream | recent idempotency keys, many per record |
 //! | `idem-runs/{workflow}` | stream | older idempotency keys, in sorted runs |
@@ -28,6 +32,8 @@
 //! | `imported/{workflow}` | register | empty; in a replicated log, marks that the workflow's data is complete ([`crate::buffer::migration`]) |
 //! | `importing/{workflow}` | register | digest of a complete copy whose original has not been removed yet |
 //! | `remote/{workflow}` | register | without a store, what the workflow has left in a remote buffer, as JSON ([`crate::buffer::remote::record`]) |
+//! | `tables/{workflow}/{part}` | register | without a store, the status of the workflow's tables ([`crate::buffer::table_store`]) |
+//! | `discarded/{workflow}` | register | tables and sinks of discarded dead letters, as JSON, until that status has them |
 //! | `node` | register | the node's random ID, u64 |
 //!
 //! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
@@ -58,6 +64,18 @@ pub(crate) fn import_digest(workflow: &str) -> String {
 
 pub(crate) fn remote_buffer(workflow: &str) -> String {
     format!("remote/{workflow}")
+}
+
+pub(crate) fn table_status(workflow: &str) -> String {
+    format!("tables/{workflow}/")
+}
+
+pub(crate) fn table_status_part(workflow: &str, part: usize) -> String {
+    format!("tables/{workflow}/{part:04}")
+}
+
+pub(crate) fn discarded(workflow: &str) -> String {
+    format!("discarded/{workflow}")
 }
 
 pub(crate) fn level(scope: &str) -> String {
@@ -105,6 +123,22 @@ pub(crate) fn taken_over(workflow: &str) -> String {
 
 pub(crate) fn operator_states(workflow: &str) -> String {
     format!("mem/{workflow}/")
+}
+
+pub(crate) fn held_by(scope: &str, step: &str) -> String {
+    format!("held/{scope}/{step}")
+}
+
+pub(crate) fn parked(scope: &str) -> String {
+    format!("parked/{scope}/")
+}
+
+pub(crate) fn pending_replays(scope: &str) -> String {
+    format!("replaying/{scope}")
+}
+
+pub(crate) fn adopted(workflow: &str) -> String {
+    format!("adopted/{workflow}")
 }
 
 pub(crate) fn new_keys(workflow: &str) -> String {

@@ -1,11 +1,11 @@
 //! Row schemas of a buffer. Each is stored once in log registers, and rows refer to it by ID.
 //!
 //! Schemas are registers rather than stream records, because later rows outlive the first row that
-//! used a schema.
+//! used a schema. Documents can have any number of schemas, so beyond a limit rows carry their own.
 
 use std::{
     cell::RefCell,
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     sync::{Arc, Mutex, PoisonError},
 };
 
@@ -16,6 +16,9 @@ use super::{envelope::CachedRowSchema, keys};
 
 /// Maximum bytes of a schema per register.
 const PART_BYTES: usize = 60 << 10;
+
+/// Total size of the schemas in registers, beyond which no more of documents are added (I9).
+const REGISTERED_BYTES_MAX: usize = 2 << 20;
 
 /// The row schemas of one buffer stream.
 pub(crate) struct BufferRowSchemas {
@@ -34,8 +37,9 @@ impl BufferRowSchemas {
     }
 
     /// Returns the schemas of `messages` that are not in the log yet.
-    pub(crate) fn missing<'a>(&self, messages: &'a [Message]) -> Vec<&'a Arc<RowSchema>> {
+    fn missing<'a>(&self, messages: &'a [Message]) -> Vec<&'a Arc<RowSchema>> {
         let mut seen: Vec<&Arc<RowSchema>> = Vec::new();
+        let mut ids = HashSet::new();
         let mut last: Option<&Arc<RowSchema>> = None;
         for schema in messages
             .iter()
@@ -45,7 +49,7 @@ impl BufferRowSchemas {
                 continue;
             }
             last = Some(schema);
-            if !seen.iter().any(|seen| seen.id() == schema.id()) {
+            if ids.insert(schema.id()) {
                 seen.push(schema);
             }
         }
@@ -54,16 +58,31 @@ impl BufferRowSchemas {
         seen
     }
 
-    /// Adds a schema to the batch that holds its first rows.
-    pub(crate) fn put(&self, schema: &RowSchema, batch: &mut Batch) {
-        // A schema holds only names, numbers and flags, so serialization cannot fail.
-        let text = serde_json::to_vec(schema).unwrap_or_default();
-        for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
-            batch.set(
-                &keys::row_schema_part(&self.stream, schema.id(), part),
-                bytes,
-            );
+    /// Adds the new schemas of `messages` to the batch that holds their first rows. Returns the IDs
+    /// of those that exceed the limit, which must be encoded inline.
+    pub(crate) fn register(&self, messages: &[Message], batch: &mut Batch) -> HashSet<u64> {
+        let (missing, mut inline) = (self.missing(messages), HashSet::new());
+        if missing.is_empty() {
+            return inline;
         }
+        let registers = self.log.registers(&keys::row_schemas(&self.stream));
+        let mut used: usize = registers.iter().map(|(_, bytes)| bytes.len()).sum();
+        for schema in missing {
+            // Tables are few and their rows many, so their schemas get more room.
+            let is_document = schema.columns().iter().any(|column| column.dynamic);
+            if used >= REGISTERED_BYTES_MAX * if is_document { 1 } else { 16 } {
+                inline.insert(schema.id());
+                continue;
+            }
+            // A schema holds only names, numbers and flags, so serialization cannot fail.
+            let text = serde_json::to_vec(&**schema).unwrap_or_default();
+            used += text.len();
+            for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
+                let name = keys::row_schema_part(&self.stream, schema.id(), part);
+                batch.set(&name, bytes);
+            }
+        }
+        inline
     }
 
     /// Returns a lookup function that caches the last schema, since consecutive rows usually share

@@ -94,6 +94,7 @@ pub(super) fn read(
     read_dead_letter_settings(section, &mut extra_settings, report);
     retention::read(section, &buffer, &mut extra_settings, report);
     super::idempotency::read(section, &buffer, &mut extra_settings, report);
+    super::verification::read(section, &mut extra_settings, report);
     schema::read(section, schemas, &mut extra_settings, report);
     let sharding = lanes::read(section, report);
     section.check_unread_keys(&keys::WORKFLOW, report);

@@ -12,7 +12,8 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
     ErrorKind, Message, Operation, ReadBack, ReadBackMessage, RecordOutcome, Sink,
-    SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkWriteResult, TargetScan,
+    SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkWriteResult, TableNotice,
+    TargetScan,
 };
 
 use super::OpenFuture;
@@ -51,6 +52,8 @@ pub(crate) struct MemorySinkState {
     gate: tokio::sync::watch::Sender<bool>,
     pub(crate) events: Mutex<Vec<&'static str>>,
     pub(crate) committed: Mutex<Vec<hermod_sdk::CommittedOffset>>,
+    /// Notices that the sink gives the next time it is asked.
+    pub(crate) notices: Mutex<Vec<TableNotice>>,
 }
 
 impl MemorySink {
@@ -67,6 +70,7 @@ impl MemorySink {
             gate: tokio::sync::watch::Sender::new(true),
             events: Mutex::default(),
             committed: Mutex::default(),
+            notices: Mutex::default(),
         };
         let spec = ConnectorSpec {
             kind: "memory",
@@ -217,6 +221,10 @@ impl Sink for OpenMemorySink {
     async fn close(&mut self) -> Result<(), ConnectorError> {
         self.state.events.lock().unwrap().push("close");
         Ok(())
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        std::mem::take(&mut *self.state.notices.lock().unwrap())
     }
 
     fn committed(&self) -> &[hermod_sdk::CommittedOffset] {

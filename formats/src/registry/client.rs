@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use super::frame::SchemaId;
+use crate::debezium::{avro_schema, connect::ConnectRow};
 
 /// How long a failed schema lookup is cached.
 const NEGATIVE_CACHE_TTL: Duration = Duration::from_secs(10);
@@ -51,6 +52,8 @@ impl RegistryEndpoint {
 struct SchemaCacheEntry {
     /// The schema, or the reason it is unavailable.
     schema: Result<Arc<Schema>, String>,
+    /// The Kafka Connect types of the rows in an Avro envelope, or else of the record itself.
+    row_type: Option<Arc<ConnectRow>>,
     fetched_at: Instant,
     last_used: Instant,
 }
@@ -125,6 +128,11 @@ impl SchemaRegistryClient {
         }
     }
 
+    /// Returns the Kafka Connect types of the cached schema for `id`.
+    pub(super) fn row_type(&self, id: &SchemaId) -> Option<Arc<ConnectRow>> {
+        lock(&self.cache).get(id)?.row_type.clone()
+    }
+
     /// Fetches and caches the schema for `id`.
     ///
     /// # Errors
@@ -143,6 +151,13 @@ impl SchemaRegistryClient {
         };
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let response: Option<RegistrySchemaResponse> = self.get(&path).await?;
+        let avro = response
+            .as_ref()
+            .filter(|response| matches!(response.schema_type.as_deref(), None | Some("AVRO")));
+        let connect = avro.and_then(|response| avro_schema::to_connect(&response.schema));
+        let row_type = connect.and_then(|connect| {
+            ConnectRow::from_envelope(&connect).or_else(|| ConnectRow::from_struct(&connect))
+        });
         let schema = match response {
             None => Err(format!("schema {name} was not found in the registry")),
             Some(response) => self
@@ -163,6 +178,7 @@ impl SchemaRegistryClient {
             id,
             SchemaCacheEntry {
                 schema,
+                row_type: row_type.map(Arc::new),
                 fetched_at: now,
                 last_used: now,
             },

@@ -184,3 +184,20 @@ async fn i9_workflow_expires_with_its_metrics_and_leaks_none_to_others() {
         (9, 5)
     );
 }
+
+#[tokio::test]
+async fn recording_resumes_after_sqlite_has_rolled_back_a_write() {
+    let (_directory, path) = temp_database();
+    let store = HistoryStore::open(&path).await.unwrap();
+    // This ends the transaction as a full disk does.
+    let fail =
+        "CREATE TRIGGER fail BEFORE UPDATE ON node BEGIN SELECT RAISE(ROLLBACK, 'full'); END";
+    sqlx::query(fail).execute(&store.pool).await.unwrap();
+    let batch = interval_metrics(DAY_MS, 1);
+    store.store(DAY_MS, &batch).await.unwrap_err();
+    let repair = sqlx::query("DROP TRIGGER fail");
+    repair.execute(&store.pool).await.unwrap();
+    for _ in 0..store.pool.options().get_max_connections() {
+        store.store(DAY_MS, &batch).await.unwrap();
+    }
+}

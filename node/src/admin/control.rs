@@ -10,7 +10,7 @@ mod pending_recovery;
 mod protocol;
 mod socket_path;
 
-pub(crate) use client::{request_node, runtime};
+pub(crate) use client::{request_node, runtime, send_request};
 pub(crate) use listener::{ControlHandler, ControlListener};
 pub(crate) use pending_recovery::PendingRecovery;
 pub(crate) use protocol::{ControlRequest, MissingReplica, ReplicaFileList, ReplicaListing};

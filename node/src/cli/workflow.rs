@@ -3,6 +3,7 @@
 mod change;
 mod migrate;
 mod status;
+mod tables;
 
 pub(super) use change::{base_etag, validate_bundle as validate};
 
@@ -25,6 +26,8 @@ const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and s
  hermod workflow list\n  \
  hermod workflow create -f orders.yaml --start\n  \
  hermod workflow status orders --watch\n  \
+ hermod workflow tables orders --diverged\n  \
+ hermod workflow snapshot orders public.customers\n  \
  hermod workflow show orders > orders.json; vi orders.json; hermod workflow update -f \
  orders.json --message 'more retries'\n  \
  hermod workflow versions orders; hermod workflow rollback orders 3\n  \
@@ -82,6 +85,10 @@ enum WorkflowCommand {
         #[arg(long)]
         watch: bool,
     },
+    /// Show each table's phase, rows, lag, last schema change, last verification and divergence
+    Tables(tables::WorkflowTablesArgs),
+    /// Empty tables at the sinks and snapshot them again, while their changes keep streaming
+    Snapshot(tables::WorkflowSnapshotArgs),
     /// Validate a saved workflow, or validate a file against the server's connectors, sources and
     /// sinks
     Validate(change::WorkflowValidateArgs),
@@ -166,6 +173,8 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         WorkflowCommand::Status { id, watch: true } => {
             status::watch(client_args, &client, id.as_deref())?;
         }
+        WorkflowCommand::Tables(tables) => tables.run(client_args, &client)?,
+        WorkflowCommand::Snapshot(snapshot) => snapshot.run(client_args, &client)?,
         WorkflowCommand::Validate(validate) => return validate.run(client_args, &client),
         WorkflowCommand::Versions(id_arg) => {
             let response = client.get(&["workflows", &id_arg.id, "versions"])?;

@@ -3,8 +3,8 @@
 
 pub(crate) mod buffer_groups;
 pub(crate) mod buffer_migration;
-pub(crate) mod dead_letter_transfer;
 pub(crate) mod heartbeat;
+pub(crate) mod key_transfer;
 pub(crate) mod level_reports;
 pub(crate) mod members;
 pub(crate) mod peers;

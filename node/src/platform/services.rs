@@ -1,5 +1,6 @@
 //! The features that a node offers on top of its workflows: provisioning from files, dead-letter
-//! jobs, history, live taps, retained messages, sink controls, the access policy and cluster-wide
+//! jobs, history, live taps, retained messages, sink controls, table status,
+//! the access policy and cluster-wide
 //! singleton tasks.
 //!
 //! [`handler`] dispatches requests to them, whether from this node or from a peer.
@@ -12,4 +13,6 @@ pub(crate) mod provision;
 pub(crate) mod retained;
 pub(crate) mod singletons;
 pub(crate) mod sink_controls;
+pub(crate) mod tables;
 pub(crate) mod taps;
+pub(crate) mod verification;

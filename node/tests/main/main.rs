@@ -28,6 +28,8 @@ mod dead_letters;
 #[cfg(test)]
 mod delivery;
 #[cfg(test)]
+mod differential;
+#[cfg(test)]
 mod documents;
 #[cfg(test)]
 mod draining;
@@ -91,3 +93,5 @@ mod test_message;
 #[cfg(test)]
 mod tls;
 mod tracing;
+#[cfg(test)]
+mod verify;

@@ -63,7 +63,13 @@ impl TestPlatform {
     }
 
     /// Like `call`, with additional headers. Each header must end in CRLF.
-    fn call_with(&self, method: &str, path: &str, headers: &str, body: &Value) -> TestHttpResponse {
+    pub(crate) fn call_with(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &str,
+        body: &Value,
+    ) -> TestHttpResponse {
         let mut client = TestHttpClient::connect(self.node.address).unwrap();
         let token = &self.token;
         let headers =

@@ -1,5 +1,6 @@
 //! Converts dates and times between Avro's integer counts and ISO 8601 strings.
 
+use hermod_sdk::temporal::{self, NANOS_PER_DAY};
 use jiff::{Timestamp, civil, tz::TimeZone};
 
 use super::arena::AvroType;
@@ -37,32 +38,41 @@ impl AvroTimeUnit {
     }
 }
 
-/// Parses a date into days since the Unix epoch.
+/// Parses a date into days since the Unix epoch. I12: a time other than midnight is not dropped.
 pub(super) fn parse_date(text: &str) -> Option<i64> {
-    let date: civil::Date = text.parse().ok()?;
-    let instant = TimeZone::UTC.to_timestamp(date.at(0, 0, 0, 0)).ok()?;
-    Some(instant.as_second().div_euclid(86_400))
+    let nanos = local_nanos(text).filter(|nanos| nanos % NANOS_PER_DAY == 0)?;
+    i64::try_from(nanos / NANOS_PER_DAY).ok()
 }
 
 /// Parses a time of day into units since midnight.
 pub(super) fn parse_time(text: &str, unit: AvroTimeUnit) -> Option<i64> {
-    let time: civil::Time = text.parse().ok()?;
-    let seconds = i64::from(time.hour()) * 3600 + i64::from(time.minute()) * 60;
-    let seconds = seconds + i64::from(time.second());
-    unit.convert_nanos(i128::from(seconds) * 1_000_000_000 + i128::from(time.subsec_nanosecond()))
+    let nanos = temporal::parse_time(text).or_else(|| {
+        let time: civil::Time = text.parse().ok()?;
+        Some(time.duration_since(civil::Time::midnight()).as_nanos())
+    });
+    unit.convert_nanos(nanos.filter(is_time_of_day)?)
 }
 
 /// Parses a timestamp into units since the Unix epoch.
 pub(super) fn parse_timestamp(text: &str, unit: AvroTimeUnit) -> Option<i64> {
-    let instant: Timestamp = text.parse().ok()?;
-    unit.convert_nanos(instant.as_nanosecond())
+    let other_notation = || Some(text.parse::<Timestamp>().ok()?.as_nanosecond());
+    unit.convert_nanos(temporal::parse_instant(text).or_else(other_notation)?)
 }
 
 /// Parses a timestamp without a time zone into units since the Unix epoch.
 pub(super) fn parse_local_timestamp(text: &str, unit: AvroTimeUnit) -> Option<i64> {
-    let time: civil::DateTime = text.parse().ok()?;
-    let instant = TimeZone::UTC.to_timestamp(time).ok()?;
-    unit.convert_nanos(instant.as_nanosecond())
+    unit.convert_nanos(local_nanos(text)?)
+}
+
+fn local_nanos(text: &str) -> Option<i128> {
+    temporal::parse_date_time(text).or_else(|| {
+        let time: civil::DateTime = text.parse().ok()?;
+        Some(TimeZone::UTC.to_timestamp(time).ok()?.as_nanosecond())
+    })
+}
+
+fn is_time_of_day(nanos: &i128) -> bool {
+    (0..=NANOS_PER_DAY).contains(nanos)
 }
 
 /// Parses an ISO 8601 duration into Avro's three unsigned integers: months, days and milliseconds.
@@ -86,25 +96,14 @@ pub(super) fn parse_duration(text: &str) -> Option<[u32; 3]> {
     ])
 }
 
-/// Formats an Avro count as an ISO 8601 string. Returns `None` if it is out of range.
+/// Formats an Avro count in the notation of its column kind. Returns `None` if it is out of range.
 pub(super) fn format_count(avro_type: &AvroType, count: i64) -> Option<String> {
-    let instant = |unit: AvroTimeUnit| {
-        let nanos = i128::from(count) * unit.nanos();
-        Timestamp::from_nanosecond(nanos).ok()
-    };
+    let nanos = |unit: &AvroTimeUnit| i128::from(count) * unit.nanos();
     Some(match avro_type {
-        AvroType::Date => {
-            let seconds = count.checked_mul(86_400)?;
-            let day = Timestamp::from_second(seconds).ok()?;
-            TimeZone::UTC.to_datetime(day).date().to_string()
-        }
-        AvroType::Time(unit) => {
-            let time = instant(*unit).filter(|_| count >= 0)?;
-            let time = TimeZone::UTC.to_datetime(time);
-            (time.date() == civil::date(1970, 1, 1)).then(|| time.time().to_string())?
-        }
-        AvroType::Timestamp(unit) => instant(*unit)?.to_string(),
-        AvroType::LocalTimestamp(unit) => TimeZone::UTC.to_datetime(instant(*unit)?).to_string(),
+        AvroType::Date => temporal::format_date(i32::try_from(count).ok()?),
+        AvroType::Time(unit) => temporal::format_time(Some(nanos(unit)).filter(is_time_of_day)?),
+        AvroType::Timestamp(unit) => temporal::format_instant(nanos(unit)),
+        AvroType::LocalTimestamp(unit) => temporal::format_date_time(nanos(unit)),
         _ => return None,
     })
 }

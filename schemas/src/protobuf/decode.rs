@@ -46,6 +46,12 @@ pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, 
 /// Converts well-known types, which have their own JSON mappings: timestamps, durations and
 /// wrappers.
 fn decode_well_known(message: &DynamicMessage) -> Result<Value, SchemaViolation> {
+    // The JSON mapping quotes 64-bit integers, which are numbers in every other field.
+    match message.get_field_by_name("value").as_deref() {
+        Some(Field::I64(number)) => return Ok((*number).into()),
+        Some(Field::U64(number)) => return Ok((*number).into()),
+        _ => {}
+    }
     let json = serde_json::to_value(message);
     json.map_err(|_| {
         SchemaViolation::new(format!(

@@ -7,9 +7,9 @@ use serde_json::Value;
 use crate::{
     ForwardedRequest, ForwardedResponse,
     platform::{
-        BufferedMessagePage, DocumentDiagnostic, MessageQuery, PlatformError,
-        ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TapPollResponse,
-        TapQuery, WorkflowTraceView, extended::ExtendedWorkflowStatus,
+        BufferedMessagePage, DocumentDiagnostic, MessageQuery, PlatformError, PlatformErrorKind,
+        ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TablePage, TableQuery,
+        TapPollResponse, TapQuery, WorkflowTraceView, extended::ExtendedWorkflowStatus,
     },
 };
 
@@ -60,6 +60,11 @@ pub trait WorkflowService: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether a workflow's dead letters have yet to pass the backlogs of former owners.
+    async fn is_passing_on_dead_letters(&self, _workflow: &str) -> bool {
+        false
+    }
+
     /// Has the replicated data of a workflow removed, after the workflow has been deleted. Its
     /// backlog and dead letters are removed only if `discard` is set.
     ///
@@ -75,9 +80,6 @@ pub trait WorkflowService: Send + Sync + 'static {
     /// # Errors
     /// [`PlatformErrorKind::Missing`] if the edge does not exist, [`PlatformErrorKind::Conflict`]
     /// if the workflow is not running or the tapped run has ended.
-    ///
-    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
-    /// [`PlatformErrorKind::Missing`]: crate::platform::PlatformErrorKind::Missing
     async fn tap(&self, workflow: &str, query: &TapQuery)
     -> Result<TapPollResponse, PlatformError>;
 
@@ -86,9 +88,6 @@ pub trait WorkflowService: Send + Sync + 'static {
     /// # Errors
     /// [`PlatformErrorKind::Conflict`] if the workflow is not running,
     /// [`PlatformErrorKind::Missing`] if it has no such sink.
-    ///
-    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
-    /// [`PlatformErrorKind::Missing`]: crate::platform::PlatformErrorKind::Missing
     async fn control_sink(
         &self,
         workflow: &str,
@@ -102,14 +101,34 @@ pub trait WorkflowService: Send + Sync + 'static {
     /// # Errors
     /// [`PlatformErrorKind::Conflict`] if the workflow is not running,
     /// [`PlatformErrorKind::Invalid`] if the source does not support the command.
-    ///
-    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
-    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
     async fn command_source(
         &self,
         workflow: &str,
         command: SourceCommand,
     ) -> Result<(), PlatformError>;
+
+    /// Returns a page of a workflow's tables, from the node that runs it or else from the store.
+    async fn tables(
+        &self,
+        _workflow: &str,
+        _query: &TableQuery,
+    ) -> Result<TablePage, PlatformError> {
+        Ok(TablePage::default())
+    }
+
+    /// Clears the divergence of tables that a user has repaired by other means.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Conflict`] if the workflow is not running,
+    /// [`PlatformErrorKind::Invalid`] if it does not have one of the tables.
+    async fn mark_tables_repaired(
+        &self,
+        _workflow: &str,
+        _tables: Vec<String>,
+    ) -> Result<(), PlatformError> {
+        let message = "the workflow has no tables";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
+    }
 
     /// Lists the pending and retained messages in a workflow's buffers.
     async fn messages(
@@ -123,9 +142,6 @@ pub trait WorkflowService: Send + Sync + 'static {
     /// # Errors
     /// [`PlatformErrorKind::Conflict`] if the workflow is not running or its messages are stored
     /// elsewhere, [`PlatformErrorKind::Invalid`] if it has no such sink.
-    ///
-    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
-    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
     async fn resend_messages(
         &self,
         workflow: &str,
@@ -137,8 +153,6 @@ pub trait WorkflowService: Send + Sync + 'static {
     ///
     /// # Errors
     /// [`PlatformErrorKind::Invalid`] if this node cannot reach any sources.
-    ///
-    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
     async fn push(&self, request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError>;
 }
 

@@ -130,3 +130,23 @@ async fn ensure_empty(context: &ApiContext, id: &str) -> Result<(), HttpProblem>
         ))),
     }
 }
+
+/// Fails if a move to the cluster buffer would take dead letters away from the backlogs of former
+/// owners, whose messages must wait behind them (I4).
+pub(super) async fn ensure_order_is_kept(
+    context: &ApiContext,
+    document: &Map<String, Value>,
+) -> Result<(), HttpProblem> {
+    let workflows = &context.platform.workflows;
+    if let Some(id) = document.get("id").and_then(Value::as_str)
+        && requested_type(document).as_deref() == Some(CLUSTER)
+        && workflows.buffer_group(id).await.is_none()
+        && workflows.is_passing_on_dead_letters(id).await
+    {
+        return Err(conflict(format!(
+            "workflow `{id}` cannot move to the cluster buffer until its former owners have \
+             delivered their backlogs, which could otherwise overtake its dead letters"
+        )));
+    }
+    Ok(())
+}

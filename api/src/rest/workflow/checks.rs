@@ -128,6 +128,7 @@ pub(super) async fn validate_and_claim(
 ) -> Result<EndpointClaim, HttpProblem> {
     resources::authorize_workflow(context, request, document, "").await?;
     reject_errors(findings(context, document).await?)?;
+    super::buffer::ensure_order_is_kept(context, document).await?;
     claim_endpoints(context, document).await
 }
 

@@ -8,14 +8,15 @@ mod log;
 mod summary;
 
 use hermod_alerts::{Alert, AlertKind, AlertNotification};
+use hermod_engine::DivergenceCause;
 use hermod_history::{HistoryEvent, HistoryEventKind};
 use hermod_storage::registry::AccessRole;
 use serde_json::Value;
 
-use self::summary::{classify_error, describe_dead_letter};
+use self::summary::{HIDDEN, classify_error, describe_dead_letter};
 use crate::{
     platform::{
-        WorkflowState,
+        TablePage, WorkflowState,
         extended::{
             ExtendedDeadLetter, ExtendedDeadLetterGroup, ExtendedDeadLetterGroups,
             ExtendedDeadLetterJob, ExtendedWorkflowStatus,
@@ -111,6 +112,31 @@ fn redacted_report(report: Value) -> Option<Value> {
     Some(fields.into())
 }
 
+impl Redact for TablePage {
+    fn redact(&mut self) {
+        for table in &mut self.data {
+            // A connector may quote a column's default, or a database's error.
+            if let Some(change) = &mut table.last_schema_change {
+                HIDDEN.clone_into(&mut change.detail);
+            }
+            for divergence in &mut table.divergences {
+                let summary = match divergence.cause {
+                    DivergenceCause::Source => "the source cannot follow a change",
+                    DivergenceCause::Sink => "the sink cannot follow a change",
+                    DivergenceCause::Step => "a step cannot follow a change",
+                    // These reasons contain only column names and counts.
+                    DivergenceCause::Skipped
+                    | DivergenceCause::Replay
+                    | DivergenceCause::DeadLetters
+                    | DivergenceCause::Verification => continue,
+                    _ => HIDDEN,
+                };
+                summary.clone_into(&mut divergence.reason);
+            }
+        }
+    }
+}
+
 impl Redact for ExtendedDeadLetter {
     fn redact(&mut self) {
         HIDDEN_ID.clone_into(&mut self.message_id);
@@ -158,9 +184,12 @@ impl Redact for ExtendedDeadLetterJob {
 
 impl Redact for HistoryEvent {
     fn redact(&mut self) {
-        // The text of a node outage is only ever `stopped` or `killed`.
-        if self.kind != HistoryEventKind::NodeAway && !self.text.is_empty() {
-            summarize(&mut self.text);
+        match self.kind {
+            // The text of these is one of a few constants.
+            HistoryEventKind::NodeAway | HistoryEventKind::TableRepaired => {}
+            HistoryEventKind::SchemaChanged | HistoryEventKind::TableDiverged => self.text.clear(),
+            _ if self.text.is_empty() => {}
+            _ => summarize(&mut self.text),
         }
     }
 }
@@ -180,7 +209,8 @@ fn alert_summary(kind: Option<AlertKind>, workflow: &str, text: &str) -> Option<
             | AlertKind::Certificate
             | AlertKind::BufferUnavailable
             | AlertKind::BufferUnderReplicated
-            | AlertKind::OrphanedBacklog,
+            | AlertKind::OrphanedBacklog
+            | AlertKind::TableDiverged,
         ) => return None,
         Some(AlertKind::WorkflowFailed) => format!("workflow `{workflow}` has failed: {summary}"),
         Some(AlertKind::WorkflowStalled) => format!("workflow `{workflow}` is stalled: {summary}"),

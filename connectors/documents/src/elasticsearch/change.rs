@@ -46,7 +46,7 @@ pub(super) struct DocumentMapper {
     id: Option<MessageTextTemplate>,
     pub(super) operation: ElasticsearchOperation,
     pub(super) format: OutputFormat,
-    time_field: Option<String>,
+    pub(super) time_field: Option<String>,
 }
 
 impl DocumentMapper {
@@ -66,6 +66,13 @@ impl DocumentMapper {
 
     pub(super) fn is_append_only(&self) -> bool {
         self.operation == ElasticsearchOperation::Create
+    }
+
+    /// Returns the index of a row if its key alone identifies it there.
+    pub(super) fn keyed_index(&self, row: &Message) -> Option<Text> {
+        let context = TemplateMessageContext::new(row, self.time_field.as_deref());
+        let index = index_name::render(&self.index, &context).ok();
+        index.filter(|_| self.id.is_none() && !self.is_append_only())
     }
 
     /// Converts a message to a document change, or returns why it is invalid.

@@ -160,6 +160,17 @@ impl ElasticsearchClient {
         self.request(Method::POST, path, body, bytes_max).await
     }
 
+    /// Sends a PUT request with a JSON body.
+    pub(super) async fn put_json(
+        &self,
+        path: &str,
+        body: Bytes,
+        bytes_max: usize,
+    ) -> Result<ElasticsearchResponse, ElasticsearchTransportError> {
+        let body = Some((body, "application/json"));
+        self.request(Method::PUT, path, body, bytes_max).await
+    }
+
     /// Sends a POST request with an NDJSON body.
     pub(super) async fn post_ndjson(
         &self,

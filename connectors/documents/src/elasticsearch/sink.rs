@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
+    Dataset, DeliveryGuarantee, ErrorKind, OutputFormat, PreflightFinding, RecordOutcome, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
 };
 
 use super::{
@@ -12,12 +12,14 @@ use super::{
     client::ElasticsearchClient,
     coalesce::CoalescedBatch,
     config::{ElasticsearchOperation, ElasticsearchOptions},
+    field_mappings::FieldMappings,
     inspect,
     request::{BulkSender, ping},
     scan::IndexScan,
     unchanged,
     version::DocumentVersioner,
 };
+use crate::shared_targets::SharedTargets;
 
 /// Writes messages as documents to Elasticsearch or OpenSearch.
 ///
@@ -29,11 +31,19 @@ pub struct ElasticsearchSink {
     mapper: DocumentMapper,
     sender: BulkSender,
     versioner: Option<DocumentVersioner>,
+    /// `None` unless documents are rows, in indexes that the sink may create.
+    mappings: Option<FieldMappings>,
+    shared_targets: SharedTargets,
 }
 
 #[async_trait]
 impl Sink for ElasticsearchSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        self.shared_targets
+            .warn(batch, "index", |row| self.mapper.keyed_index(row));
+        if let Some(mappings) = &mut self.mappings {
+            mappings.prepare(&self.client, &self.mapper, batch).await?;
+        }
         let base = self
             .versioner
             .as_mut()
@@ -87,7 +97,13 @@ impl SinkConnector for ElasticsearchSink {
         let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
         let mapper = options.mapper().map_err(internal_error)?;
         let has_versions = options.versions && !mapper.is_append_only();
+        let maps_fields = options.format == OutputFormat::Payload
+            && options.pipeline.is_none()
+            && !options.require_alias
+            && !mapper.is_append_only();
         Ok(Self {
+            mappings: maps_fields.then(FieldMappings::default),
+            shared_targets: SharedTargets::default(),
             client: ElasticsearchClient::new(&options)?,
             sender: BulkSender::new(&options),
             versioner: has_versions.then(|| DocumentVersioner::new(&cx)),

@@ -17,6 +17,7 @@ use hermod_sdk::{
 };
 
 use super::{client::MongodbConnection, config::MongodbConnectOptions};
+use crate::shared_targets::SharedTargets;
 use change::MongodbDocumentMapper;
 use fold::FoldedMongodbBatch;
 
@@ -31,6 +32,7 @@ pub struct MongodbSink {
     mapper: MongodbDocumentMapper,
     /// Opened for the first batch, and reopened after every failure.
     connection: Option<MongodbConnection>,
+    shared_targets: SharedTargets,
 }
 
 impl MongodbSink {
@@ -53,6 +55,8 @@ impl MongodbSink {
 #[async_trait]
 impl Sink for MongodbSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        self.shared_targets
+            .warn(batch, "collection", |row| self.mapper.keyed_collection(row));
         // A canceled write leaves an unread response on the connection.
         self.connection.take_if(|connection| !connection.is_ready());
         let was_open = self.connection.is_some();
@@ -109,6 +113,7 @@ impl SinkConnector for MongodbSink {
             connect_options: config.server.connect_options()?,
             mapper: mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
             connection: None,
+            shared_targets: SharedTargets::default(),
         })
     }
 

@@ -6,11 +6,10 @@ use bson::{
     raw::{RawBson, RawBsonRef, RawDocument},
     spec::BinarySubtype,
 };
-use hermod_sdk::{Column, ColumnKind, parse_number};
-use jiff::Timestamp;
+use hermod_sdk::{Column, ColumnKind, parse_number, temporal};
 use serde_json::{Map, Number, Value};
 
-use super::value::OBJECT_ID;
+use super::value::{INT32, OBJECT_ID};
 
 /// How to encode values that have no JSON type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,9 +81,7 @@ pub(crate) fn value_to_string(value: RawBsonRef<'_>) -> Result<String, bson::err
         RawBsonRef::Int64(number) => number.to_string(),
         RawBsonRef::Decimal128(number) => number.to_string(),
         RawBsonRef::DateTime(instant) => {
-            let ms = instant.timestamp_millis();
-            Timestamp::from_millisecond(ms)
-                .map_or_else(|_| ms.to_string(), |instant| instant.to_string())
+            temporal::format_instant(i128::from(instant.timestamp_millis()) * 1_000_000)
         }
         RawBsonRef::Binary(binary) => match (binary.subtype, <[u8; 16]>::try_from(binary.bytes)) {
             (BinarySubtype::Uuid, Ok(bytes)) => bson::Uuid::from_bytes(bytes).to_string(),
@@ -104,7 +101,7 @@ pub(crate) fn value_to_string(value: RawBsonRef<'_>) -> Result<String, bson::err
 }
 
 /// Returns the column for a field whose type is not evident from its JSON.
-pub(crate) fn column(name: &str, value: RawBsonRef<'_>) -> Option<Column> {
+fn annotated_column(name: &str, value: RawBsonRef<'_>) -> Option<Column> {
     let (kind, native) = match value {
         RawBsonRef::ObjectId(_) => (ColumnKind::Other, OBJECT_ID),
         RawBsonRef::DateTime(_) => (ColumnKind::Instant, "date"),
@@ -121,6 +118,32 @@ pub(crate) fn column(name: &str, value: RawBsonRef<'_>) -> Option<Column> {
     Some(column)
 }
 
+/// Returns the column for a field's value, or `None` for null, which has no type.
+pub(crate) fn column(name: &str, value: RawBsonRef<'_>, mode: BsonJsonMode) -> Option<Column> {
+    let is_plain = mode == BsonJsonMode::Plain;
+    let kind = match value {
+        RawBsonRef::Null | RawBsonRef::Undefined => return None,
+        RawBsonRef::Boolean(_) => ColumnKind::Boolean,
+        RawBsonRef::String(_) => ColumnKind::Text,
+        RawBsonRef::Int32(_) => ColumnKind::Integer,
+        RawBsonRef::Int64(number) if is_plain || i32::try_from(number).is_err() => {
+            ColumnKind::Integer
+        }
+        RawBsonRef::Double(number) if number.is_finite() => ColumnKind::Float,
+        RawBsonRef::Document(_) | RawBsonRef::Array(_) => ColumnKind::Json,
+        _ if is_plain => ColumnKind::Text,
+        _ => ColumnKind::Json,
+    };
+    let annotated = annotated_column(name, value).filter(|_| is_plain);
+    let mut column = annotated.unwrap_or_else(|| Column::new(name, kind));
+    // It has no size, because drivers choose the width of an integer by its value.
+    if matches!(value, RawBsonRef::Int32(_)) {
+        column.native = INT32.into();
+    }
+    column.dynamic = true;
+    Some(column)
+}
+
 /// Returns the column for a document's ID, which is the row's key.
 pub(crate) fn id_column(value: RawBsonRef<'_>) -> Column {
     let kind = match value {
@@ -130,7 +153,7 @@ pub(crate) fn id_column(value: RawBsonRef<'_>) -> Column {
         RawBsonRef::Document(_) => ColumnKind::Json,
         _ => ColumnKind::Other,
     };
-    let column = column("_id", value);
+    let column = annotated_column("_id", value);
     let mut column = column.unwrap_or_else(|| Column::new("_id", kind));
     (column.key, column.nullable) = (true, false);
     column.size = matches!(value, RawBsonRef::Int32(_)).then_some(32);
@@ -172,6 +195,12 @@ mod tests {
     }
 
     #[test]
+    fn i12_last_day_of_9999_is_a_timestamp() {
+        let last = RawBsonRef::DateTime(DateTime::from_millis(253_402_300_799_999));
+        assert_eq!(value_to_string(last).unwrap(), "9999-12-31T23:59:59.999Z");
+    }
+
+    #[test]
     fn extended_json_round_trips() {
         let fields = document_to_json(&document_with_all_types(), BsonJsonMode::Extended).unwrap();
         let mut restored = bson::RawDocumentBuf::new();
@@ -184,13 +213,15 @@ mod tests {
         let document = document_with_all_types();
         let columns = document.iter().filter_map(|element| {
             let (name, value) = element.unwrap();
-            column(name.as_str(), value)
+            column(name.as_str(), value, BsonJsonMode::Plain)
         });
         let schema = hermod_sdk::RowSchema::new(columns.collect());
         let fields = document_to_json(&document_with_all_types(), BsonJsonMode::Plain).unwrap();
         let mut restored = bson::RawDocumentBuf::new();
         value::append_fields(&mut restored, &fields, Some(&schema), false).unwrap();
-        for name in ["_id", "at", "price", "bytes", "uuid", "double", "none"] {
+        for name in [
+            "_id", "at", "price", "bytes", "uuid", "double", "long", "none",
+        ] {
             assert_eq!(
                 restored.get(name).unwrap(),
                 document_with_all_types().get(name).unwrap(),

@@ -7,12 +7,14 @@ use bson::{
     raw::{CStr, RawArrayBuf, RawBson, RawDocumentBuf},
     spec::BinarySubtype,
 };
-use hermod_sdk::{Column, ColumnKind, RowSchema};
-use jiff::Timestamp;
+use hermod_sdk::{Column, ColumnKind, RowSchema, temporal};
 use serde_json::{Map, Value};
 
 /// The native type name of an ObjectId in a row schema.
 pub(crate) const OBJECT_ID: &str = "objectId";
+
+/// The native type name of a 32-bit integer in the schema of a document.
+pub(crate) const INT32: &str = "int";
 
 /// Maximum nesting depth of arrays and objects that the server accepts.
 ///
@@ -117,6 +119,17 @@ impl JsonToBsonConverter {
             }
             return Ok(array.into());
         }
+        if let (Value::Object(members), false) = (value, column.fields.is_empty()) {
+            let mut document = RawDocumentBuf::new();
+            for (name, member) in members {
+                let member = match column.fields.iter().find(|field| field.name == *name) {
+                    Some(field) => self.convert_typed(member, field)?,
+                    None => self.convert(member, 2)?,
+                };
+                document.append(field_name(name)?, member);
+            }
+            return Ok(document.into());
+        }
         let typed = match value {
             Value::Number(number) => number_for_column(number.as_str(), column),
             Value::String(text) => string_for_column(text, column),
@@ -179,7 +192,8 @@ fn number_for_column(text: &str, column: &Column) -> Option<RawBson> {
         // Use the same type for all rows of a table.
         ColumnKind::Integer | ColumnKind::Unsigned => {
             let sign = u32::from(column.kind == ColumnKind::Integer);
-            let is_small = column.size.is_some_and(|bits| bits < 32 + sign);
+            let is_small = column.size.is_some_and(|bits| bits < 32 + sign)
+                || (column.dynamic && column.native == INT32);
             let number = text.parse::<i64>().ok().filter(|_| !is_small);
             number.map(RawBson::Int64)
         }
@@ -200,8 +214,8 @@ fn string_for_column(text: &str, column: &Column) -> Option<RawBson> {
             Some(binary(BinarySubtype::Uuid, bytes))
         }
         ColumnKind::Instant => {
-            let instant: Timestamp = text.parse().ok()?;
-            Some(DateTime::from_millis(instant.as_millisecond()).into())
+            let millis = temporal::parse_instant(text)?.div_euclid(1_000_000);
+            Some(DateTime::from_millis(i64::try_from(millis).ok()?).into())
         }
         // NaN and the infinities.
         ColumnKind::Float => text.parse::<f64>().ok().map(RawBson::Double),

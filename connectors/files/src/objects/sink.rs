@@ -2,7 +2,7 @@
 //!
 //! - [`config`]: object format and naming. [`window`]: the objects of one flush, each a
 //!   [`pending`].
-//! - [`encode`]: encodes a buffered object, including as [`parquet`].
+//! - [`encode`]: encodes a buffered object, including as [`parquet`] with its [`columns`].
 //! - [`writer`]: drives buffering and uploads. [`connector`]: the sink itself. [`existing`]:
 //!   detects data that is already stored. [`check`]: the connection test.
 //!
@@ -12,6 +12,7 @@
 //! skips those that already exist.
 
 mod check;
+mod columns;
 pub(crate) mod config;
 pub(super) mod connector;
 mod encode;

@@ -164,7 +164,10 @@ impl MysqlAuthenticator<'_> {
             let name = String::from_utf8_lossy(self.plugin.as_bytes()).into_owned();
             let reason = match &self.plugin {
                 AuthPlugin::MysqlClearPassword => "requires TLS; set `sslmode: require`",
-                _ => "is not supported; switch the account to `caching_sha2_password` or `ed25519`",
+                // MySQL picks any of its plugins for an unknown user.
+                _ => {
+                    "is not supported; check `user` and `password`, or switch the account to `caching_sha2_password` or `ed25519`"
+                }
             };
             return Err(MysqlSessionError::Login(format!(
                 "`{}` requested authentication plugin `{name}`, which {reason}",

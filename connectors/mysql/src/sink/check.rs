@@ -134,7 +134,7 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
     let mut findings = Vec::new();
     if table.key.is_empty() {
         let text = format!(
-            "table `{name}` has no key: rows can only be inserted, and updates and deletes are rejected"
+            "table `{name}` has no key, so updates and deletes are rejected unless they carry the whole old row"
         );
         let hint = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
         findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));

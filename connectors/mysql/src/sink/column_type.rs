@@ -2,11 +2,17 @@
 
 use hermod_sdk::{Column, ColumnKind};
 
-/// Maximum key length in four-byte characters.
-///
-/// Source: MySQL manual, "InnoDB Limits": 3,072 bytes.
-const MAX_KEY_CHARS: u32 = 768;
+/// Source: MySQL manual, "InnoDB Limits".
 const MAX_KEY_BYTES: u32 = 3072;
+
+/// Maximum size of a row without its large objects, less a reserve for NULL flags and row IDs.
+///
+/// Source: MySQL manual, "Limits on Table Column Count and Row Size".
+const MAX_ROW_BYTES: u32 = 65_000;
+/// Maximum size of the part of a row that InnoDB stores in its page, less a reserve.
+const MAX_INLINE_BYTES: u32 = 7900;
+/// The size that a column counts for in the page if its values can be stored elsewhere.
+const EXTERNAL_BYTES: u32 = 41;
 
 /// Maps a MySQL type name to a column kind.
 pub(crate) fn column_kind(native: &str) -> ColumnKind {
@@ -33,10 +39,177 @@ pub(crate) fn column_kind(native: &str) -> ColumnKind {
     }
 }
 
-/// Returns the MySQL type for a source column, or the reason there is none.
-pub(crate) fn mysql_type(column: &Column, binary_collation: &str) -> Result<String, String> {
+/// Returns a type's size and scale as [`Column`] defines them. `length` is the catalog's maximum
+/// length of a string.
+pub(crate) fn size_and_scale(
+    kind: ColumnKind,
+    native: &str,
+    length: Option<u64>,
+) -> (Option<u32>, Option<i32>) {
+    let arguments = native.split(['(', ')']).nth(1).unwrap_or_default();
+    let (size, scale) = arguments.split_once(',').unwrap_or((arguments, ""));
+    let (size, scale): (Option<u32>, Option<i32>) = (size.parse().ok(), scale.parse().ok());
+    match native.split(['(', ' ']).next().unwrap_or_default() {
+        "tinyint" => (Some(8), None),
+        "smallint" | "year" => (Some(16), None),
+        "mediumint" => (Some(24), None),
+        "int" => (Some(32), None),
+        "bigint" => (Some(64), None),
+        "float" => (Some(32), scale),
+        "double" => (Some(64), scale),
+        "bit" | "decimal" => (size, scale),
+        "time" | "datetime" | "timestamp" => (size.or(Some(0)), None),
+        "longtext" | "longblob" => (None, None),
+        _ if kind == ColumnKind::Json => (None, None),
+        _ => (length.and_then(|length| u32::try_from(length).ok()), None),
+    }
+}
+
+/// A column's type, in a form whose size can be fitted to the table's limits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum MysqlStorage {
+    /// A type with a small, fixed size.
+    Fixed(String),
+    /// Text or bytes, with the size of a unit in bytes and the maximum number of units.
+    Variable { unit: u32, length: Option<u32> },
+}
+
+impl MysqlStorage {
+    fn of(column: &Column) -> Self {
+        let is_scalar = |kind| !column.list && column.kind == kind;
+        match fixed_type(column) {
+            Some(name) if !(column.key && name == "json") => Self::Fixed(name),
+            _ if is_scalar(ColumnKind::Bytes) => Self::Variable {
+                unit: 1,
+                length: column.size,
+            },
+            _ => Self::Variable {
+                unit: 4,
+                length: column.size.filter(|_| is_scalar(ColumnKind::Text)),
+            },
+        }
+    }
+
+    /// Returns the maximum size in bytes, or `None` for a large object.
+    fn bytes(&self) -> Option<u32> {
+        match self {
+            Self::Fixed(name) if name == "json" => None,
+            Self::Fixed(name) if name == "char(36)" => Some(144),
+            Self::Fixed(name) if name.starts_with("decimal") => Some(30),
+            Self::Fixed(_) => Some(8),
+            Self::Variable { unit, length } => length
+                .map(|length| length.saturating_mul(*unit))
+                .filter(|bytes| (1..=MAX_KEY_BYTES).contains(bytes)),
+        }
+    }
+
+    fn inline_bytes(&self) -> u32 {
+        self.bytes()
+            .filter(|bytes| *bytes <= 255)
+            .map_or(EXTERNAL_BYTES, |bytes| bytes + 1)
+    }
+
+    fn row_bytes(&self) -> u32 {
+        self.bytes().map_or(12, |bytes| bytes + 2)
+    }
+}
+
+/// Returns the MySQL types for new columns, such that they fit into a table with the `kept` ones.
+pub(crate) fn mysql_types(
+    kept: &[&Column],
+    columns: &[Column],
+    binary_collation: &str,
+) -> Vec<String> {
+    let kept: Vec<_> = kept
+        .iter()
+        .map(|column| (column.key, MysqlStorage::of(column)))
+        .collect();
+    let mut new: Vec<_> = columns
+        .iter()
+        .map(|column| (column.key, MysqlStorage::of(column)))
+        .collect();
+    fit_key(&kept, &mut new);
+    fit_row(&kept, &mut new, MAX_ROW_BYTES, MysqlStorage::row_bytes);
+    fit_row(
+        &kept,
+        &mut new,
+        MAX_INLINE_BYTES,
+        MysqlStorage::inline_bytes,
+    );
+    let name = |(is_key, storage): (bool, MysqlStorage)| match (storage.bytes(), storage) {
+        (_, MysqlStorage::Fixed(name)) => name,
+        (None, MysqlStorage::Variable { unit: 1, .. }) => "longblob".to_owned(),
+        (Some(bytes), MysqlStorage::Variable { unit: 1, .. }) => format!("varbinary({bytes})"),
+        (None, _) => "longtext".to_owned(),
+        // The source may be case-sensitive, so the key must be too.
+        (Some(bytes), _) if is_key => {
+            format!(
+                "varchar({}) CHARACTER SET utf8mb4 COLLATE {binary_collation}",
+                bytes / 4
+            )
+        }
+        (Some(bytes), _) => format!("varchar({})", bytes / 4),
+    };
+    new.into_iter().map(name).collect()
+}
+
+/// Shares the maximum size of a key among its new columns. Longer values are rejected.
+fn fit_key(kept: &[(bool, MysqlStorage)], new: &mut [(bool, MysqlStorage)]) {
+    let kept = kept.iter().filter(|(is_key, _)| *is_key);
+    let used: u32 = kept.filter_map(|(_, storage)| storage.bytes()).sum();
+    let mut available = MAX_KEY_BYTES.saturating_sub(used);
+    let key = new.iter_mut().filter(|(is_key, _)| *is_key);
+    let mut key: Vec<&mut MysqlStorage> = key.map(|(_, storage)| storage).collect();
+    key.sort_by_key(|storage| {
+        (
+            matches!(storage, MysqlStorage::Variable { .. }),
+            storage.bytes().unwrap_or(u32::MAX),
+        )
+    });
+    let count = key.len();
+    for (position, storage) in key.into_iter().enumerate() {
+        let share = available / (count - position) as u32;
+        let is_too_long = storage.bytes().is_none_or(|bytes| bytes > share);
+        if let MysqlStorage::Variable { unit, length } = &mut *storage
+            && is_too_long
+        {
+            *length = Some((share / *unit).max(1));
+        }
+        available = available.saturating_sub(storage.bytes().unwrap_or_default());
+    }
+}
+
+/// Turns the largest new columns into large objects until the row is within a limit.
+fn fit_row(
+    kept: &[(bool, MysqlStorage)],
+    new: &mut [(bool, MysqlStorage)],
+    limit: u32,
+    size: fn(&MysqlStorage) -> u32,
+) {
+    let mut total: u32 = kept
+        .iter()
+        .chain(new.iter())
+        .map(|(_, storage)| size(storage))
+        .sum();
+    let others = new.iter_mut().filter(|(is_key, _)| !*is_key);
+    let mut others: Vec<&mut MysqlStorage> = others.map(|(_, storage)| storage).collect();
+    others.sort_by_key(|storage| std::cmp::Reverse(size(storage)));
+    for storage in others {
+        let before = size(storage);
+        if total <= limit || before <= EXTERNAL_BYTES {
+            break;
+        }
+        if let MysqlStorage::Variable { length, .. } = &mut *storage {
+            *length = None;
+        }
+        total = total - before + size(storage);
+    }
+}
+
+/// Returns the MySQL type for a source column, unless it is stored as text or bytes.
+fn fixed_type(column: &Column) -> Option<String> {
     if column.list {
-        return Ok("json".to_owned());
+        return Some("json".to_owned());
     }
     let size = column.size;
     let fraction = match size {
@@ -44,7 +217,7 @@ pub(crate) fn mysql_type(column: &Column, binary_collation: &str) -> Result<Stri
         Some(0) => String::new(),
         _ => "(6)".to_owned(),
     };
-    Ok(match column.kind {
+    Some(match column.kind {
         ColumnKind::Boolean => "tinyint(1)".to_owned(),
         ColumnKind::Integer | ColumnKind::Unsigned => {
             let name = match size.unwrap_or(64) {
@@ -53,14 +226,19 @@ pub(crate) fn mysql_type(column: &Column, binary_collation: &str) -> Result<Stri
                 17..=24 => "mediumint",
                 25..=32 => "int",
                 33..=64 => "bigint",
-                _ => "decimal(65,0)",
+                _ => return Some("decimal(65,0)".to_owned()),
             };
             let is_unsigned = column.kind == ColumnKind::Unsigned;
             format!("{name}{}", if is_unsigned { " unsigned" } else { "" })
         }
         ColumnKind::Decimal => match (size, column.scale) {
-            (Some(size @ 1..=65), Some(scale @ 0..=30)) if scale <= size as i32 => {
-                format!("decimal({size},{scale})")
+            (Some(size @ 1..), Some(scale)) => {
+                let digits = (i64::from(size) - i64::from(scale)).max(0) + i64::from(scale.max(0));
+                // A larger decimal is stored as text.
+                if digits > 65 || scale > 30 {
+                    return None;
+                }
+                format!("decimal({digits},{})", scale.max(0))
             }
             _ => "decimal(65,30)".to_owned(),
         },
@@ -69,29 +247,16 @@ pub(crate) fn mysql_type(column: &Column, binary_collation: &str) -> Result<Stri
         ColumnKind::Date => "date".to_owned(),
         ColumnKind::Time => format!("time{fraction}"),
         // Other instants are stored as UTC `datetime`, because the range of `timestamp` ends
-        // in 2038.
-        ColumnKind::Instant if column.native.starts_with("timestamp") && is_mysql_type(column) => {
+        // in 2038. So are keys: with some settings, a `timestamp NOT NULL` updates itself.
+        ColumnKind::Instant
+            if column.native.starts_with("timestamp") && is_mysql_type(column) && !column.key =>
+        {
             format!("timestamp{fraction} NULL")
         }
         ColumnKind::DateTime | ColumnKind::Instant => format!("datetime{fraction}"),
         ColumnKind::Json => "json".to_owned(),
         ColumnKind::Uuid => "char(36)".to_owned(),
-        ColumnKind::Bytes => match size {
-            Some(size @ 1..=MAX_KEY_BYTES) => format!("varbinary({size})"),
-            _ if column.key => return Err(unbounded_key_error(column, MAX_KEY_BYTES, "bytes")),
-            _ => "longblob".to_owned(),
-        },
-        _ => match size.filter(|_| column.kind == ColumnKind::Text) {
-            // The source is case-sensitive, so the key must be too.
-            Some(size @ 1..=MAX_KEY_CHARS) if column.key => {
-                format!("varchar({size}) CHARACTER SET utf8mb4 COLLATE {binary_collation}")
-            }
-            Some(size @ 1..=MAX_KEY_CHARS) => format!("varchar({size})"),
-            _ if column.key => {
-                return Err(unbounded_key_error(column, MAX_KEY_CHARS, "characters"));
-            }
-            _ => "longtext".to_owned(),
-        },
+        _ => return None,
     })
 }
 
@@ -100,37 +265,41 @@ fn is_mysql_type(column: &Column) -> bool {
     !column.native.contains("zone")
 }
 
-fn unbounded_key_error(column: &Column, max: u32, unit: &str) -> String {
-    format!(
-        "key column `{}` has no length limit in the source, but MySQL allows at most {max} \
-         {unit}; create the table manually with a length that fits all values",
-        column.name
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn mapped_type(
-        kind: ColumnKind,
-        size: Option<u32>,
-        is_key: bool,
-        native: &str,
-    ) -> Result<String, String> {
+    fn column(kind: ColumnKind, size: Option<u32>, is_key: bool, native: &str) -> Column {
         let mut column = Column::new("c", kind);
-        (column.size, column.key, column.native) = (size, is_key, native.to_owned().into());
-        mysql_type(&column, "utf8mb4_bin")
+        (column.size, column.key, column.native) = (size, is_key, native.into());
+        column
     }
 
     #[test]
-    fn rejects_unbounded_key_with_reason() {
-        let error = mapped_type(ColumnKind::Text, None, true, "text").unwrap_err();
-        assert!(error.contains("`c`") && error.contains("768"), "{error}");
+    fn key_columns_share_the_size_limit() {
+        let key = [
+            column(ColumnKind::Text, None, true, "text"),
+            column(ColumnKind::Integer, None, true, ""),
+            column(ColumnKind::Bytes, None, true, "bytea"),
+        ];
+        let text = "varchar(383) CHARACTER SET utf8mb4 COLLATE b";
         assert_eq!(
-            mapped_type(ColumnKind::Text, None, false, "text").unwrap(),
-            "longtext"
+            mysql_types(&[], &key, "b"),
+            [text, "bigint", "varbinary(1532)"]
         );
+    }
+
+    #[test]
+    fn wide_rows_and_huge_decimals_use_text() {
+        for (length, count, expected) in [(768, 30, 21), (63, 40, 29)] {
+            let columns = vec![column(ColumnKind::Text, Some(length), false, ""); count];
+            let types = mysql_types(&[], &columns, "b");
+            let varchars = types.iter().filter(|name| name.starts_with("varchar"));
+            assert_eq!(varchars.count(), expected, "{length}");
+        }
+        let mut decimal = column(ColumnKind::Decimal, Some(100), false, "");
+        decimal.scale = Some(50);
+        assert_eq!(mysql_types(&[], &[decimal], "b"), ["longtext"]);
     }
 
     #[test]
@@ -155,7 +324,10 @@ mod tests {
             (ColumnKind::Text, Some(60_000), "varchar(60000)", "longtext"),
             (ColumnKind::Decimal, None, "numeric", "decimal(65,30)"),
         ] {
-            assert_eq!(mapped_type(kind, size, false, native).unwrap(), expected);
+            assert_eq!(
+                mysql_types(&[], &[column(kind, size, false, native)], "b"),
+                [expected]
+            );
         }
     }
 }

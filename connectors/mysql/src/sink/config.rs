@@ -9,12 +9,14 @@ use hermod_connectors_kit::connection::{
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, config::SqlWriteSettings,
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+        config::{SqlDialect, SqlWriteSettings},
         history::check_history,
     },
 };
 use hermod_sdk::{
-    ColumnKind, ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat, Secret,
+    ColumnKind, ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat,
+    SchemaChangePolicy, Secret,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -91,6 +93,21 @@ pub struct MysqlOptions {
     /// `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
+    /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
+    /// the sink before it would have to, and `ignore` leaves existing tables as they are. Only applies
+    /// with `mapping: auto`.
+    #[serde(default)]
+    pub on_schema_change: SchemaChangePolicy,
+    /// How to handle a value that its column cannot hold, such as a zero date, NaN or too many
+    /// digits: `reject` makes the row a dead letter, `set_null` writes NULL, and `coerce` rounds
+    /// excess digits and writes NULL for anything else. Only applies with `mapping: auto`.
+    #[serde(default)]
+    pub on_unsupported_value: SqlUnsupportedValue,
+    /// Whether source tables to which `table` gives the same name share one target table, as shards
+    /// do. Otherwise, all but the first get their database or schema as a prefix.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub merge_tables: bool,
     /// How to handle deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
     /// `_deleted` column to true. Truncates are applied only with `delete`.
     #[serde(default)]
@@ -146,6 +163,9 @@ impl MysqlOptions {
             format: OutputFormat::default(),
             create_table: default_create_table(),
             on_new_column: SqlNewColumn::default(),
+            on_schema_change: SchemaChangePolicy::default(),
+            on_unsupported_value: SqlUnsupportedValue::default(),
+            merge_tables: false,
             on_delete: SqlDelete::default(),
             history: None,
             timeout_ms: default_timeout_ms(),
@@ -185,6 +205,10 @@ impl MysqlOptions {
             document_columns,
             create_table: self.create_table,
             new_column: self.on_new_column,
+            on_schema_change: self.on_schema_change,
+            on_unsupported_value: self.on_unsupported_value,
+            merge_tables: self.merge_tables,
+            dialect: SqlDialect::Mysql,
             on_delete: self.on_delete,
             rejects_deletes: false,
             insert_only: false,

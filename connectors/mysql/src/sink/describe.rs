@@ -9,7 +9,7 @@ use hermod_connectors_sql::{
         table::{ColumnWritability, SqlTargetTable},
     },
 };
-use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind};
+use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, IndexDefinition, Text};
 
 use super::column_type;
 use crate::{
@@ -77,8 +77,8 @@ async fn load_columns(
     let json_checks = json_constraints(session, condition).await?;
     let rows = session
         .rows(&format!(
-            "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, COLUMN_DEFAULT IS NOT NULL, EXTRA, CHARACTER_MAXIMUM_LENGTH, \
-             NUMERIC_PRECISION, NUMERIC_SCALE, CHARACTER_SET_NAME, COLLATION_NAME \
+            "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, COALESCE(COLUMN_DEFAULT, 'NULL') <> 'NULL', EXTRA, CHARACTER_MAXIMUM_LENGTH, \
+             CHARACTER_SET_NAME, COLLATION_NAME \
              FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
         ))
         .await?;
@@ -92,12 +92,9 @@ async fn load_columns(
         };
         let mut definition = Column::new(name, kind);
         definition.nullable = row.text(2) == "YES";
-        let size = row.number(5).or(row.number(6));
-        definition.size = size.and_then(|size| u32::try_from(size).ok());
-        if kind == ColumnKind::Decimal {
-            definition.scale = row.number(7).map(|scale| scale as i32);
-        }
-        let charset = match (row.text(8), row.text(9)) {
+        (definition.size, definition.scale) =
+            column_type::size_and_scale(kind, &native, row.number(5));
+        let charset = match (row.text(6), row.text(7)) {
             (charset, _) if charset.is_empty() => String::new(),
             (charset, collation) => format!(" CHARACTER SET {charset} COLLATE {collation}"),
         };
@@ -159,8 +156,15 @@ async fn with_keys(
         .iter()
         .position(|(_, _, is_usable_key)| *is_usable_key);
     if let Some(index) = key {
-        let (_, columns, _) = indexes.remove(index);
+        let (name, columns, _) = indexes.remove(index);
         table = table.with_key(&columns);
+        table.key_index = Some(name);
+    } else if let Some((name, columns, _)) = indexes.first().filter(|(name, ..)| name == "PRIMARY")
+    {
+        // A key on prefixes also counts as another unique index, so rows are matched by their whole
+        // values and never overwrite one that only starts alike.
+        table = table.with_key(columns);
+        table.key_index = Some(name.clone());
     }
     table.unique_indexes = indexes.into_iter().map(|(name, ..)| name).collect();
     let parents = session
@@ -178,6 +182,28 @@ async fn with_keys(
     };
     table.parents = parents.iter().map(parent).collect();
     Ok(table)
+}
+
+/// Lists a table's indexes.
+pub(crate) async fn indexes(
+    session: &mut MysqlSession,
+    table: &SqlTargetTable,
+) -> Result<Vec<IndexDefinition>, MysqlSessionError> {
+    let query = format!(
+        "SELECT INDEX_NAME, NON_UNIQUE, COLUMN_NAME FROM information_schema.STATISTICS \
+         WHERE TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {} ORDER BY INDEX_NAME, SEQ_IN_INDEX",
+        quote_literal(table.name.schema.as_deref().unwrap_or_default()),
+        quote_literal(&table.name.table)
+    );
+    let rows = session.rows(&query).await?;
+    let index = |rows: &[crate::client::MysqlTextRow]| {
+        let columns = rows.iter().map(|row| Text::from(row.text(2))).collect();
+        IndexDefinition::new(rows[0].text(0), columns, rows[0].text(1) == "0")
+    };
+    Ok(rows
+        .chunk_by(|one, other| one.text(0) == other.text(0))
+        .map(index)
+        .collect())
 }
 
 /// Lists table names with their estimated row counts and sizes in bytes.

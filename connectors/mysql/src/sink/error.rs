@@ -34,10 +34,7 @@ pub(crate) fn classify_error(
         | 4025 => None,
         // A missing partition, or an exception raised by a trigger.
         1526 | 1644 => Some(true),
-        // A missing privilege on the table itself affects every row.
-        1142 | 1143 if table.is_none_or(|table| names_table(text, table)) => {
-            return SqlTransactionError::Other(with_hint(error));
-        }
+        1142 | 1143 if table.is_none() => return SqlTransactionError::Other(with_hint(error)),
         // An object used by the statement or a trigger is missing, forbidden or ambiguous, or a
         // column that no message sets has no default.
         1052 | 1054 | 1136 | 1142 | 1143 | 1146 | 1305 | 1364 | 1370 | 1442 | 1449 | 1471
@@ -50,21 +47,68 @@ pub(crate) fn classify_error(
         },
     };
     let column = column_in_message(text);
-    let ambiguous = is_row_level.map(|is_row_level| AmbiguousSqlError {
-        is_row_level,
-        null_column: match (code, table, column) {
-            (1364, Some(table), Some(column)) => Some((table.sql.clone(), column.to_owned())),
-            _ => None,
-        },
-        kind: ErrorKind::ACTION_REQUIRED,
-        is_denied: matches!(code, 1142 | 1143 | 1370),
-        message: with_hint(server_error(*code, *state, text)).report(),
+    let ambiguous = is_row_level.map(|is_row_level| {
+        let error = with_hint(server_error(*code, *state, text));
+        AmbiguousSqlError {
+            is_row_level,
+            null_column: match (code, table, column) {
+                (1364, Some(table), Some(column)) => Some((table.sql.clone(), column.to_owned())),
+                _ => None,
+            },
+            kind: ErrorKind::ACTION_REQUIRED,
+            is_denied: matches!(code, 1142 | 1143 | 1370),
+            affects_all_rows: matches!(code, 1142 | 1143)
+                && table.is_some_and(|table| names_table(text, table)),
+            message: error.to_string(),
+            remedy: error.remedy().map(str::to_owned),
+        }
     });
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: matches!(code, 1062 | 1586),
         reason: rejection_reason((*code, *state), text, column, table),
-        ambiguous,
+        ambiguous: ambiguous.map(Box::new),
     })
+}
+
+/// Converts the error of a DDL statement. It is `Rejected` if the table or its rows are the cause.
+pub(crate) fn ddl_error(error: MysqlSessionError) -> ConnectorError {
+    let MysqlSessionError::Server {
+        code, state, text, ..
+    } = &error
+    else {
+        return error.into();
+    };
+    let message = match (code, &state[..2]) {
+        // Missing privileges, and a database that does not exist.
+        (1044 | 1049 | 1142 | 1143 | 1227 | 1370, _) => return with_hint(error),
+        // I10: errors about existing rows quote their values.
+        (1138 | 1265 | 1366, _) | (_, b"22" | b"23") => {
+            rejection_reason((*code, *state), text, column_in_message(text), None)
+        }
+        // Invalid definitions, and ones that a foreign key, partition, check constraint or generated
+        // column depends on.
+        (
+            1005
+            | 1025
+            | 1117
+            | 1173
+            | 1300
+            | 1503
+            | 1553
+            | 1709
+            | 1828..=1833
+            | 1846
+            | 3108
+            | 3750
+            | 3780
+            | 3855
+            | 3959,
+            _,
+        )
+        | (_, b"0A" | b"42") => error.to_string(),
+        _ => return with_hint(error),
+    };
+    ConnectorError::new(ErrorKind::Rejected, message)
 }
 
 /// Returns whether a privilege error names the table: `… for table 't'`, ``… for table `d`.`t` ``,
@@ -93,7 +137,7 @@ pub(crate) fn with_hint(error: MysqlSessionError) -> ConnectorError {
             "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, REFERENCES, CREATE TEMPORARY \
              TABLES ON <database>.* TO <user>"
         }
-        Some(1045 | 1698) => "check `user` and `password`",
+        Some(1045 | 1524 | 1698) => "check `user` and `password`",
         Some(1049) => "create the database, or correct `dbname`",
         Some(1021 | 1114) => "free up disk space on the server; the sink resumes automatically",
         Some(1290 | 1836) => "the server is read-only; connect to the primary",

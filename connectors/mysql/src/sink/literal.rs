@@ -47,6 +47,20 @@ pub(crate) fn literal(
         SqlParameterValue::Number(number) if is_integer && has_fraction(number) => {
             return fraction_error();
         }
+        // The server compares as `double`, so only the exact value finds a row by such a key.
+        SqlParameterValue::Number(number)
+            if kind == ColumnKind::Float
+                && (column.spec.size, column.spec.scale) == (Some(32), None)
+                && let Some(single) = number.parse::<f32>().ok().filter(|it| it.is_normal()) =>
+        {
+            format!("{:e}", f64::from(single))
+        }
+        // Without an exponent it would be a decimal literal, whose digits are limited.
+        SqlParameterValue::Number(number)
+            if kind == ColumnKind::Float && !number.contains(['e', 'E']) =>
+        {
+            format!("{number}e0")
+        }
         SqlParameterValue::Number(number) if is_number => number.to_owned(),
         SqlParameterValue::Number(number) => quote_literal(number),
         SqlParameterValue::Text(text) if is_time => {

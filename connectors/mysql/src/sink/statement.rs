@@ -3,7 +3,8 @@
 use hermod_connectors_sql::sink::{
     coalesce::{SqlStatementKind, SqlWriteStep},
     history::{self, HistorySqlDialect},
-    table::{SqlTableColumn, SqlTargetTable},
+    table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
+    value::SqlRowCell,
 };
 use hermod_sdk::ColumnKind;
 
@@ -72,6 +73,11 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
                 let keys = self.column_names(is_key);
                 self.chunks(&format!("DELETE FROM {table} WHERE ({keys}) IN ("), ")")
             }
+            SqlStatementKind::DeleteMatching {
+                soft_delete_column,
+                marks,
+            } => self.delete_matching(soft_delete_column, marks),
+            SqlStatementKind::Fill => self.fill(),
             SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
                 self.history_statements()
             }
@@ -95,6 +101,56 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
                 self.chunks(&head, &tail)
             }
         }
+    }
+
+    /// Returns a statement for each row, which deletes or marks one row with the same values.
+    fn delete_matching(
+        &self,
+        soft_delete_column: Option<usize>,
+        marks: bool,
+    ) -> Result<Vec<GuardedStatement>, String> {
+        let table = self.step.table;
+        let flag =
+            soft_delete_column.map(|index| quote_identifier(&table.columns[index].spec.name));
+        let action = match flag.as_ref().filter(|_| marks) {
+            Some(flag) => format!("UPDATE {} SET {flag} = 1", table.sql),
+            None => format!("DELETE FROM {}", table.sql),
+        };
+        let mut statements = Vec::with_capacity(self.step.rows.len());
+        for row in &self.step.rows {
+            let mut conditions = Vec::new();
+            for index in &self.step.columns {
+                conditions.push(has_value(row[*index], table, &table.columns[*index])?);
+            }
+            conditions.extend(flag.as_ref().map(|flag| format!("{flag} IS NOT TRUE")));
+            let sql = format!("{action} WHERE {} LIMIT 1", conditions.join(" AND "));
+            if sql.len() > self.max_packet {
+                return Err("the old row exceeds the server's `max_allowed_packet`".to_owned());
+            }
+            statements.push(GuardedStatement::from(sql));
+        }
+        Ok(statements)
+    }
+
+    fn fill(&self) -> Result<Vec<GuardedStatement>, String> {
+        let (step, table) = (self.step, self.step.table);
+        let mut assignments = Vec::new();
+        for (index, column) in table.columns.iter().enumerate() {
+            let name = quote_identifier(&column.spec.name);
+            let is_timestamp =
+                matches!(column.spec.kind, ColumnKind::DateTime | ColumnKind::Instant);
+            if step.columns.contains(&index) {
+                let value = literal(step.rows[0][index], table, column)?;
+                assignments.push(format!("{name} = {value}"));
+            } else if is_timestamp && column.writability == ColumnWritability::Always {
+                // This keeps `ON UPDATE CURRENT_TIMESTAMP` from changing the column.
+                assignments.push(format!("{name} = {name}"));
+            }
+        }
+        let (set, filter) = (assignments.join(", "), step.fill_filter(quote_identifier));
+        Ok(vec![
+            format!("UPDATE {} SET {set}{filter}", table.sql).into(),
+        ])
     }
 
     fn history_statements(&self) -> Result<Vec<GuardedStatement>, String> {
@@ -194,6 +250,40 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
         let pieces = pieces.map(|column| render(&quote_identifier(&column.spec.name)));
         pieces.collect::<Vec<_>>().join(separator)
     }
+}
+
+/// Returns the condition under which a column holds exactly the value of a cell.
+fn has_value(
+    cell: SqlRowCell<'_>,
+    table: &SqlTargetTable,
+    column: &SqlTableColumn,
+) -> Result<String, String> {
+    let (name, native) = (quote_identifier(&column.spec.name), &*column.spec.native);
+    let value = literal(cell, table, column)?;
+    let condition = match column.spec.kind {
+        _ if cell == SqlRowCell::Null => format!("{name} IS NULL"),
+        ColumnKind::Json if native == "json" => format!("{name} = CAST({value} AS JSON)"),
+        // Collations treat different strings as equal.
+        ColumnKind::Text | ColumnKind::Json => {
+            let trim = if native.starts_with("char(") {
+                "RTRIM"
+            } else {
+                ""
+            };
+            format!(
+                "CAST(CONVERT({name} USING utf8mb4) AS BINARY) = CAST({trim}({value}) AS BINARY)"
+            )
+        }
+        ColumnKind::Bytes => format!("CAST({name} AS BINARY) = {value}"),
+        ColumnKind::Float if native.starts_with("float") => {
+            format!("{name} = CAST({value} AS FLOAT)")
+        }
+        _ => format!("{name} = {value}"),
+    };
+    if cell == SqlRowCell::JSON_NULL {
+        return Ok(format!("({name} IS NULL OR {condition})"));
+    }
+    Ok(condition)
 }
 
 /// SQL dialect for history statements that read their rows from the staging table.

@@ -7,8 +7,9 @@ use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
-        coalesce::SqlWriteStep,
-        error::{SqlRowRejection, SqlTransactionError},
+        alteration::TableAlteration,
+        coalesce::{SqlStatementKind, SqlWriteStep},
+        error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::TableOriginSet,
         store::{SqlSinkConnection, SqlSinkDatabase},
@@ -16,14 +17,16 @@ use hermod_connectors_sql::{
     },
 };
 use hermod_sdk::{
-    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, fingerprint,
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, IndexDefinition, Position,
+    SinkContext, fingerprint,
 };
 
 use super::{
     MysqlOptions,
-    column_type::mysql_type,
+    alter::{MysqlAlterBuilder, SURROGATE_KEY, SURROGATE_KEY_TYPE},
+    column_type::mysql_types,
     describe,
-    error::{classify_error, with_hint},
+    error::{classify_error, ddl_error, with_hint},
     statement::{GuardedStatement, MysqlStatementBuilder, needs_staging},
 };
 use crate::{
@@ -44,6 +47,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 pub(crate) struct MysqlSinkTarget {
     connect_options: MysqlConnectOptions,
     creates_tables: bool,
+    /// Maximum time to wait for a lock on a table, in seconds.
+    lock_timeout_seconds: u64,
 }
 
 impl MysqlSinkTarget {
@@ -51,6 +56,7 @@ impl MysqlSinkTarget {
         Ok(Self {
             connect_options: options.connect_options()?,
             creates_tables: options.create_table,
+            lock_timeout_seconds: options.timeout_ms.div_ceil(1000),
         })
     }
 }
@@ -63,6 +69,8 @@ pub(crate) struct MysqlSinkConnection {
     max_packet: usize,
     /// A collation under which all distinct strings compare as different.
     binary_collation: &'static str,
+    /// Whether the server rejects tables without a primary key.
+    requires_primary_key: bool,
     /// Staging tables created in this session.
     staging: HashSet<String>,
     is_broken: bool,
@@ -109,6 +117,19 @@ impl SqlSinkDatabase for MysqlSinkTarget {
         let available = session
             .row(&format!("SHOW COLLATION LIKE '{binary_collation}'"))
             .await?;
+        // Each server has at most one of these settings.
+        let key_requirement = session
+            .row(
+                "SHOW VARIABLES WHERE Variable_name IN ('sql_require_primary_key', 'innodb_force_primary_key') \
+                 AND Value = 'ON'",
+            )
+            .await?;
+        // The default is a year, and DDL is exempt from the timeout of a write.
+        let lock_timeout = format!(
+            "SET SESSION lock_wait_timeout = {}",
+            self.lock_timeout_seconds
+        );
+        session.run(&lock_timeout).await?;
         let offset_table = format!("{}.hermod_tokens", quote_identifier(&database));
         let mut connection = MysqlSinkConnection {
             session,
@@ -120,6 +141,7 @@ impl SqlSinkDatabase for MysqlSinkTarget {
             } else {
                 "utf8mb4_bin"
             },
+            requires_primary_key: key_requirement.is_some(),
             staging: HashSet::new(),
             is_broken: false,
         };
@@ -163,7 +185,7 @@ impl MysqlSinkConnection {
             };
             match error.code() {
                 // Another node may have just added the same column.
-                Some(1060) => {}
+                Some(1060) if sql.starts_with("ALTER") => {}
                 // A privilege is missing, at the database, table or global level.
                 Some(1044 | 1142 | 1227) => {
                     let hint = format!(
@@ -171,7 +193,7 @@ impl MysqlSinkConnection {
                     );
                     return Err(ConnectorError::from(error).with_remedy(hint));
                 }
-                _ => return Err(error.into()),
+                _ => return Err(ddl_error(error)),
             }
         }
         Ok(())
@@ -197,7 +219,7 @@ impl MysqlSinkConnection {
     }
 
     /// Returns whether a locking query returns no rows.
-    async fn is_empty(
+    async fn finds_no_rows(
         &mut self,
         query: &str,
         table: &SqlTargetTable,
@@ -235,11 +257,16 @@ impl MysqlSinkConnection {
         let name = format!("hermod_{:016x}", fingerprint(definition.as_bytes()));
         let schema = self.offset_table.trim_end_matches("hermod_tokens");
         let staging = format!("{schema}{}", quote_identifier(&name));
-        if !self.staging.insert(name) {
+        if self.staging.contains(&name) {
             return Ok(staging);
         }
-        let sql = format!("CREATE TEMPORARY TABLE {staging} ({columns}) ENGINE = InnoDB");
+        // The server may require a primary key even here.
+        let sql = format!(
+            "CREATE TEMPORARY TABLE {staging} ({columns}, _hermod_staged_row bigint unsigned NOT NULL AUTO_INCREMENT \
+             PRIMARY KEY) ENGINE = InnoDB"
+        );
         self.write(&sql, None).await?;
+        self.staging.insert(name);
         Ok(staging)
     }
 }
@@ -286,15 +313,17 @@ impl SqlSinkConnection for MysqlSinkConnection {
     }
 
     async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
-        let types = columns
-            .iter()
-            .map(|column| mysql_type(column, self.binary_collation));
-        let types: Result<_, _> = types.collect();
-        types.map_err(|message| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message))
+        Ok(mysql_types(&[], columns, self.binary_collation))
     }
 
     fn create_table_suffix(&self) -> &'static str {
         " ENGINE = InnoDB DEFAULT CHARACTER SET utf8mb4"
+    }
+
+    fn surrogate_key(&self) -> Option<String> {
+        let definition =
+            format!("{SURROGATE_KEY} {SURROGATE_KEY_TYPE}, PRIMARY KEY ({SURROGATE_KEY})");
+        self.requires_primary_key.then_some(definition)
     }
 
     async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError> {
@@ -303,6 +332,86 @@ impl SqlSinkConnection for MysqlSinkConnection {
             quote_literal(name)
         );
         Ok(self.session.row(&sql).await?.is_some())
+    }
+
+    async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
+        let query = format!("SELECT '' FROM {} LIMIT 1", table.sql);
+        Ok(self.query_as_text(&query).await?.is_empty())
+    }
+
+    async fn indexes(
+        &mut self,
+        table: &SqlTargetTable,
+    ) -> Result<Vec<IndexDefinition>, ConnectorError> {
+        Ok(describe::indexes(&mut self.session, table).await?)
+    }
+
+    async fn alter_table_sql(
+        &mut self,
+        table: &SqlTargetTable,
+        alteration: &TableAlteration,
+    ) -> Result<Vec<String>, ConnectorError> {
+        let query = format!("SHOW CREATE TABLE {}", table.sql);
+        let row = self.session.row(&query).await.map_err(with_hint)?;
+        let create_sql = row.map(|row| row.text(1)).unwrap_or_default();
+        let builder = MysqlAlterBuilder {
+            table,
+            create_sql: &create_sql,
+            binary_collation: self.binary_collation,
+            requires_primary_key: self.requires_primary_key,
+        };
+        Ok(builder.statement(alteration)?.into_iter().collect())
+    }
+
+    async fn set_schema_lock(
+        &mut self,
+        cx: &SinkContext,
+        is_locked: bool,
+    ) -> Result<(), ConnectorError> {
+        let owner = [&*self.offset_table, &*cx.workflow, &*cx.sink].join("\0");
+        let name = format!("'hermod_{:016x}'", fingerprint(owner.as_bytes()));
+        if !is_locked {
+            let release = format!("SELECT RELEASE_LOCK({name})");
+            return self.query_as_text(&release).await.map(drop);
+        }
+        let acquire = format!("SELECT GET_LOCK({name}, 1)");
+        let row = self.session.row(&acquire).await?;
+        if row.and_then(|row| row.number(0)) == Some(1) {
+            return Ok(());
+        }
+        let message = "an earlier connection of the sink is still changing a table";
+        Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+
+    async fn rename_columns(
+        &mut self,
+        table: &SqlTargetTable,
+        renames: &[(String, String)],
+    ) -> Result<(), ConnectorError> {
+        let mut clauses = Vec::with_capacity(renames.len());
+        for (from, to) in renames {
+            let (from, to) = (quote_identifier(from), quote_identifier(to));
+            clauses.push(format!("RENAME COLUMN {from} TO {to}"));
+        }
+        let sql = format!("ALTER TABLE {} {}", table.sql, clauses.join(", "));
+        self.run(&sql).await.map_err(ddl_error)
+    }
+
+    async fn load_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+    ) -> Result<Vec<u8>, ConnectorError> {
+        offset_table::load_table_state(self, cx, key).await
+    }
+
+    async fn save_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+        state: &[u8],
+    ) -> Result<(), ConnectorError> {
+        offset_table::save_table_state(self, cx, key, state).await
     }
 
     async fn execute_ddl(
@@ -348,20 +457,21 @@ impl SqlSinkConnection for MysqlSinkConnection {
                 String::new()
             };
             let builder = MysqlStatementBuilder::new(step, self.max_packet, &staging);
-            let statements = builder.statements().map_err(|reason| {
-                SqlTransactionError::Rejected(SqlRowRejection {
-                    is_unique_violation: false,
-                    reason,
-                    ambiguous: None,
-                })
-            })?;
+            let statements = builder.statements();
+            let statements = statements.map_err(SqlTransactionError::rejected)?;
             for GuardedStatement { guard, sql } in statements {
                 if let Some(query) = guard
-                    && self.is_empty(&query, step.table).await?
+                    && self.finds_no_rows(&query, step.table).await?
                 {
                     continue;
                 }
                 self.write(&sql, Some(step.table)).await?;
+                let unchanged = "SELECT 1 FROM DUAL WHERE ROW_COUNT() < 1";
+                if matches!(step.action, SqlStatementKind::DeleteMatching { .. })
+                    && !self.finds_no_rows(unchanged, step.table).await?
+                {
+                    return Err(SqlTransactionError::no_matching_row(&step.table.name));
+                }
             }
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! Reads current table definitions from `information_schema`.
 
+pub(crate) mod definition;
+mod keys;
 pub(crate) mod scope;
 
 use std::collections::HashMap;
@@ -13,19 +15,30 @@ use super::codec::{
     },
 };
 use crate::{
-    client::{MysqlSession, quote_literal},
+    client::{MysqlSession, MysqlTextRow, quote_literal},
     error::MysqlSessionError,
 };
 use scope::MysqlTableFilter;
+
+/// A database and the name of a table in it.
+pub(crate) type TableName = (String, String);
+
+/// Returns `database.table`, as messages and reports name a table.
+pub(crate) fn qualified_name((database, table): &TableName) -> String {
+    format!("{database}.{table}")
+}
 
 /// A table as described by `information_schema`.
 #[derive(Clone, Debug)]
 pub(crate) struct MysqlCatalogTable {
     pub(crate) database: String,
     pub(crate) name: String,
+    /// The captured columns.
     pub(crate) columns: Vec<MappedColumn>,
-    /// Primary key column names, in key order.
+    /// Key column names, in key order.
     pub(crate) key: Vec<String>,
+    /// Whether the key is a declared primary key, rather than a unique index.
+    pub(crate) has_primary_key: bool,
     /// Definitions of the key columns, in key order. Key values read under a different definition
     /// are meaningless.
     pub(crate) key_definitions: Vec<String>,
@@ -45,6 +58,10 @@ pub(crate) fn quote_identifier(name: &str) -> String {
 }
 
 impl MysqlCatalogTable {
+    pub(crate) fn table_name(&self) -> TableName {
+        (self.database.clone(), self.name.clone())
+    }
+
     /// Returns the quoted, qualified table name.
     pub(crate) fn quoted_name(&self) -> String {
         format!(
@@ -117,6 +134,15 @@ pub(crate) async fn list_tables(
     scope: &MysqlTableFilter,
     charsets: &MysqlCharsets,
 ) -> Result<Vec<MysqlCatalogTable>, MysqlSessionError> {
+    const UNKNOWN_VARIABLE: u16 = 1193;
+    if !session.is_mariadb() {
+        // The binlog has generated invisible primary keys even if the server hides them.
+        let sql = "SET SESSION show_gipk_in_create_table_and_information_schema = ON";
+        match session.run(sql).await {
+            Err(error) if error.code() == Some(UNKNOWN_VARIABLE) => {}
+            result => result?,
+        }
+    }
     loop {
         // A table may be renamed or get a new key between two queries.
         if let Some(tables) = try_list_tables(session, scope, charsets).await? {
@@ -125,23 +151,27 @@ pub(crate) async fn list_tables(
     }
 }
 
-/// Returns `None` if a primary key changed while the catalog was being read.
+/// Returns a captured table, or `None` if it does not exist or the account has no privileges on it.
+pub(crate) async fn find_table(
+    session: &mut MysqlSession,
+    scope: &MysqlTableFilter,
+    charsets: &MysqlCharsets,
+    (database, table): &TableName,
+) -> Result<Option<MysqlCatalogTable>, MysqlSessionError> {
+    let tables = list_tables(session, &scope.only(database, table), charsets).await?;
+    Ok(tables.into_iter().next())
+}
+
+/// Returns `None` if a key changed while the catalog was being read.
 async fn try_list_tables(
     session: &mut MysqlSession,
     scope: &MysqlTableFilter,
     charsets: &MysqlCharsets,
 ) -> Result<Option<Vec<MysqlCatalogTable>>, MysqlSessionError> {
-    let databases = scope.databases();
-    let databases: Vec<String> = databases.iter().map(|name| quote_literal(name)).collect();
-    let schema_filter = if databases.is_empty() {
-        "TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')"
-            .to_owned()
-    } else {
-        format!("TABLE_SCHEMA IN ({})", databases.join(", "))
-    };
+    let condition = scope.catalog_condition();
     let sql = format!(
         "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_ROWS, DATA_LENGTH, ENGINE, TABLE_TYPE \
-         FROM information_schema.TABLES WHERE {schema_filter} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
+         FROM information_schema.TABLES WHERE {condition} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
     );
     let mut tables = HashMap::new();
     for row in session.rows(&sql).await? {
@@ -150,6 +180,7 @@ async fn try_list_tables(
             name: row.text(1),
             columns: Vec::new(),
             key: Vec::new(),
+            has_primary_key: false,
             key_definitions: Vec::new(),
             rows: row.number(2).unwrap_or(0),
             bytes: row.number(3).unwrap_or(0),
@@ -158,23 +189,23 @@ async fn try_list_tables(
             unsupported_columns: Vec::new(),
         };
         if scope.contains(&table.database, &table.name) {
-            tables.insert((table.database.clone(), table.name.clone()), table);
+            tables.insert(table.table_name(), table);
         }
     }
-    let keys_sql = format!(
-        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.STATISTICS \
-         WHERE {schema_filter} AND INDEX_NAME = 'PRIMARY' ORDER BY TABLE_SCHEMA, TABLE_NAME, SEQ_IN_INDEX"
-    );
+    let keys_sql = keys::unique_indexes_sql(&condition);
     let key_rows = session.rows(&keys_sql).await?;
-    for row in &key_rows {
-        if let Some(table) = tables.get_mut(&(row.text(0), row.text(1))) {
-            table.key.push(row.text(2));
-        }
-    }
-    load_columns(session, &schema_filter, charsets, &mut tables).await?;
+    let sql = format!(
+        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME, COLUMN_KEY \
+         FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
+    );
+    let column_rows = session.rows(&sql).await?;
     if session.rows(&keys_sql).await? != key_rows {
         return Ok(None);
     }
+    let marked = column_rows.iter().filter(|row| row.text(7) == "PRI");
+    let marked = marked.map(|row| ((row.text(0), row.text(1)), row.text(2)));
+    keys::assign(&mut tables, &key_rows, marked);
+    add_columns(&column_rows, scope, charsets, &mut tables);
     // A table without columns was just dropped.
     let exists = |tables: &MysqlCatalogTable| {
         !tables.columns.is_empty() || !tables.unsupported_columns.is_empty()
@@ -184,18 +215,14 @@ async fn try_list_tables(
     Ok(Some(tables))
 }
 
-/// Loads the columns of tables whose keys are already loaded.
-async fn load_columns(
-    session: &mut MysqlSession,
-    schema_filter: &str,
+/// Adds the captured columns to tables whose keys are already known.
+fn add_columns(
+    rows: &[MysqlTextRow],
+    scope: &MysqlTableFilter,
     charsets: &MysqlCharsets,
-    tables: &mut HashMap<(String, String), MysqlCatalogTable>,
-) -> Result<(), MysqlSessionError> {
-    let sql = format!(
-        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME \
-         FROM information_schema.COLUMNS WHERE {schema_filter} ORDER BY ORDINAL_POSITION"
-    );
-    for row in session.rows(&sql).await? {
+    tables: &mut HashMap<TableName, MysqlCatalogTable>,
+) {
+    for row in rows {
         let Some(table) = tables.get_mut(&(row.text(0), row.text(1))) else {
             continue;
         };
@@ -203,6 +230,8 @@ async fn load_columns(
         if let Some(index) = table.key.iter().position(|column| *column == name) {
             table.key_definitions.resize(table.key.len(), String::new());
             table.key_definitions[index] = format!("{name} {native} {}", row.text(6));
+        } else if !scope.contains_column(&table.database, &table.name, &name) {
+            continue;
         }
         let is_charset_supported = charset.is_empty() || charsets.by_name(&charset).is_some();
         match MysqlCdcType::parse(&native).filter(|_| is_charset_supported) {
@@ -210,13 +239,18 @@ async fn load_columns(
                 encoding: text_encoding(&kind),
                 is_key: table.key.contains(&name),
                 is_nullable: row.text(4) == "YES",
+                is_captured: true,
+                charset: if charset == "binary" {
+                    String::new()
+                } else {
+                    charset
+                },
                 name,
                 kind,
             }),
             None => table.unsupported_columns.push((name, native)),
         }
     }
-    Ok(())
 }
 
 /// Returns the columns of a table that the binlog records as plain binary although they have a more
@@ -233,7 +267,6 @@ pub(crate) async fn binary_backed_columns(
         quote_literal(table)
     );
     let rows = session.rows(&sql).await?;
-    let column =
-        |row: &crate::client::MysqlTextRow| Some((row.text(0), MysqlCdcType::parse(&row.text(1))?));
+    let column = |row: &MysqlTextRow| Some((row.text(0), MysqlCdcType::parse(&row.text(1))?));
     Ok(rows.iter().filter_map(column).collect())
 }

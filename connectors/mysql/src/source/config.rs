@@ -6,17 +6,20 @@ use hermod_connectors_kit::connection::{
     access::{TlsSettings, check_host, check_transport},
     proxy::ProxySettings,
 };
-use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, Secret};
+use hermod_connectors_sql::filter::{ColumnFilter, CopiedDefinition, TableFilter};
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, SchemaChangePolicy, Secret,
+};
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::catalog::scope::MysqlTableFilter;
+use super::catalog::scope::{MysqlTableFilter, patterns::requote_all};
 use crate::config::{MysqlConnectOptions, MysqlConnectParams, MysqlTlsMode, parse_url};
 
 /// Where the source starts on its first run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum MysqlSnapshot {
     /// Take an initial snapshot of existing rows, and stream all changes.
@@ -26,6 +29,16 @@ pub enum MysqlSnapshot {
     Never,
     /// Stream all changes still available in the binlog.
     Log,
+    /// Like `initial`, and snapshot all tables again if the server no longer has the changes that
+    /// the source needs.
+    WhenNeeded,
+}
+
+impl MysqlSnapshot {
+    /// Returns whether the source snapshots tables without being asked to.
+    pub(crate) fn is_automatic(self) -> bool {
+        matches!(self, Self::Initial | Self::WhenNeeded)
+    }
 }
 
 /// Configuration for the `mysql_cdc` source.
@@ -75,15 +88,42 @@ pub struct MysqlCdcConfig {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// The tables to capture, as `database.table`, `database.*`, or `table` if `dbname` is set. If
-    /// empty, all tables in `dbname` are captured, or all tables on the server if that is unset.
+    /// The tables to capture, as `database.table`, or `table` if `dbname` is set. `*` matches any
+    /// characters, as in `shop.*` or `shop.order_*`. If empty, all tables in `dbname` are captured,
+    /// or all tables on the server if that is unset.
     #[serde(default)]
     #[schemars(example = ["shop.orders"])]
     pub tables: Vec<String>,
+    /// Tables to leave out, as patterns of the form `[database.]table`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude_tables: Vec<String>,
+    /// The columns to capture, as patterns of the form `[database.]table.column`. Tables that no
+    /// pattern matches keep all their columns. Key columns are always captured.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-advanced" = true))]
+    pub columns: Vec<String>,
+    /// Columns to leave out, as patterns of the form `[database.]table.column`. Key columns cannot
+    /// be excluded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-advanced" = true))]
+    pub exclude_columns: Vec<String>,
+    /// The parts of table definitions that SQL sinks copy in addition to columns and keys:
+    /// `indexes`, `defaults` and `sequences` (auto-increment counters).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-advanced" = true))]
+    pub copy: Vec<CopiedDefinition>,
     /// Where to start on the first run: `initial` takes a snapshot of existing rows, `never`
     /// streams only new changes, and `log` streams all changes still available in the binlog.
+    /// `when_needed` is like `initial`, and also recovers from a gap in the binlog with a new
+    /// snapshot.
     #[serde(default)]
     pub snapshot: MysqlSnapshot,
+    /// What to do when a table's schema changes: `follow` tells the sinks and re-snapshots the
+    /// table if necessary, `stop` stops before the change, and `ignore` marks the table as diverged
+    /// if its copies can now differ.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub on_schema_change: SchemaChangePolicy,
     /// The server ID that this source uses to register as a replica. Defaults to a value derived
     /// from the workflow and source names.
     #[serde(default)]
@@ -140,7 +180,12 @@ impl MysqlCdcConfig {
             tls: None,
             proxy: None,
             tables: tables.into_iter().map(Into::into).collect(),
+            exclude_tables: Vec::new(),
+            columns: Vec::new(),
+            exclude_columns: Vec::new(),
+            copy: Vec::new(),
             snapshot: MysqlSnapshot::default(),
+            on_schema_change: SchemaChangePolicy::default(),
             server_id: None,
             snapshot_connections: default_snapshot_connections(),
             connect_timeout_ms: default_connect_timeout_ms(),
@@ -165,11 +210,18 @@ impl MysqlCdcConfig {
         MysqlConnectOptions::from_params(params, Duration::from_millis(self.connect_timeout_ms))
     }
 
-    /// Returns the tables to capture. `database` is the connection's default database.
-    pub(crate) fn scope(&self, database: Option<&str>) -> Result<MysqlTableFilter, ConnectorError> {
-        MysqlTableFilter::parse(&self.tables, database).map_err(|error| {
-            ConnectorError::new(hermod_sdk::ErrorKind::Internal, error.to_string())
-        })
+    /// Returns the tables and columns to capture. `database` is the connection's default database.
+    pub(crate) fn scope(
+        &self,
+        database: Option<&str>,
+        ignore_case: bool,
+    ) -> Result<MysqlTableFilter, ConnectorError> {
+        let invalid = |message: String| ConnectorError::new(ErrorKind::Internal, message);
+        let scope = MysqlTableFilter::parse(&self.tables, database);
+        let scope = scope.map_err(|error| invalid(error.to_string()))?;
+        let settings = [&self.exclude_tables, &self.columns, &self.exclude_columns];
+        let scope = scope.restricted(settings.map(Vec::as_slice), ignore_case);
+        scope.map_err(invalid)
     }
 }
 
@@ -199,6 +251,9 @@ impl ConnectorConfig for MysqlCdcConfig {
                 problems.add(format!("/tables/{index}"), error.to_string());
             }
         }
+        TableFilter::check(&[], &requote_all(&self.exclude_tables), problems);
+        let (columns, excluded) = (&self.columns, &self.exclude_columns);
+        ColumnFilter::check(&requote_all(columns), &requote_all(excluded), problems);
     }
 
     fn example() -> Value {

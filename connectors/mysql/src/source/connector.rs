@@ -8,11 +8,12 @@ use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
     SinkDurability, Source, SourceBatch, SourceCapabilities, SourceCommand, SourceConnector,
-    SourceContext, SourceReport,
+    SourceContext, SourceReport, TableNotice,
 };
 use sha2::{Digest as _, Sha256};
 use tokio::{
     sync::{
+        Semaphore,
         mpsc::{Receiver, UnboundedSender, channel, unbounded_channel},
         watch,
     },
@@ -24,13 +25,20 @@ use super::{
     codec::value::charset::MysqlCharsets,
     config::{MysqlCdcConfig, MysqlSnapshot},
     output::{BinlogOutput, BinlogOutputItem, BinlogOutputResult, BinlogResumePoint},
-    position::{MysqlCdcPosition, MysqlSnapshotProgress, MysqlSnapshotRequest, timestamp_after},
+    position::{MysqlCdcPosition, MysqlSnapshotProgress, timestamp_after},
     setup,
-    stream::{replica, task::BinlogTask},
+    snapshot::repair::{MAX_QUEUED_REPAIRS, RepairRequest},
+    stream::{
+        replica,
+        task::{BinlogTask, BinlogTaskCommand},
+    },
 };
+use crate::client::MysqlSession;
 
 /// Number of batches, of up to about 1 MiB each, that may be queued for the reader.
 const CHANNEL_CAPACITY: usize = 4;
+/// Number of notices that may be waiting for the next status poll.
+const NOTICE_CAPACITY: usize = 4096;
 /// How long to wait for the task to stop.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -43,7 +51,10 @@ pub struct MysqlCdcSource {
     /// Progress past that position: completed row events, and messages of the next event.
     progress: (u64, u64),
     config: MysqlCdcConfig,
-    commands: UnboundedSender<MysqlSnapshotRequest>,
+    commands: UnboundedSender<BinlogTaskCommand>,
+    /// Limits the number of queued repair commands.
+    repair_permits: Arc<Semaphore>,
+    notices: Receiver<TableNotice>,
     generation: u64,
     position_every_message: bool,
     report: watch::Receiver<SourceReport>,
@@ -59,6 +70,11 @@ impl MysqlCdcSource {
             ..MysqlCdcPosition::clone(&self.last_position)
         };
         Position::encode(self.generation, &position)
+    }
+
+    fn send(&self, command: BinlogTaskCommand) -> Result<(), ConnectorError> {
+        let stopped = |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
+        self.commands.send(command).map_err(stopped)
     }
 
     fn set_position(&mut self, position: Arc<MysqlCdcPosition>) {
@@ -139,21 +155,66 @@ impl Source for MysqlCdcSource {
         self.report.borrow().clone()
     }
 
-    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
-        let SourceCommand::Snapshot { tables, .. } = command else {
-            let message = format!(
-                "this source does not support the `{}` command",
-                command.name()
-            );
-            return Err(ConnectorError::new(ErrorKind::Invalid, message));
-        };
-        for request in setup::snapshot_requests(&self.config, &tables).await? {
-            let stopped =
-                |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
-            self.commands.send(request).map_err(stopped)?;
-        }
-        Ok(())
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        std::iter::from_fn(|| self.notices.try_recv().ok()).collect()
     }
+
+    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
+        match command {
+            SourceCommand::Snapshot { tables, .. } => {
+                for request in setup::snapshot_requests(&self.config, &tables).await? {
+                    self.send(BinlogTaskCommand::Snapshot(request))?;
+                }
+                Ok(())
+            }
+            SourceCommand::Repair { table, keys, .. } => {
+                let table = setup::repair_target(&self.config, &table, &keys).await?;
+                if keys.is_empty() {
+                    return Ok(());
+                }
+                // Waiting would block the reads that the queued repairs need to finish.
+                let permit = Arc::clone(&self.repair_permits).try_acquire_owned();
+                let permit = permit.map_err(|_| {
+                    let message =
+                        format!("{MAX_QUEUED_REPAIRS} repairs are already queued; retry later");
+                    ConnectorError::new(ErrorKind::Throttled, message)
+                })?;
+                self.send(BinlogTaskCommand::Repair(RepairRequest {
+                    table,
+                    keys,
+                    deletes_missing: true,
+                    permit: Some(permit),
+                }))
+            }
+            other => {
+                let message = format!(
+                    "this source does not support the `{}` command",
+                    other.name()
+                );
+                Err(ConnectorError::new(ErrorKind::Invalid, message))
+            }
+        }
+    }
+}
+
+/// Returns the position of a source's first run. `opened` becomes the ID of its snapshot.
+async fn first_position(
+    session: &mut MysqlSession,
+    snapshot: MysqlSnapshot,
+    opened: u64,
+) -> Result<MysqlCdcPosition, ConnectorError> {
+    if snapshot == MysqlSnapshot::Log {
+        return Ok(replica::earliest_position(session).await?);
+    }
+    let mut start = replica::latest_position(session).await?;
+    if snapshot.is_automatic() {
+        start.copies = opened;
+        start.copy = Some(MysqlSnapshotProgress {
+            began: format!("{}:{}:{opened}", start.file, start.at),
+            ..MysqlSnapshotProgress::default()
+        });
+    }
+    Ok(start)
 }
 
 /// Derives the replica server ID. Two replicas with the same ID would keep disconnecting each
@@ -177,7 +238,7 @@ impl SourceConnector for MysqlCdcSource {
         rereadable: true,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("MySQL 8.4 and MariaDB 10.11");
+    const VERIFIED: Option<&'static str> = Some("MySQL 8.4 and 9.6, and MariaDB 10.11");
     type Config = MysqlCdcConfig;
     type At = MysqlCdcPosition;
 
@@ -194,29 +255,15 @@ impl SourceConnector for MysqlCdcSource {
         setup::require_settings(&mut session).await?;
         let charsets = MysqlCharsets::load(&mut session).await?;
         let opened = timestamp_after(start.as_ref().map_or(0, |start| start.copies));
-        let mut start = match (start, config.snapshot) {
-            (Some(start), _) => start,
-            (None, MysqlSnapshot::Log) => replica::earliest_position(&mut session).await?,
-            (None, MysqlSnapshot::Never) => replica::latest_position(&mut session).await?,
-            (None, MysqlSnapshot::Initial) => {
-                let mut start = replica::latest_position(&mut session).await?;
-                start.copies = opened;
-                start.copy = Some(MysqlSnapshotProgress {
-                    began: format!("{}:{}:{opened}", start.file, start.at),
-                    ..MysqlSnapshotProgress::default()
-                });
-                start
-            }
+        let mut start = match start {
+            Some(start) => start,
+            None => first_position(&mut session, config.snapshot, opened).await?,
         };
-        let snapshots_new_tables = config.snapshot == MysqlSnapshot::Initial;
-        setup::queue_new_tables(
-            &mut session,
-            &scope,
-            &charsets,
-            &mut start,
-            snapshots_new_tables,
-        )
-        .await?;
+        // These identify only the message that carried the position.
+        (start.announces, start.repair) = (String::new(), 0);
+        let is_automatic = config.snapshot.is_automatic();
+        setup::queue_new_tables(&mut session, &scope, &charsets, &mut start, is_automatic).await?;
+        let (notice_sender, notices) = channel(NOTICE_CAPACITY);
         let (sender, receiver) = channel(CHANNEL_CAPACITY);
         // A source whose first report is empty is not polled again.
         let mut initial_report = SourceReport::default();
@@ -233,8 +280,9 @@ impl SourceConnector for MysqlCdcSource {
             is_mariadb: session.is_mariadb(),
             connections: usize::from(config.snapshot_connections),
             opened_ms: opened,
-            snapshots_new_tables,
             report: report_sender,
+            notices: notice_sender,
+            rows_copied: Vec::new(),
             warning: None,
         };
         let mut tasks = JoinSet::new();
@@ -247,6 +295,8 @@ impl SourceConnector for MysqlCdcSource {
             last_position: Arc::new(start),
             config,
             commands,
+            repair_permits: Arc::new(Semaphore::new(MAX_QUEUED_REPAIRS)),
+            notices,
             generation: cx.generation,
             position_every_message: false,
             report,

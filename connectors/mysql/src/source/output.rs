@@ -166,12 +166,18 @@ impl BinlogOutput {
             .await
     }
 
-    /// Sends all complete transactions, followed by the error that ends the source.
-    pub(crate) async fn fail(mut self, error: ConnectorError) {
+    /// Discards the buffered messages of an incomplete transaction.
+    pub(crate) fn discard_incomplete(&mut self) {
         let is_boundary = |resume_point: &BinlogResumePoint| {
             matches!(resume_point, BinlogResumePoint::Position(_))
         };
         self.messages.truncate_after(is_boundary);
+        self.last_position = None;
+    }
+
+    /// Sends all complete transactions, followed by the error that ends the source.
+    pub(crate) async fn fail(mut self, error: ConnectorError) {
+        self.discard_incomplete();
         if self.send(false).await.is_ok() {
             // If the receiver is gone, there is nobody to report the error to.
             self.send_item(Err(error)).await.ok();

@@ -8,7 +8,11 @@ use std::{
 use hermod_sdk::{Text, TypedPosition};
 use serde::{Deserialize, Serialize};
 
-use super::codec::binlog::gtid::GtidSet;
+use super::{
+    catalog::{TableName, scope::patterns::CapturePatterns},
+    codec::binlog::gtid::GtidSet,
+    schema::alteration::PendingSchemaChange,
+};
 
 /// Progress through the binlog and through snapshots of existing rows.
 ///
@@ -56,6 +60,35 @@ pub struct MysqlCdcPosition {
     /// A table whose snapshot is ahead of the binlog position.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ahead: Option<MysqlSnapshotWatermark>,
+    /// The patterns that select tables and columns, in addition to `tables`.
+    #[serde(default, skip_serializing_if = "CapturePatterns::is_empty")]
+    pub(crate) patterns: CapturePatterns,
+    /// Schema changes that have yet to be announced, at most one per table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) altered: Vec<PendingSchemaChange>,
+    /// Name hashes of the most recently dropped tables and databases, whose rows sinks still have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) dropped: Vec<u32>,
+    /// Whether `dropped` is incomplete, so that sinks may have rows under the name of any new table.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub(crate) dropped_more: bool,
+    /// I12: tables whose copies can no longer equal them, each with the reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) diverged: Vec<(TableName, String)>,
+    /// The tables that the `prepared` transactions may have changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) prepared_tables: Vec<TableName>,
+    /// Tables with rows that must be read again, such as after a rollback. Their keys are only in
+    /// memory, so a restart snapshots these tables instead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) repairing: Vec<TableName>,
+    /// The ID of the schema change that this position's message announces. Such a message does not
+    /// advance in the binlog.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) announces: String,
+    /// The ID of the repair that this position's message belongs to, for the same reason.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) repair: u64,
 }
 
 /// Progress of a snapshot. Tables are read in name order, and rows in key order.
@@ -90,6 +123,9 @@ pub struct MysqlSnapshotProgress {
     /// Hash of that key's definition: the names, types and collations of its columns.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub by: String,
+    /// Whether the snapshot was not requested, but is needed to follow a change.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub(crate) automatic: bool,
 }
 
 /// A request to snapshot a single table.
@@ -103,6 +139,64 @@ pub struct MysqlSnapshotRequest {
     /// Whether sinks truncate the table first, so that deleted rows do not remain.
     #[serde(default, skip_serializing_if = "is_false")]
     pub replaces: bool,
+    /// Whether the snapshot is needed to follow a change. A sink that cannot truncate then just
+    /// receives the rows.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub(crate) automatic: bool,
+    /// Whether the rows that sinks have until then are known to be incomplete or outdated.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub(crate) stale: bool,
+}
+
+impl MysqlSnapshotRequest {
+    /// Creates a request to truncate a table at the sinks and read it again.
+    pub(crate) fn replacing((database, table): TableName) -> Self {
+        Self {
+            database,
+            table,
+            replaces: true,
+            automatic: false,
+            stale: false,
+        }
+    }
+
+    /// Like [`replacing`](Self::replacing), for a table of which sinks lack rows or changes.
+    pub(crate) fn replacing_stale(table: TableName) -> Self {
+        Self {
+            stale: true,
+            ..Self::replacing(table)
+        }
+    }
+
+    /// Creates the request for a snapshot that is needed to follow a change.
+    pub(crate) fn following((database, table): TableName, replaces: bool) -> Self {
+        Self {
+            database,
+            table,
+            replaces,
+            automatic: true,
+            stale: true,
+        }
+    }
+
+    pub(crate) fn table_name(&self) -> TableName {
+        (self.database.clone(), self.table.clone())
+    }
+
+    pub(crate) fn is_for(&self, database: &str, table: &str) -> bool {
+        self.database == database && self.table == table
+    }
+
+    /// Returns whether sinks need the snapshot to have the table's rows. Only the user asks for one
+    /// that they do not need, and it always replaces the table.
+    pub(crate) fn is_needed(&self) -> bool {
+        self.stale || !self.replaces
+    }
+
+    /// Returns whether every sink must truncate the table.
+    pub(crate) fn requires_truncate(&self) -> bool {
+        self.replaces && !self.automatic
+    }
 }
 
 /// A table that was snapshotted in a single pass during streaming. The snapshot includes its
@@ -136,7 +230,7 @@ fn is_zero(number: &u64) -> bool {
     clippy::trivially_copy_pass_by_ref,
     reason = "signature required by serde"
 )]
-fn is_false(value: &bool) -> bool {
+pub(crate) fn is_false(value: &bool) -> bool {
     !value
 }
 
@@ -167,13 +261,47 @@ impl MysqlCdcPosition {
     /// Queues a table for a snapshot, unless it is already queued.
     pub(crate) fn queue_snapshot(&mut self, request: MysqlSnapshotRequest) {
         let mut queued = self.again.iter_mut();
-        let is_same = |existing: &&mut MysqlSnapshotRequest| {
-            existing.database == request.database && existing.table == request.table
-        };
-        match queued.find(is_same) {
-            Some(existing) => existing.replaces |= request.replaces,
+        match queued.find(|queued| queued.is_for(&request.database, &request.table)) {
+            Some(existing) => {
+                let is_required = existing.requires_truncate() || request.requires_truncate();
+                existing.stale = existing.is_needed() || request.is_needed();
+                existing.replaces |= request.replaces;
+                existing.automatic = !is_required && (existing.automatic || request.automatic);
+            }
             None => self.again.push(request),
         }
+    }
+
+    pub(crate) fn has_diverged(&self, database: &str, table: &str) -> bool {
+        let mut diverged = self.diverged.iter();
+        diverged.any(|(other, _)| other.0 == database && other.1 == table)
+    }
+
+    /// Returns whether a keyless table's changes are left to its queued snapshot. Sinks would find
+    /// no row for an update or delete. The snapshot of a diverged table may never be possible.
+    pub(crate) fn awaits_snapshot(&self, database: &str, table: &str) -> bool {
+        let mut queued = self.again.iter();
+        queued.any(|request| request.is_for(database, table) && request.is_needed())
+            && !self.has_diverged(database, table)
+    }
+
+    /// Adds an empty schema change for a table, unless one is pending.
+    pub(crate) fn describe_later(&mut self, table: &TableName, id: &str) {
+        if !self.altered.iter().any(|pending| pending.table == *table) {
+            self.altered.push(PendingSchemaChange {
+                table: table.clone(),
+                id: id.to_owned(),
+                ..PendingSchemaChange::default()
+            });
+        }
+    }
+
+    /// Returns whether the message that produced `other` was emitted, if it is a schema change or
+    /// a repaired row.
+    fn covers_insertion(&self, other: &Self) -> bool {
+        let mut pending = self.altered.iter();
+        (other.repair == 0 || other.repair == self.repair)
+            && !pending.any(|change| change.id == other.announces && self != other)
     }
 
     /// Returns whether this position's snapshot progress includes all of `other`'s.
@@ -215,7 +343,7 @@ impl TypedPosition for MysqlCdcPosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
-        self.covers_snapshots(other) && self.covers_binlog(other)
+        self.covers_snapshots(other) && self.covers_binlog(other) && self.covers_insertion(other)
     }
 }
 

@@ -3,18 +3,17 @@
 mod privileges;
 mod tables;
 
-use hermod_sdk::{
-    ConnectorError, Dataset, ErrorKind, FindingSeverity, Message, PreflightFinding, RowSchema,
-};
+use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, Message, PreflightFinding};
 
 use super::{
-    catalog::{self, MysqlCatalogTable, quote_identifier, scope::MysqlTableFilter},
+    catalog::{self, MysqlCatalogTable, scope::MysqlTableFilter},
     codec::{
         change::{MessageIds, RowMessageBuilder},
         table::MysqlCapturedTable,
+        table_map::row_schema,
         value::charset::MysqlCharsets,
     },
-    config::{MysqlCdcConfig, MysqlSnapshot},
+    config::MysqlCdcConfig,
     snapshot::{chunk::TableChunkReader, keyless},
 };
 use crate::{
@@ -23,7 +22,7 @@ use crate::{
 };
 use privileges::MysqlAccount;
 
-pub(crate) use tables::{queue_new_tables, snapshot_requests};
+pub(crate) use tables::{queue_new_tables, repair_target, snapshot_requests};
 
 /// Connects and builds the table filter, using the server's case sensitivity.
 pub(crate) async fn connect(
@@ -33,9 +32,7 @@ pub(crate) async fn connect(
     let mut session = MysqlSession::connect(&options).await?;
     let ignore_case = global_variable(&mut session, "lower_case_table_names").await?;
     let ignore_case = ignore_case.is_some_and(|value| value != "0");
-    let scope = config
-        .scope(options.database.as_deref())?
-        .with_ignore_case(ignore_case);
+    let scope = config.scope(options.database.as_deref(), ignore_case)?;
     Ok((session, scope))
 }
 
@@ -103,13 +100,19 @@ pub(crate) async fn check(
     for (text, target) in scope.unmatched(&tables) {
         report_fault(text, account.grant_statement("SELECT", &target));
     }
-    let takes_snapshot = config.snapshot == MysqlSnapshot::Initial;
+    let takes_snapshot = config.snapshot.is_automatic();
     if takes_snapshot {
         account
             .check_snapshot_privileges(&mut session, &tables, &mut report_fault)
             .await?;
     }
     for table in &tables {
+        if let Err(error) = scope.check_key(&table.database, &table.name, &table.columns) {
+            findings.push(PreflightFinding::new(
+                FindingSeverity::Fault,
+                error.to_string(),
+            ));
+        }
         findings.extend(check_table(&mut session, table, takes_snapshot).await?);
     }
     Ok(findings)
@@ -163,8 +166,8 @@ async fn check_table(
     }
     if table.key.is_empty() {
         let text = format!(
-            "`{name}` has no primary key: its messages have no key, and its snapshot restarts \
-             after every interruption"
+            "`{name}` has no primary key or unique key on `NOT NULL` columns: its messages have no \
+             key, and its snapshot restarts after every interruption"
         );
         let hint = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table.quoted_name());
         findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(hint));
@@ -248,13 +251,7 @@ fn dataset(table: &MysqlCatalogTable) -> Dataset {
     let mut dataset = Dataset::new("table", &*table.database, &*table.name);
     dataset.rows = Some(table.rows);
     dataset.bytes = Some(table.bytes);
-    let columns = table.columns.iter();
-    let columns = columns.map(|column| {
-        column
-            .kind
-            .column(&*column.name, column.is_key, column.is_nullable)
-    });
-    dataset.shape = Some(RowSchema::new(columns.collect()));
+    dataset.shape = Some(row_schema(&table.columns));
     if table.key.is_empty() {
         let text = "the table has no primary key, so its messages have no key";
         dataset
@@ -270,19 +267,11 @@ pub(crate) async fn sample(
     dataset: &Dataset,
     count: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
-    let (mut session, _) = connect(config).await?;
+    let (mut session, scope) = connect(config).await?;
     let charsets = MysqlCharsets::load(&mut session).await?;
-    let scope = MysqlTableFilter::parse(
-        &[format!(
-            "{}.{}",
-            quote_identifier(&dataset.schema),
-            quote_identifier(&dataset.name)
-        )],
-        None,
-    );
-    let scope = scope.unwrap_or_default();
-    let tables = catalog::list_tables(&mut session, &scope, &charsets).await?;
-    let Some(definition) = tables.into_iter().next() else {
+    let name = (dataset.schema.to_string(), dataset.name.to_string());
+    let Some(definition) = catalog::find_table(&mut session, &scope, &charsets, &name).await?
+    else {
         return Ok(Vec::new());
     };
     let sql = format!(

@@ -3,23 +3,24 @@
 //! [`chunk`] reads a range of keys, [`window`] reconciles it with concurrent changes, and
 //! [`partial_row`] handles what remains of such a row. [`keyless`] snapshots tables that have no
 //! key to chunk by. [`visibility`] and [`xa`] ensure, without locks, that a read sees everything in
-//! the binlog.
+//! the binlog. [`repair`] reads individual rows in the same way.
 
 pub(crate) mod chunk;
 pub(crate) mod keyless;
 pub(crate) mod partial_row;
-mod visibility;
+pub(crate) mod repair;
+pub(crate) mod visibility;
 pub(crate) mod window;
 pub(crate) mod xa;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{ConnectorError, ErrorKind, TablePhase};
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
 use super::{
     catalog::{
-        self,
+        self, TableName,
         scope::{MysqlTableFilter, contains_identifier},
     },
     codec::value::charset::MysqlCharsets,
@@ -32,6 +33,7 @@ use chunk::{
     is_lock_conflict,
 };
 use window::SnapshotWindows;
+use xa::XaListing;
 
 /// Server error code for an unknown column.
 const UNKNOWN_COLUMN: u16 = 1054;
@@ -190,6 +192,17 @@ impl ChunkedSnapshot {
         self.readers.len() as u64
     }
 
+    /// Returns the tables that have rows left to emit.
+    pub(crate) fn phases(&self) -> Vec<(TableName, TablePhase)> {
+        let name = |table: &TableChunkReader| table.definition.table_name();
+        let pending = self.readers.iter();
+        let pending = pending.map(|table| (name(table), TablePhase::Pending));
+        // A table with chunks in flight may be listed twice. Its last entry counts.
+        let reading = self.in_flight.iter();
+        let reading = reading.map(|chunk| (name(&chunk.table), TablePhase::Snapshotting));
+        pending.chain(reading).collect()
+    }
+
     pub(crate) fn is_done(&self) -> bool {
         self.readers.is_empty() && self.in_flight.is_empty()
     }
@@ -256,17 +269,12 @@ impl ChunkedSnapshot {
                 range: range.clone(),
                 chunk: None,
             });
-            let (uncommitted, mut prepared) =
-                (position.prepared.clone(), self.prepared.subscribe());
+            let (uncommitted, prepared) = (position.prepared.clone(), self.prepared.subscribe());
+            let listing = XaListing::for_snapshot(self.progress.automatic);
             self.reads.spawn(async move {
-                // The server lists a prepared transaction only some time after logging it. The
-                // sender outlives this task.
-                let have_ended = |still_prepared: &Vec<u32>| {
-                    !uncommitted.iter().any(|id| still_prepared.contains(id))
-                };
-                prepared.wait_for(have_ended).await.ok();
+                wait_for_prepared(&uncommitted, prepared).await;
                 let chunk = table
-                    .read_with_retry(&mut session, &range, &id_prefix)
+                    .read_with_retry(&mut session, &range, &id_prefix, listing)
                     .await;
                 (session, number, chunk)
             });
@@ -298,22 +306,19 @@ impl ChunkedSnapshot {
                 Ok(true)
             }
             Err(ChunkReadError::Query(failure)) if is_missing_object(&failure) => Ok(false),
-            Err(ChunkReadError::Query(failure)) => Err(failure.into()),
-            Err(ChunkReadError::Decode(damage)) => Err(ConnectorError::new(
-                ErrorKind::Corrupt,
-                format!("cannot decode snapshot rows: {damage}"),
-            )),
+            Err(error) => Err(error.into()),
         }
     }
 
-    /// Returns the next chunk if it has been read and, according to `has_reached`, the binlog
-    /// stream has caught up with it.
+    /// Returns the next chunk if it has been read and, according to `is_due`, the binlog stream has
+    /// caught up with it.
     pub(crate) fn pop_ready(
         &mut self,
-        has_reached: impl Fn(&BinlogCoordinates) -> bool,
+        is_due: impl Fn(&TableName, &BinlogCoordinates) -> bool,
     ) -> Option<ReadySnapshotChunk> {
         let first = self.in_flight.front()?;
-        if !has_reached(&first.chunk.as_ref()?.until) {
+        let until = &first.chunk.as_ref()?.until;
+        if !is_due(&first.table.definition.table_name(), until) {
             return None;
         }
         let InFlightChunk {
@@ -353,6 +358,14 @@ impl ChunkedSnapshot {
             table.definition.name.clone(),
         ));
     }
+}
+
+/// Waits until the stream has seen the end of these XA transactions. The server lists a prepared
+/// transaction only some time after logging it.
+async fn wait_for_prepared(uncommitted: &[u32], mut prepared: watch::Receiver<Vec<u32>>) {
+    let have_ended = |prepared: &Vec<u32>| !uncommitted.iter().any(|id| prepared.contains(id));
+    // The sender outlives the task that waits.
+    prepared.wait_for(have_ended).await.ok();
 }
 
 /// Opens a session for snapshot reads, resolving secrets again.

@@ -1,13 +1,18 @@
-//! Tests of MySQL CDC against real MariaDB and MySQL servers.
+//! Tests of MySQL CDC against real MariaDB and MySQL servers. `HERMOD_TEST_MYSQL` selects the
+//! server of those that need no particular one.
 
 mod cases;
 mod contract;
 mod failover;
 mod kills;
 mod login;
+mod mirror;
 mod preflight;
+mod repairs;
+mod replica;
 mod resnapshot;
 mod safety;
+mod schema_changes;
 mod server;
 mod snapshot;
 mod values;
@@ -23,17 +28,17 @@ use std::{
 
 use hermod_sdk::{
     ConnectorError, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext, SourceEntry,
-    SourceFactory, SourceOpener,
+    SourceFactory, SourceOpener, TableEvent,
 };
 use hermod_testkit::SourceCanary;
 use serde_json::{Value, json};
 
-use super::connector::MysqlCdcSource;
+use super::{connector::MysqlCdcSource, position::MysqlCdcPosition};
 use crate::{
     client::MysqlSession,
     config::{MysqlConnectOptions, MysqlConnectParams},
 };
-use server::{MariaDb, MySql, TestServer, numbers};
+use server::{MySql, SourceServer, TestServer, numbers};
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
@@ -132,7 +137,20 @@ impl CdcReader {
         })
     }
 
+    /// Reads a batch without its schema change events, whose place depends on timing unless a row
+    /// follows them.
     async fn batch(&mut self, limit: ReadLimit) -> Result<Vec<Message>, ConnectorError> {
+        let mut messages = self.batch_with_schemas(limit).await?;
+        messages.retain(|message| {
+            !matches!(message.table_event(), Some(TableEvent::SchemaChange { .. }))
+        });
+        Ok(messages)
+    }
+
+    async fn batch_with_schemas(
+        &mut self,
+        limit: ReadLimit,
+    ) -> Result<Vec<Message>, ConnectorError> {
         let read = tokio::time::timeout(Duration::from_secs(30), self.source.read(limit));
         match read.await.expect("read timed out")? {
             ReadOutcome::Batch(batch) => {
@@ -169,6 +187,19 @@ impl CdcReader {
     async fn close(mut self) {
         self.source.close().await.unwrap();
     }
+}
+
+fn decoded_position(reader: &CdcReader) -> MysqlCdcPosition {
+    reader.position.as_ref().unwrap().decode().unwrap()
+}
+
+/// Returns whether the source has nothing left to do but stream.
+fn is_settled(position: &MysqlCdcPosition) -> bool {
+    position.copy.is_none()
+        && position.again.is_empty()
+        && position.altered.is_empty()
+        && position.ahead.is_none()
+        && position.repairing.is_empty()
 }
 
 fn payload(message: &Message) -> String {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use hermod_connectors_sql::{
-    sink::{SqlDelete, SqlNewColumn},
+    sink::{SqlDelete, SqlNewColumn, SqlUnsupportedValue},
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
@@ -155,6 +155,9 @@ impl From<PostgresSinkConfig> for PostgresOptions {
             table: config.table,
             mapping: None,
             on_new_column: SqlNewColumn::default(),
+            on_schema_change: hermod_sdk::SchemaChangePolicy::default(),
+            on_unsupported_value: SqlUnsupportedValue::default(),
+            merge_tables: false,
             on_delete: SqlDelete::default(),
             history: None,
             format: config.format,
@@ -186,6 +189,10 @@ impl Sink for PostgresSink {
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
         self.0.close().await
+    }
+
+    fn take_notices(&mut self) -> Vec<hermod_sdk::TableNotice> {
+        self.0.take_notices()
     }
 
     fn committed(&self) -> &[CommittedOffset] {

@@ -174,7 +174,7 @@ fn check_columns(table: &SqlTargetTable, options: &PostgresOptions) -> Vec<Prefl
     let sql = &table.sql;
     if table.key.is_empty() {
         let text = format!(
-            "the table `{}` has no key, so rows can only be inserted; updates and deletes are rejected",
+            "the table `{}` has no key, so updates and deletes are rejected unless they carry the whole old row",
             table.name
         );
         let hint = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");

@@ -234,6 +234,45 @@ pub(crate) async fn record_origins(
     Ok(merged)
 }
 
+/// Reads the table state that is stored under a key. Empty if there is none.
+pub(crate) async fn load_table_state(
+    client: &Client,
+    table: &str,
+    cx: &SinkContext,
+    key: &str,
+) -> Result<Vec<u8>, ConnectorError> {
+    let select =
+        format!("SELECT position FROM {table} WHERE workflow = $1 AND sink = $2 AND stream = ''");
+    let workflow = &*cx.workflow;
+    let row = client.query_opt(&select, &[&workflow, &key]).await;
+    let Some(row) = row.map_err(connector_error)? else {
+        return Ok(Vec::new());
+    };
+    let state: Option<Vec<u8>> = row.try_get(0).map_err(connector_error)?;
+    Ok(state.unwrap_or_default())
+}
+
+/// Stores a table state under a key.
+pub(crate) async fn save_table_state(
+    client: &Client,
+    table: &str,
+    cx: &SinkContext,
+    key: &str,
+    state: &[u8],
+) -> Result<(), ConnectorError> {
+    let upsert = format!(
+        "INSERT INTO {table} (workflow, sink, stream, epoch, position) VALUES ($1, $2, '', $3, $4) \
+         ON CONFLICT (workflow, sink, stream) DO UPDATE SET position = $4, updated_at = now()"
+    );
+    let (workflow, epoch) = (&*cx.workflow, to_db_integer(cx.epoch)?);
+    let values: [&(dyn ToSql + Sync); 4] = [&workflow, &key, &epoch, &state];
+    client
+        .execute(&upsert, &values)
+        .await
+        .map(drop)
+        .map_err(connector_error)
+}
+
 /// Parses an offset row. Returns `None` if its stream has not committed anything yet.
 fn parse_committed(
     row: &Row,

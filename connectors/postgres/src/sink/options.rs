@@ -6,12 +6,15 @@ use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySetting
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, config::SqlWriteSettings,
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+        config::{SqlDialect, SqlWriteSettings},
         history::check_history,
     },
     tls_mode::PostgresTlsMode,
 };
-use hermod_sdk::{ColumnKind, ConfigProblems, ConnectorConfig, OutputFormat, Secret};
+use hermod_sdk::{
+    ColumnKind, ConfigProblems, ConnectorConfig, OutputFormat, SchemaChangePolicy, Secret,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
@@ -103,6 +106,21 @@ pub struct PostgresOptions {
     /// `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
+    /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
+    /// the sink before it would have to, and `ignore` leaves existing tables as they are. Only applies
+    /// with `mapping: auto`.
+    #[serde(default)]
+    pub on_schema_change: SchemaChangePolicy,
+    /// How to handle a value that its column cannot hold, such as a zero date, NaN or too many
+    /// digits: `reject` makes the row a dead letter, `set_null` writes NULL, and `coerce` rounds
+    /// excess digits and writes NULL for anything else. Only applies with `mapping: auto`.
+    #[serde(default)]
+    pub on_unsupported_value: SqlUnsupportedValue,
+    /// Whether source tables to which `table` gives the same name share one target table, as shards
+    /// do. Otherwise, all but the first get their database or schema as a prefix.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub merge_tables: bool,
     /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
     /// `_deleted` column to true. With `ignore` or `mark`, a truncate at the source leaves the
     /// target table unchanged. Only applies with `mapping: auto`.
@@ -186,6 +204,9 @@ impl PostgresOptions {
             table: table.into(),
             mapping: None,
             on_new_column: SqlNewColumn::default(),
+            on_schema_change: SchemaChangePolicy::default(),
+            on_unsupported_value: SqlUnsupportedValue::default(),
+            merge_tables: false,
             on_delete: SqlDelete::default(),
             history: None,
             format: OutputFormat::default(),
@@ -228,6 +249,10 @@ impl PostgresOptions {
             ),
             create_table: self.create_table,
             new_column: self.on_new_column,
+            on_schema_change: self.on_schema_change,
+            on_unsupported_value: self.on_unsupported_value,
+            merge_tables: self.merge_tables,
+            dialect: SqlDialect::Postgres,
             on_delete: self.on_delete,
             rejects_deletes: self.operation_mode != PostgresOperationMode::Auto,
             insert_only: self.operation_mode == PostgresOperationMode::Insert,

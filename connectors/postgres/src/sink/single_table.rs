@@ -1,11 +1,14 @@
 //! The sink for a single table with a fixed column list.
 
-use std::time::Duration;
+use std::{borrow::Cow, time::Duration};
 
-use hermod_sdk::{Batch, CommittedOffset, ConnectorError, SinkContext, SinkWriteResult};
+use hermod_connectors_sql::sink::{documents::identify_documents, notices::TableNotices};
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, SinkContext, SinkWriteResult, TableNotice,
+};
 use tokio::time::timeout;
 
-use super::{PostgresOptions, load::PgLoadState, session::PgSinkSession};
+use super::{PostgresOperationMode, PostgresOptions, load::PgLoadState, session::PgSinkSession};
 use crate::{config::address::PgConnectSettings, error::timed_out};
 
 /// An open single-table sink.
@@ -21,6 +24,7 @@ pub(crate) struct PgSingleTableSink {
     session: Option<PgSinkSession>,
     load_state: PgLoadState,
     committed: Vec<CommittedOffset>,
+    notices: TableNotices,
 }
 
 impl PgSingleTableSink {
@@ -40,6 +44,7 @@ impl PgSingleTableSink {
             session: Some(session),
             load_state: PgLoadState::default(),
             committed,
+            notices: TableNotices::default(),
         })
     }
 
@@ -63,6 +68,15 @@ impl PgSingleTableSink {
             None => self.reconnect().await?,
         };
         let time_limit = self.write_timeout();
+        let options = &self.options;
+        let replaces_by_id =
+            options.columns.is_empty() && options.operation_mode == PostgresOperationMode::Auto;
+        let identified = if replaces_by_id {
+            identify_documents(batch, options.format, &mut self.notices)
+        } else {
+            Cow::Borrowed(batch)
+        };
+        let batch = &*identified;
         let written = timeout(time_limit, session.load(batch, &mut self.load_state)).await;
         let Ok(written) = written else {
             self.load_state.record_timeout(batch);
@@ -77,6 +91,10 @@ impl PgSingleTableSink {
         if let Some(session) = self.session.take() {
             session.close().await;
         }
+    }
+
+    pub(crate) fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.notices.take()
     }
 
     pub(crate) fn committed(&self) -> &[CommittedOffset] {

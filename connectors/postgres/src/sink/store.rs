@@ -1,20 +1,23 @@
 //! The PostgreSQL backend of the shared SQL sink, in which messages select their target tables.
 
+mod alter;
 mod column_type;
 mod ddl;
 pub(crate) mod describe;
 mod encoding;
+mod keyless;
 mod statement;
 
 use std::{collections::HashMap, pin::pin, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::{SinkExt as _, future::join_all};
 use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
+        alteration::{TableAlteration, rename_columns_sql},
         coalesce::{SqlStatementKind, SqlWriteStep},
         config::SqlWriteSettings,
         error::SqlTransactionError,
@@ -24,9 +27,13 @@ use hermod_connectors_sql::{
     },
 };
 use hermod_sdk::{
-    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext,
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, IndexDefinition, Position,
+    SinkContext,
 };
-use tokio::{task::JoinSet, time::timeout};
+use tokio::{
+    task::{JoinSet, yield_now},
+    time::timeout,
+};
 use tokio_postgres::{Client, Statement, error::SqlState};
 
 use super::{
@@ -38,11 +45,14 @@ use super::{
 use crate::{
     client::connect,
     config::address::PgConnectSettings,
-    error::{connector_error, transaction_error, write_error},
+    error::{connector_error, ddl_error, transaction_error, write_error},
     name::{check_length, quoted},
 };
 use ddl::run_ddl;
 use statement::PgBoundStatement;
+
+/// Number of rows of a COPY that are encoded at a time.
+const COPY_CHUNK_ROWS: usize = 500;
 
 /// Timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -154,7 +164,41 @@ async fn ensure_offset_table(
         schema: Some(schema.to_owned()),
         table: "hermod_tokens".to_owned(),
     };
-    run_ddl(client, &name, &statements, backend.is_yugabyte).await
+    run_ddl(
+        client,
+        &name,
+        &statements,
+        backend.is_yugabyte,
+        backend.timeout,
+    )
+    .await
+}
+
+fn grant_sql(table: &SqlTargetTable, user: &str) -> String {
+    format!(
+        "GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {user}",
+        table.sql
+    )
+}
+
+/// Converts the error of a statement that writes rows, and suggests the privileges that it lacks.
+fn statement_error(
+    error: tokio_postgres::Error,
+    table: &SqlTargetTable,
+    columns: &[usize],
+    user: &str,
+) -> SqlTransactionError {
+    // Row-level security and triggers report the same SQLSTATE.
+    let lacks_privilege = error
+        .as_db_error()
+        .is_some_and(|db| db.routine() == Some("aclcheck_error") && db.where_().is_none());
+    let mut error = write_error(error, table, columns);
+    if let SqlTransactionError::Rejected(rejection) = &mut error
+        && let Some(ambiguous) = rejection.ambiguous.as_mut().filter(|_| lacks_privilege)
+    {
+        ambiguous.remedy = Some(grant_sql(table, user));
+    }
+    error
 }
 
 impl PgStoreConnection {
@@ -180,12 +224,19 @@ impl PgStoreConnection {
 
     async fn copy(&mut self, step: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
         let statement = self.prepared(&statement::copy_sql(step)).await?;
-        let text = encoding::copy_rows(step).map_err(encoding_rejection)?;
+        let encode = |first| encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS);
+        let mut text = encode(0).map_err(SqlTransactionError::rejected)?;
         let started = self.client.copy_in::<_, Bytes>(&statement).await;
         let mut copy = pin!(started.map_err(|error| self.copy_start_error(error, step))?);
-        send_copy_data(copy.as_mut(), text)
-            .await
-            .map_err(|error| write_error(error, step.table, &step.columns))
+        let failed = |error| write_error(error, step.table, &step.columns);
+        for first in (COPY_CHUNK_ROWS..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
+            copy.send(text).await.map_err(failed)?;
+            // Lets the driver send the chunk, so that the server loads it meanwhile.
+            yield_now().await;
+            // Dropping an unfinished COPY aborts it.
+            text = encode(first).map_err(SqlTransactionError::rejected)?;
+        }
+        send_copy_data(copy.as_mut(), text).await.map_err(failed)
     }
 
     /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
@@ -201,10 +252,7 @@ impl PgStoreConnection {
         if !lacks_privilege {
             return error;
         }
-        let (table, user) = (&step.table.sql, &self.user);
-        error.with_remedy(format!(
-            "GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {user}"
-        ))
+        error.with_remedy(grant_sql(step.table, &self.user))
     }
 
     /// Pipelines statements. If one fails, the rest fail too.
@@ -216,28 +264,25 @@ impl PgStoreConnection {
         for bound in pending.drain(..) {
             ready.push((self.prepared(&bound.sql).await?, bound));
         }
-        let client = &self.client;
+        let (client, user) = (&self.client, &self.user);
         let executions = ready.iter().map(|(statement, bound)| async move {
             let result = client.execute_raw(statement, &bound.values).await;
-            result.map_err(|error| match bound.target {
-                Some((table, columns)) => write_error(error, table, columns),
-                None => transaction_error(error),
-            })
+            match (result, bound.target) {
+                (Ok(count), Some((table, _))) if count < bound.rows_min => {
+                    Err(SqlTransactionError::no_matching_row(&table.name))
+                }
+                (Ok(_), _) => Ok(()),
+                (Err(error), Some((table, columns))) => {
+                    Err(statement_error(error, table, columns, user))
+                }
+                (Err(error), None) => Err(transaction_error(error)),
+            }
         });
         for result in join_all(executions).await {
             result?;
         }
         Ok(())
     }
-}
-
-/// Returns the rejection for a value that cannot be encoded.
-fn encoding_rejection(reason: String) -> SqlTransactionError {
-    SqlTransactionError::Rejected(hermod_connectors_sql::sink::error::SqlRowRejection {
-        is_unique_violation: false,
-        reason,
-        ambiguous: None,
-    })
 }
 
 #[async_trait]
@@ -279,12 +324,69 @@ impl SqlSinkConnection for PgStoreConnection {
         row.and_then(|row| row.try_get(0)).map_err(connector_error)
     }
 
+    async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
+        let query = format!("SELECT '' FROM {} LIMIT 1", table.sql);
+        let rows = self.client.query(&query, &[]).await;
+        Ok(rows.map_err(connector_error)?.is_empty())
+    }
+
+    async fn indexes(
+        &mut self,
+        table: &SqlTargetTable,
+    ) -> Result<Vec<IndexDefinition>, ConnectorError> {
+        describe::indexes(&self.client, table).await
+    }
+
+    async fn alter_table_sql(
+        &mut self,
+        table: &SqlTargetTable,
+        alteration: &TableAlteration,
+    ) -> Result<Vec<String>, ConnectorError> {
+        alter::alter_table_sql(&self.client, table, alteration).await
+    }
+
+    async fn rename_columns(
+        &mut self,
+        table: &SqlTargetTable,
+        renames: &[(String, String)],
+    ) -> Result<(), ConnectorError> {
+        let statements = rename_columns_sql(&table.sql, renames, quoted).join("; ");
+        self.client
+            .batch_execute(&statements)
+            .await
+            .map_err(ddl_error)
+    }
+
+    async fn load_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+    ) -> Result<Vec<u8>, ConnectorError> {
+        offsets::load_table_state(&self.client, &self.offset_table, cx, key).await
+    }
+
+    async fn save_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+        state: &[u8],
+    ) -> Result<(), ConnectorError> {
+        offsets::save_table_state(&self.client, &self.offset_table, cx, key, state).await
+    }
+
     async fn execute_ddl(
         &mut self,
         table: &SqlTableName,
         statements: &[String],
     ) -> Result<(), ConnectorError> {
-        run_ddl(&self.client, table, statements, self.is_yugabyte).await
+        run_ddl(
+            &self.client,
+            table,
+            statements,
+            self.is_yugabyte,
+            self.timeout,
+        )
+        .await
     }
 
     async fn acquire_offsets(
@@ -340,8 +442,14 @@ impl SqlSinkConnection for PgStoreConnection {
                 self.run(&mut pending).await?;
                 self.copy(step).await?;
             } else {
-                pending.extend(statement::step_statements(step).map_err(encoding_rejection)?);
+                if step.action == SqlStatementKind::Fill {
+                    let settings = ddl::lift_timeout_sql(self.timeout);
+                    self.execute(&settings).await?;
+                }
+                let statements = statement::step_statements(step);
+                pending.extend(statements.map_err(SqlTransactionError::rejected)?);
             }
+            pending.extend(statement::advance_sequences(step));
         }
         if !truncates.is_empty() {
             pending.push(statement::truncate(&truncates));

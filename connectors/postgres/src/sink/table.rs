@@ -7,9 +7,9 @@ use hermod_connectors_sql::sink::{
     SqlMapping, read_back::DocumentTableReader, table_sink::SqlTableSink,
 };
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
-    SinkContext, SinkDurability, SinkWriteResult,
+    Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
 };
 
 use super::{
@@ -59,6 +59,13 @@ impl Sink for PostgresTable {
         Ok(())
     }
 
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        match &mut self.0 {
+            PgSinkMode::SingleTable(table) => table.take_notices(),
+            PgSinkMode::Routed(tables) => tables.take_notices(),
+        }
+    }
+
     fn committed(&self) -> &[CommittedOffset] {
         match &self.0 {
             PgSinkMode::SingleTable(table) => table.committed(),
@@ -87,7 +94,8 @@ impl SinkConnector for PostgresTable {
         rereadable: false,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("PostgreSQL 15");
+    const VERIFIED: Option<&'static str> = Some("PostgreSQL 15 and 18");
+    const BATCH: Option<BatchSize> = Some(BatchSize::new(4096, 4 << 20));
     type Config = PostgresOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {

@@ -12,15 +12,16 @@ use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySetting
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, config::SqlWriteSettings,
-        table_sink::SqlTableSink,
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+        config::SqlWriteSettings, table_sink::SqlTableSink,
     },
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
     Batch, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
-    ConnectorSpec, ConnectorStability, DeliveryGuarantee, OutputFormat, Secret, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    ConnectorSpec, ConnectorStability, DeliveryGuarantee, OutputFormat, SchemaChangePolicy, Secret,
+    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    TableNotice,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -103,6 +104,21 @@ pub struct YugabyteOptions {
     /// `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
+    /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
+    /// the sink before it would have to, and `ignore` leaves existing tables as they are. Only applies
+    /// with `mapping: auto`.
+    #[serde(default)]
+    pub on_schema_change: SchemaChangePolicy,
+    /// How to handle a value that its column cannot hold, such as a zero date, NaN or too many
+    /// digits: `reject` makes the row a dead letter, `set_null` writes NULL, and `coerce` rounds
+    /// excess digits and writes NULL for anything else. Only applies with `mapping: auto`.
+    #[serde(default)]
+    pub on_unsupported_value: SqlUnsupportedValue,
+    /// Whether source tables to which `table` gives the same name share one target table, as shards
+    /// do. Otherwise, all but the first get their database or schema as a prefix.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub merge_tables: bool,
     /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
     /// `_deleted` column to true.
     #[serde(default)]
@@ -152,6 +168,9 @@ impl YugabyteOptions {
             data_type: self.data_type,
             create_table: self.create_table,
             on_new_column: self.on_new_column,
+            on_schema_change: self.on_schema_change,
+            on_unsupported_value: self.on_unsupported_value,
+            merge_tables: self.merge_tables,
             on_delete: self.on_delete,
             history: self.history.clone(),
             timeout_ms: self.timeout_ms,
@@ -205,6 +224,10 @@ impl Sink for YugabyteTables {
     async fn close(&mut self) -> Result<(), ConnectorError> {
         self.0.close().await;
         Ok(())
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.0.take_notices()
     }
 
     fn committed(&self) -> &[CommittedOffset] {

@@ -4,16 +4,19 @@
 //! [`tables`] lists the tables to snapshot, and [`current_schema`] resolves their current names.
 //! [`identity`] checks replica identities, [`layout`] detects DDL that changes rows without
 //! emitting change events, and [`visibility`] tracks the transactions that a read may have missed.
-//! [`row_security`] finds tables that the user could read only in part.
+//! [`row_security`] finds tables that the user could read only in part, and [`definition`] reads
+//! indexes and defaults. [`generated`] computes the generated columns that are not published.
 
 pub(crate) mod current_schema;
+pub(crate) mod definition;
+pub(crate) mod generated;
 pub(crate) mod identity;
 pub(crate) mod layout;
 pub(crate) mod row_security;
 pub(crate) mod tables;
 pub(crate) mod visibility;
 
-use std::{fmt::Write as _, time::Duration};
+use std::{fmt::Write as _, sync::Arc, time::Duration};
 
 use hermod_sdk::{ConnectorError, Text};
 use tokio::time::sleep;
@@ -23,16 +26,18 @@ use super::{
         auth::PgSessionMode,
         connect::PgCdcEndpoint,
         connection::{PgTextRow, PgWireConnection},
+        error::PgWireError,
     },
     codec::{
         column_type::{PgTypeInfo, PgTypeMap},
         encoder::FetchedValues,
-        pgoutput::RelationBody,
         relation::{
-            PgCatalogColumn, PgStreamColumn, PgTableIdent, PgTableSchema, restore_column_names,
+            PgCatalogColumn, PgStreamColumn, PgTableIdent, PgTableSchema, StreamedRelation,
+            restore_column_names,
         },
     },
     error::gap,
+    scope::CaptureScope,
 };
 use current_schema::CurrentTableNames;
 use visibility::InvisibleXids;
@@ -46,6 +51,22 @@ pub(crate) struct PgCatalog {
     connection: Option<PgWireConnection>,
     database: Text,
     types: PgTypeMap,
+    pub(crate) scope: Arc<CaptureScope>,
+}
+
+/// Returns a join that finds the key of the table `c`: its replica identity index, its primary key,
+/// or else its oldest unique index on NOT NULL columns. `k.columns` omits INCLUDE columns.
+pub(crate) fn key_index_join() -> String {
+    let columns = "(i.indkey::int2[])[0:i.indnkeyatts - 1]";
+    format!(
+        "LEFT JOIN LATERAL (SELECT {columns} AS columns, NOT i.indimmediate AS is_deferrable, \
+         i.indisprimary AS is_primary, i.xmin::text::bigint AS version FROM pg_index i \
+         WHERE i.indrelid = c.oid AND (i.indisprimary OR i.indisunique AND i.indisvalid AND i.indpred IS NULL \
+         AND i.indexprs IS NULL AND NOT EXISTS (SELECT FROM pg_attribute x WHERE x.attrelid = c.oid \
+         AND NOT x.attnotnull AND x.attnum = ANY ({columns}))) \
+         ORDER BY c.relreplident = 'i' AND i.indisreplident DESC, i.indisprimary DESC, i.indimmediate DESC, \
+         i.indexrelid LIMIT 1) k ON true"
+    )
 }
 
 impl PgCatalog {
@@ -55,12 +76,23 @@ impl PgCatalog {
             connection: None,
             database,
             types: PgTypeMap::new(),
+            scope: Arc::default(),
         }
+    }
+
+    /// Restricts the catalog to the captured tables and columns.
+    pub(crate) fn with_scope(mut self, scope: &Arc<CaptureScope>) -> Self {
+        self.scope = Arc::clone(scope);
+        self
+    }
+
+    pub(crate) fn endpoint(&self) -> &PgCdcEndpoint {
+        &self.endpoint
     }
 
     /// Returns a catalog for the same database with its own session.
     pub(crate) fn with_new_session(&self) -> Self {
-        Self::new(self.endpoint.clone(), self.database.clone())
+        Self::new(self.endpoint.clone(), self.database.clone()).with_scope(&self.scope)
     }
 
     /// Runs a statement, reconnecting if the previous session was lost.
@@ -68,19 +100,27 @@ impl PgCatalog {
     /// # Cancel safety
     /// Dropping the future discards the session.
     pub(crate) async fn query(&mut self, sql: &str) -> Result<Vec<PgTextRow>, ConnectorError> {
+        Ok(self.try_query(sql).await??)
+    }
+
+    /// Like [`query`](Self::query), but the inner result has the statement's own error.
+    async fn try_query(
+        &mut self,
+        sql: &str,
+    ) -> Result<Result<Vec<PgTextRow>, PgWireError>, ConnectorError> {
         if let Some(mut connection) = self.connection.take() {
             match connection.query(sql).await {
-                Err(super::client::error::PgWireError::Io(_)) => {}
+                Err(PgWireError::Io(_)) => {}
                 result => {
                     self.connection = Some(connection);
-                    return Ok(result?);
+                    return Ok(result);
                 }
             }
         }
         let mut connection = self.endpoint.connect(PgSessionMode::Sql).await?;
         let result = connection.query(sql).await;
         self.connection = Some(connection);
-        Ok(result?)
+        Ok(result)
     }
 
     /// Returns the server's major version, such as 15.
@@ -94,30 +134,14 @@ impl PgCatalog {
             .map_or(0, PgWireConnection::version))
     }
 
-    /// Builds a table schema from a `RelationBody` message.
+    /// Builds the schema of a table that the stream has described.
     pub(crate) async fn table(
         &mut self,
-        relation: &RelationBody<'_>,
+        relation: &StreamedRelation,
     ) -> Result<PgTableSchema, ConnectorError> {
-        let attributes = relation.attributes().map_err(super::error::parse_error)?;
-        let stream_columns: Vec<PgStreamColumn> = attributes
-            .iter()
-            .map(|attribute| PgStreamColumn {
-                name: attribute.name.to_owned(),
-                type_id: attribute.type_id,
-                modifier: attribute.modifier,
-                is_identity: attribute.is_identity,
-            })
-            .collect();
-        let (schema, name) = (relation.schema.to_owned(), relation.name.to_owned());
-        self.build_table(
-            relation.id,
-            &schema,
-            &name,
-            relation.identity,
-            &stream_columns,
-        )
-        .await
+        let (schema, name, columns) = (&relation.schema, &relation.name, &relation.columns);
+        self.build_table(relation.id, schema, name, relation.identity, columns)
+            .await
     }
 
     /// Builds a table schema from its columns.
@@ -129,8 +153,7 @@ impl PgCatalog {
         identity: u8,
         stream_columns: &[PgStreamColumn],
     ) -> Result<PgTableSchema, ConnectorError> {
-        let mut catalog_columns = self.columns(id).await?;
-        restore_column_names(&mut catalog_columns, stream_columns);
+        let catalog_columns = self.columns(id, stream_columns).await?;
         let type_names = self.load_types(stream_columns).await?;
         let ident = PgTableIdent {
             id,
@@ -138,39 +161,66 @@ impl PgCatalog {
             schema,
             name,
         };
-        Ok(PgTableSchema::new(
+        let mut table = PgTableSchema::new(
             &ident,
             identity,
             stream_columns,
             &type_names,
             &catalog_columns,
             &self.types,
-        ))
+        );
+        if !self.scope.columns.is_empty() {
+            table.select_columns(|column| self.scope.columns.matches(schema, name, column));
+        }
+        Ok(table)
     }
 
-    /// Lists all columns of a table that can appear in the stream, including dropped ones, in
-    /// attribute order.
-    async fn columns(&mut self, id: u32) -> Result<Vec<PgCatalogColumn>, ConnectorError> {
-        let has_generated = self.version().await? >= 18;
+    /// Lists all columns of a table, including dropped ones, under the names that the stream has for
+    /// them.
+    async fn columns(
+        &mut self,
+        id: u32,
+        stream_columns: &[PgStreamColumn],
+    ) -> Result<Vec<PgCatalogColumn>, ConnectorError> {
+        let is_publishable = tables::publishable_columns(self.version().await?);
+        let key_index = key_index_join();
         let rows = self
             .query(&format!(
-                "SELECT a.attname, a.attnum, a.attnotnull, coalesce(a.attnum = ANY (i.indkey), false), \
-                 coalesce(NOT i.indimmediate, false) FROM pg_attribute a \
-                 LEFT JOIN pg_index i ON i.indrelid = a.attrelid AND i.indisprimary \
-                 WHERE a.attrelid = {id} AND a.attnum > 0 AND (a.attgenerated = '' OR {has_generated}) ORDER BY a.attnum"
+                "SELECT a.attname, a.attnum, a.attnotnull, coalesce(a.attnum = ANY (k.columns), false), \
+                 coalesce(k.is_deferrable, false), {is_publishable} FROM pg_class c {key_index} \
+                 JOIN pg_attribute a ON a.attrelid = c.oid WHERE c.oid = {id} AND a.attnum > 0 ORDER BY a.attnum"
             ))
             .await?;
         let parse_column = |row: PgTextRow| {
-            let [name, number, is_required, is_key, is_deferrable] = row.try_into().ok()?;
-            Some(PgCatalogColumn {
+            let [
+                name,
+                number,
+                is_required,
+                is_key,
+                is_deferrable,
+                is_publishable,
+            ] = row.try_into().ok()?;
+            let column = PgCatalogColumn {
                 name: name?,
                 number: number?.parse().ok(),
                 is_required: is_required? == "t",
                 is_key: is_key? == "t",
                 is_deferrable: is_deferrable? == "t",
-            })
+            };
+            Some((column, is_publishable? == "t"))
         };
-        Ok(rows.into_iter().filter_map(parse_column).collect())
+        let (mut columns, mut absent) = (Vec::new(), Vec::new());
+        for (column, is_publishable) in rows.into_iter().filter_map(parse_column) {
+            if is_publishable || stream_columns.iter().any(|it| it.name == column.name) {
+                columns.push(column);
+            } else {
+                absent.push(column);
+            }
+        }
+        restore_column_names(&mut columns, stream_columns);
+        // One of them may be part of the key.
+        columns.append(&mut absent);
+        Ok(columns)
     }
 
     /// Loads the columns' types, including their base and element types, and returns the SQL type
@@ -260,7 +310,7 @@ impl PgCatalog {
             let (names, condition) = (names.join(", "), condition.join(" AND "));
             let statement = format!(
                 "SELECT {names} FROM {} WHERE {condition}",
-                current.qualified_name
+                current.own_rows()
             );
             match self.query(&statement).await {
                 Ok(rows) => {

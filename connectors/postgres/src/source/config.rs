@@ -3,8 +3,11 @@
 use std::path::PathBuf;
 
 use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
-use hermod_connectors_sql::tls_mode::PostgresTlsMode;
-use hermod_sdk::{ConfigProblems, ConnectorConfig, Secret};
+use hermod_connectors_sql::{
+    filter::{ColumnFilter, CopiedDefinition, TableFilter},
+    tls_mode::PostgresTlsMode,
+};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, SchemaChangePolicy, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -81,11 +84,33 @@ pub struct PostgresCdcConfig {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Tables to capture: `table`, `schema.table`, or `schema.*` for all tables in the schema at
-    /// the time CDC is set up. If empty, all tables in the publication `publication_name` are
-    /// captured.
+    /// Tables to capture, as `table` or `schema.table`. `*` matches any characters, and includes
+    /// tables that are created later. If empty, all tables in the publication `publication_name`
+    /// are captured.
     #[schemars(example = ["public.orders"])]
     pub tables: Vec<String>,
+    /// Tables to leave out, written like `tables`. An entry without a schema applies to every
+    /// schema.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(example = ["*_backup"], extend("x-advanced" = true))]
+    pub exclude_tables: Vec<String>,
+    /// Columns to capture, as `table.column` or `schema.table.column`, with `*` for any characters.
+    /// Tables that no entry matches keep all their columns. Key columns are always captured.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(example = ["public.users.name"], extend("x-advanced" = true))]
+    pub columns: Vec<String>,
+    /// Columns to leave out, written like `columns`. A key column cannot be excluded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(example = ["*.password_hash"], extend("x-advanced" = true))]
+    pub exclude_columns: Vec<String>,
+    /// Parts of the tables' definitions that SQL sinks create in addition to columns and keys.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-advanced" = true))]
+    pub copy: Vec<CopiedDefinition>,
+    /// What to do when a table's columns, key or partitions change.
+    #[serde(default, skip_serializing_if = "is_follow")]
+    #[schemars(extend("x-advanced" = true, "default" = "follow"))]
+    pub on_schema_change: SchemaChangePolicy,
     /// When to take a snapshot of the existing rows.
     #[serde(default)]
     pub snapshot: PostgresSnapshot,
@@ -129,6 +154,14 @@ pub struct PostgresCdcConfig {
     pub connect_timeout_ms: u64,
 }
 
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_follow(policy: &SchemaChangePolicy) -> bool {
+    *policy == SchemaChangePolicy::Follow
+}
+
 fn default_snapshot_connections() -> u16 {
     2
 }
@@ -152,6 +185,11 @@ impl PostgresCdcConfig {
             tls: None,
             proxy: None,
             tables: tables.into_iter().map(Into::into).collect(),
+            exclude_tables: Vec::new(),
+            columns: Vec::new(),
+            exclude_columns: Vec::new(),
+            copy: Vec::new(),
+            on_schema_change: SchemaChangePolicy::default(),
             snapshot: PostgresSnapshot::default(),
             slot_name: None,
             publication_name: None,
@@ -217,6 +255,8 @@ impl ConnectorConfig for PostgresCdcConfig {
                 problems.add(format!("/tables/{index}"), error.to_string());
             }
         }
+        TableFilter::check(&[], &self.exclude_tables, problems);
+        ColumnFilter::check(&self.columns, &self.exclude_columns, problems);
     }
 
     fn example() -> Value {

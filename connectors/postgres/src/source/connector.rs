@@ -12,11 +12,11 @@ use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
     SinkDurability, Source, SourceBatch, SourceCapabilities, SourceCommand, SourceConnector,
-    SourceContext, SourceGauge, SourceReport, Text,
+    SourceContext, SourceGauge, SourceReport, TableEvent, TableNotice, Text,
 };
 use tokio::{
     sync::{
-        mpsc::{UnboundedSender, unbounded_channel},
+        mpsc::{Sender, UnboundedSender, channel, unbounded_channel},
         watch,
     },
     task::JoinSet,
@@ -25,7 +25,7 @@ use tokio::{
 
 use super::{
     PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
-    catalog::{PgCatalog, row_security, tables},
+    catalog::{PgCatalog, layout::PublicationLayout, row_security, tables},
     client::connect::PgCdcEndpoint,
     output::{PgCdcBatchResult, PgCdcOutput},
     position::{
@@ -34,13 +34,15 @@ use super::{
     },
     progress::ReplicationProgress,
     publication::{
-        self, PublicationSpec,
-        guard::{GuardStatus, PublicationGuard},
+        self, PublicationSpec, first_start,
+        guard::{GuardStatus, LISTED_TABLES_MAX, PublicationGuard},
         metadata::AddedTable,
     },
     queue::{ByteQueueReceiver, queue},
+    schema::{SchemaTracker, channel::LayoutChannel, status::TableStatuses},
+    scope::CaptureScope,
     setup, slot,
-    snapshot::incremental::ResnapshotChannels,
+    snapshot::{incremental::ResnapshotChannels, repair::RowRepair},
     stream::{
         replication::PgReplicationTask,
         resync,
@@ -52,6 +54,8 @@ use crate::source::error::gap;
 /// Capacity of the output queue, in batches of about 1 MiB and in bytes.
 const QUEUE_BATCHES: usize = 4;
 const QUEUE_BYTES: u32 = 8 << 20;
+/// I9: maximum number of repairs that wait to be read.
+const REPAIRS_MAX: usize = 64;
 /// Timeout for a graceful shutdown of the replication stream.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -61,6 +65,11 @@ pub struct PostgresCdcSource {
     ready: PositionedMessages<PgCdcOffset>,
     base: Arc<PostgresCdcPosition>,
     progress: Arc<ReplicationProgress>,
+    /// The offset after the last read.
+    offset: PgCdcOffset,
+    statuses: Arc<TableStatuses>,
+    scope: Arc<CaptureScope>,
+    repairs: Sender<RowRepair>,
     commands: UnboundedSender<PendingSnapshotTables>,
     /// Snapshot requests received during the initial snapshot. The decoder handles them only
     /// afterward, so they are added to positions here.
@@ -118,15 +127,41 @@ async fn prepare_publication(
     spec: &PublicationSpec<'_>,
     snapshot: PostgresSnapshot,
 ) -> Result<publication::PublicationState, ConnectorError> {
-    let state = publication::ensure(catalog, spec).await?;
+    let mut state = publication::ensure(catalog, spec).await?;
     // I11: fail before creating a slot, which would retain WAL until the snapshot succeeds.
     if spec.resume_lsn.is_none() && snapshot != PostgresSnapshot::Never {
         row_security::require_bypass(catalog, spec.publication).await?;
+        state.baseline = first_start::exchange_baseline(catalog, spec).await?;
+    }
+    if spec.resume_lsn.is_none() && !catalog.scope.columns.is_empty() {
+        let layout = PublicationLayout::read(catalog, spec.publication, None).await?;
+        for table in layout.tables.values() {
+            let result = table.check_key(&catalog.scope);
+            result.map_err(|message| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message))?;
+        }
     }
     if let Some(warning) = &state.warning {
         tracing::warn!(publication = spec.publication, "{warning}");
     }
     Ok(state)
+}
+
+fn schema_tracker(
+    replication: &PgReplicationTask,
+    state: &publication::PublicationState,
+) -> SchemaTracker {
+    let statuses = Arc::new(TableStatuses::default());
+    for (name, reason) in &state.uncaptured {
+        statuses.mark_uncaptured(name.clone(), (*reason).to_owned());
+    }
+    SchemaTracker {
+        publication: replication.publication.clone(),
+        policy: replication.scope.on_schema_change,
+        may_snapshot: replication.snapshot != PostgresSnapshot::Never,
+        known: std::collections::BTreeMap::new(),
+        channel: Arc::new(LayoutChannel::new(replication.run_id.clone())),
+        statuses,
+    }
 }
 
 /// The result of one read.
@@ -181,7 +216,8 @@ impl PostgresCdcSource {
         cdc_position: Option<PostgresCdcPosition>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
-        let mut catalog = PgCatalog::new(replication.endpoint.clone(), Text::new());
+        let mut catalog = PgCatalog::new(replication.endpoint.clone(), Text::new())
+            .with_scope(&replication.scope);
         let spec = PublicationSpec {
             publication: &replication.publication,
             slot: &replication.slot,
@@ -191,21 +227,27 @@ impl PostgresCdcSource {
         let state = prepare_publication(&mut catalog, &spec, replication.snapshot).await?;
         // I11: the publication is now in effect, and creating the slot may take a long time.
         let mut monitors = JoinSet::new();
-        let guard = PublicationGuard::new(catalog.with_new_session(), &spec, &state).await?;
+        let mut schemas = schema_tracker(&replication, &state);
+        let guard = PublicationGuard::new(catalog.with_new_session(), &spec, &state, &schemas);
         let guard_status = guard.status.clone();
         monitors.spawn(guard.run());
-        let acquired = replication.acquire_slot(cdc_position).await?;
+        let mut acquired = replication.acquire_slot(cdc_position).await?;
+        let (position, is_stored) = (&mut acquired.position, spec.resume_lsn.is_some());
+        schemas
+            .resume(&mut catalog, &state, position, is_stored)
+            .await?;
+        let (repairs, repairs_rx) = channel(REPAIRS_MAX);
         let (sender, batches) = queue(QUEUE_BATCHES, QUEUE_BYTES);
         let (commands, commands_rx) = unbounded_channel();
         let (error_tx, snapshot_error) = watch::channel(None);
         let requests = ResnapshotChannels {
             tables: commands_rx,
+            repairs: repairs_rx,
             last_error: error_tx,
         };
         // The opening position may not have been delivered yet, so confirm nothing new to the
         // server.
         let progress = Arc::new(ReplicationProgress::starting_at(acquired.confirmed));
-        let base = Arc::new(acquired.position.clone());
         let output = PgCdcOutput::new(sender, acquired.position.clone(), generation);
         let (retained_tx, retained) = watch::channel(RetainedWal::default());
         let slot_monitor = SlotMonitor {
@@ -220,7 +262,11 @@ impl PostgresCdcSource {
         let mut source = Self {
             batches,
             ready: PositionedMessages::default(),
-            base,
+            offset: acquired.position.offset(),
+            statuses: Arc::clone(&schemas.statuses),
+            scope: Arc::clone(&replication.scope),
+            repairs,
+            base: Arc::new(acquired.position.clone()),
             progress: Arc::clone(&progress),
             commands,
             deferred_snapshots: PendingSnapshotTables::new(),
@@ -239,7 +285,7 @@ impl PostgresCdcSource {
         // Queue the backfills first, so that the task emits a position that includes them before
         // anything else.
         source.queue_backfills(&state.backfills)?;
-        let replication_task = replication.run(acquired, output, progress, requests);
+        let replication_task = replication.run(acquired, output, progress, requests, schemas);
         source.tasks.spawn(replication_task);
         source.monitors.spawn(slot_monitor.run());
         Ok(source)
@@ -304,6 +350,7 @@ impl PostgresCdcSource {
                 self.base = Arc::new(self.base.with_pending(&self.deferred_snapshots));
             }
             if batch.messages.is_empty() {
+                self.offset = batch.end;
                 return Ok(PgCdcReadResult::Idle(self.base.with_offset(batch.end)));
             }
             self.ready = batch.messages;
@@ -312,7 +359,18 @@ impl PostgresCdcSource {
         if self.position_per_message || !self.deferred_snapshots.is_empty() {
             for (message, after) in messages.iter_mut().zip(&offsets) {
                 let has_position = message.position.is_some();
-                if self.position_per_message && !has_position
+                // It may share its offset with the previous message, and would count as committed.
+                let is_schema_change = matches!(
+                    message.table_event(),
+                    Some(
+                        TableEvent::SchemaChange { .. }
+                            | TableEvent::Truncate {
+                                before_snapshot: true,
+                                ..
+                            }
+                    )
+                );
+                if self.position_per_message && !has_position && !is_schema_change
                     || has_position && !self.deferred_snapshots.is_empty()
                 {
                     message.position = Some(self.position(*after));
@@ -321,6 +379,7 @@ impl PostgresCdcSource {
         }
         let end = offsets.back().copied();
         let end = end.unwrap_or_else(|| self.base.offset());
+        self.offset = end;
         Ok(PgCdcReadResult::Messages(
             messages,
             self.base.with_offset(end),
@@ -440,35 +499,60 @@ impl Source for PostgresCdcSource {
             .chain(&self.warning)
             .chain(&*snapshot_error)
             .map(String::as_str);
-        let warnings: Vec<_> = source_warnings.chain(guard_status.warnings()).collect();
+        report.tables = self.statuses.reports(&self.base, self.offset);
+        let diverged = report.tables.iter().filter_map(|table| {
+            let reason = table.diverged.as_ref()?;
+            Some(format!("table `{}` has diverged: {reason}", table.name))
+        });
+        let warnings = source_warnings
+            .chain(guard_status.warnings())
+            .map(str::to_owned);
+        // The others may end with statements to run, which must not continue with prose.
+        let warnings: Vec<_> = diverged.take(LISTED_TABLES_MAX).chain(warnings).collect();
         report.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
         report
     }
 
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.statuses.take_notices()
+    }
+
     async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
-        let SourceCommand::Snapshot { tables, .. } = command else {
-            let message = format!(
-                "this source does not support the command `{}`",
-                command.name()
-            );
-            return Err(ConnectorError::new(ErrorKind::Invalid, message));
-        };
-        let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
-        let table_ids =
-            tables::resolve_for_resnapshot(&mut catalog, &self.publication, &tables).await?;
-        // Truncate first, so that rows deleted at the source do not remain in the target.
-        self.request_snapshot(table_ids.iter().map(|table| (*table, true)).collect())?;
-        self.guard.send_modify(|status| {
-            status
-                .diverged
-                .retain(|table, _| !table_ids.contains(table));
-        });
-        Ok(())
+        let mut catalog =
+            PgCatalog::new(self.endpoint.clone(), Text::new()).with_scope(&self.scope);
+        let publication = &*self.publication;
+        match command {
+            SourceCommand::Snapshot { tables, .. } => {
+                let tables = tables::resolve_captured(&mut catalog, publication, &tables).await?;
+                // Truncate first, so that rows deleted at the source do not remain in the target.
+                self.request_snapshot(tables.iter().map(|table| (table.id, true)).collect())
+            }
+            SourceCommand::Repair { table, keys, .. } => {
+                let names = [table];
+                for table in tables::resolve_captured(&mut catalog, publication, &names).await? {
+                    let projection =
+                        tables::load_projection(&mut catalog, &table, Some(publication)).await?;
+                    let repair = RowRepair::new(&mut catalog, projection.table, &keys).await?;
+                    self.repairs.try_send(repair).map_err(|_| {
+                        let message = "too many repairs are waiting; try again later";
+                        ConnectorError::new(ErrorKind::Unavailable, message)
+                    })?;
+                }
+                Ok(())
+            }
+            other => {
+                let message = format!(
+                    "this source does not support the command `{}`",
+                    other.name()
+                );
+                Err(ConnectorError::new(ErrorKind::Invalid, message))
+            }
+        }
     }
 }
 
 fn tables_changed() -> ConnectorError {
-    let message = "a table was replaced, or its children or replica identity changed; reconnecting to update the publication";
+    let message = "a table was created or replaced, or its children or replica identity changed; reconnecting to update the publication";
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
@@ -509,6 +593,7 @@ impl PostgresCdcConfig {
             endpoint: PgCdcEndpoint::from_config(self)?,
             slot: self.slot_name.clone().unwrap_or_else(default_name),
             publication: self.publication_name.clone().unwrap_or_else(default_name),
+            scope: Arc::new(CaptureScope::from_config(self)?),
             snapshot: self.snapshot,
             replaces: false,
             sessions: self.snapshot_connections.into(),

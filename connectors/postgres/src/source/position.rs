@@ -43,6 +43,17 @@ pub struct PostgresCdcPosition {
     /// far. Only [`restart_snapshot`](Self::restart_snapshot) sets this.
     #[serde(default, skip_serializing_if = "is_false")]
     pub anew: bool,
+    /// A summary of the tables' schemas, from which changes made while the source was stopped are
+    /// detected. Empty in positions of earlier releases.
+    #[serde(default, skip_serializing_if = "is_blank")]
+    pub schemas: Text,
+    /// Tables whose snapshot follows a schema change and has not emitted any row yet, encoded like
+    /// `waiting`.
+    #[serde(default, skip_serializing_if = "is_blank")]
+    pub altered: Text,
+    /// Tables with a schema change that was ignored, encoded like `waiting`.
+    #[serde(default, skip_serializing_if = "is_blank")]
+    pub diverged: Text,
 }
 
 /// Identifies a slot, even among slots with the same name.
@@ -189,6 +200,25 @@ impl PostgresCdcPosition {
             waiting: pending::encode(&pending),
             ..self.clone()
         }
+    }
+
+    /// Queues a snapshot that replaces a table's rows after a schema change. It starts over if the
+    /// table, or one of its partitions, is already being snapshotted.
+    pub(crate) fn reload(&mut self, table: u32, is_partition: impl Fn(u32) -> bool) {
+        self.again
+            .retain(|state| state.table != table && !is_partition(state.table));
+        let mut waiting = pending::decode(&self.waiting);
+        waiting.retain(|id, _| !is_partition(*id));
+        waiting.insert(table, true);
+        self.waiting = pending::encode(&waiting);
+        self.altered = pending::with(&self.altered, table);
+    }
+
+    /// Returns the tables whose incremental snapshot is queued or running.
+    pub(crate) fn unfinished(&self) -> PendingSnapshotTables {
+        let mut tables = pending::decode(&self.waiting);
+        tables.extend(self.again.iter().map(|it| (it.table, it.replaces)));
+        tables
     }
 
     pub(crate) fn offset(&self) -> PgCdcOffset {

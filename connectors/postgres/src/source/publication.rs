@@ -1,28 +1,28 @@
 //! Manages the publication, which selects the tables whose changes the server sends.
 
 mod admission;
+pub(crate) mod first_start;
 pub(crate) mod guard;
 pub(crate) mod metadata;
 mod missing_table;
 pub(crate) mod operations;
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_connectors_sql::filter::TablePattern;
+use hermod_sdk::{ConnectorError, ErrorKind, Text};
 
 use super::{
     catalog::{PgCatalog, identity},
     client::connection::PgTextRow,
     position::lsn::Lsn,
+    scope::DEFAULT_SCHEMA,
 };
 use crate::{
-    quote::{PgNameError, PgTableName, literal, name, table},
+    quote::{PgTableName, literal, name, table},
     source::error::gap,
 };
 use metadata::{AddedTable, MANAGED_PREFIX, PublicationMetadata};
 
 pub(crate) use admission::evict;
-
-/// Schema of unqualified table names.
-const DEFAULT_SCHEMA: &str = "public";
 
 /// Advisory lock key that serializes publication changes: `hermod` in ASCII.
 const ADVISORY_LOCK_KEY: u64 = 0x6865_726d_6f64;
@@ -63,47 +63,114 @@ pub(crate) struct PublicationState {
     pub(crate) backfills: Vec<AddedTable>,
     /// Configured tables that are excluded because of their replica identity.
     pub(crate) excluded: Vec<u32>,
+    /// Every table that the settings selected, whether or not it could be published.
+    pub(crate) selected: Vec<u32>,
+    /// The names of the configured tables whose changes do not arrive, each with the reason.
+    pub(crate) uncaptured: Vec<(Text, &'static str)>,
+    /// The schema baseline of a slot for which no position was stored; see [`first_start`].
+    pub(crate) baseline: Text,
     /// Describes which tables or operations are not captured, and why.
     pub(crate) warning: Option<String>,
 }
 
-/// Resolves the configured table names.
+/// Returns the tables that the names and patterns select, and the entries that match no table.
+pub(crate) async fn find_tables(
+    catalog: &mut PgCatalog,
+    tables: &[String],
+) -> Result<(Vec<PgCatalogTable>, Vec<String>), ConnectorError> {
+    let rows = catalog
+        .query(
+            "SELECT n.nspname, c.relname, c.oid, coalesce(pg_partition_root(c.oid)::oid, c.oid) \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p') \
+             AND c.relpersistence = 'p' AND n.nspname <> 'information_schema' AND NOT starts_with(n.nspname, 'pg_')",
+        )
+        .await?;
+    let existing: Vec<_> = rows.into_iter().filter_map(parse_table).collect();
+    let (mut found, mut unmatched) = (Vec::new(), Vec::new());
+    for text in tables {
+        let pattern = TablePattern::parse(text)
+            .map_err(|message| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message))?
+            .or_in_schema(DEFAULT_SCHEMA);
+        // A wildcard selects partitions through their root.
+        let matching = existing.iter().filter(|it| {
+            pattern.matches(&it.schema, &it.name) && (it.root == it.id || !pattern.has_wildcard())
+        });
+        let count = found.len();
+        found.extend(matching.cloned());
+        if found.len() == count {
+            unmatched.push(text.clone());
+        }
+    }
+    found.retain(|it| !catalog.scope.tables.excludes(&it.schema, &it.name));
+    found.sort();
+    found.dedup();
+    Ok((found, unmatched))
+}
+
+/// Resolves the configured table names. Fails if one matches no table.
 pub(crate) async fn resolve_tables(
     catalog: &mut PgCatalog,
     tables: &[String],
 ) -> Result<Vec<PgCatalogTable>, ConnectorError> {
-    let (mut resolved, mut missing) = (Vec::new(), Vec::new());
-    for text in tables {
-        let config_error =
-            |error: PgNameError| ConnectorError::new(ErrorKind::ACTION_REQUIRED, error.to_string());
-        let parsed: PgTableName = text.parse().map_err(config_error)?;
-        let schema = literal(parsed.schema.as_deref().unwrap_or(DEFAULT_SCHEMA));
-        let condition = match &*parsed.table {
-            // Partitions are published through their parent.
-            "*" => "NOT c.relispartition".to_owned(),
-            table => format!("c.relname = {}", literal(table)),
-        };
-        let rows = catalog
-            .query(&format!(
-                "SELECT n.nspname, c.relname, c.oid, coalesce(pg_partition_root(c.oid)::oid, c.oid) \
-                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
-                 WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname = {schema} AND {condition}"
-            ))
-            .await?;
-        if rows.is_empty() {
-            missing.push(missing_table::describe(catalog, text, &parsed).await?);
-        }
-        resolved.extend(rows.into_iter().filter_map(parse_table));
+    let (found, unmatched) = find_tables(catalog, tables).await?;
+    let missing = describe_unmatched(catalog, &unmatched).await?;
+    if missing.is_empty() {
+        return Ok(found);
     }
-    if !missing.is_empty() {
-        return Err(ConnectorError::new(
-            ErrorKind::ACTION_REQUIRED,
-            missing.join("; "),
-        ));
+    Err(ConnectorError::new(
+        ErrorKind::ACTION_REQUIRED,
+        missing.join("; "),
+    ))
+}
+
+/// Returns the schema and table that an entry of `tables` names, unless it is a pattern.
+fn literal_name(text: &str) -> Option<(String, String)> {
+    let pattern = TablePattern::parse(text).ok()?.or_in_schema(DEFAULT_SCHEMA);
+    let schema = pattern.schema?.literal()?.to_owned();
+    Some((schema, pattern.table.literal()?.to_owned()))
+}
+
+/// Fails if `tables` names a table that does not exist and was never published, as after a typo.
+async fn check_new_names(
+    catalog: &mut PgCatalog,
+    spec: &PublicationSpec<'_>,
+    metadata: &PublicationMetadata,
+) -> Result<(), ConnectorError> {
+    let is_new = |text: &&String| {
+        literal_name(text).is_some_and(|(schema, name)| !metadata.has_name(&table(&schema, &name)))
+    };
+    let names: Vec<_> = spec.tables.iter().filter(is_new).cloned().collect();
+    // Earlier releases recorded no names.
+    if !names.is_empty() && !metadata.names.is_empty() {
+        resolve_tables(catalog, &names).await?;
     }
-    resolved.sort();
-    resolved.dedup();
-    Ok(resolved)
+    Ok(())
+}
+
+async fn describe_unmatched(
+    catalog: &mut PgCatalog,
+    unmatched: &[String],
+) -> Result<Vec<String>, ConnectorError> {
+    let mut descriptions = Vec::new();
+    for text in unmatched {
+        descriptions.push(match text.parse::<PgTableName>() {
+            Ok(parsed) => missing_table::describe(catalog, text, &parsed).await?,
+            Err(error) => error.to_string(),
+        });
+    }
+    Ok(descriptions)
+}
+
+/// Returns the OIDs of the selected tables and their children, and the entries that match none.
+async fn selected_ids(
+    catalog: &mut PgCatalog,
+    tables: &[String],
+) -> Result<(Vec<u32>, Vec<String>), ConnectorError> {
+    if tables.is_empty() {
+        return Ok((Vec::new(), Vec::new()));
+    }
+    let (found, unmatched) = find_tables(catalog, tables).await?;
+    Ok((ids(&with_children(catalog, &found).await?), unmatched))
 }
 
 /// Adds the tables that inherit from the given ones, as `CREATE PUBLICATION … FOR TABLE` does.
@@ -123,6 +190,7 @@ pub(crate) async fn with_children(
         ))
         .await?;
     let mut with_children: Vec<_> = rows.into_iter().filter_map(parse_table).collect();
+    with_children.retain(|it| !catalog.scope.tables.excludes(&it.schema, &it.name));
     with_children.sort();
     Ok(with_children)
 }
@@ -142,11 +210,26 @@ pub(crate) async fn ensure(
     catalog: &mut PgCatalog,
     spec: &PublicationSpec<'_>,
 ) -> Result<PublicationState, ConnectorError> {
+    // Listed first, so that the guard notices a table that is created in the meantime.
+    let (selected, unmatched) = selected_ids(catalog, spec.tables).await?;
     loop {
         // Another source may change it concurrently. Each change is atomic, so retry.
         if let Some(mut state) = try_ensure(catalog, spec).await? {
             let omitted = operations::warning(catalog, spec.publication).await?;
-            let warnings = state.warning.take().into_iter().chain(omitted);
+            let missing = describe_unmatched(catalog, &unmatched).await?;
+            state.selected = selected;
+            for (schema, name) in unmatched.iter().filter_map(|text| literal_name(text)) {
+                let reason = "the table was dropped or renamed; its rows stay in the targets";
+                state
+                    .uncaptured
+                    .push((format!("{schema}.{name}").into(), reason));
+            }
+            let warnings = state
+                .warning
+                .take()
+                .into_iter()
+                .chain(omitted)
+                .chain(missing);
             state.warning = warnings.reduce(|first, second| format!("{first}; {second}"));
             return Ok(state);
         }
@@ -174,6 +257,9 @@ async fn try_ensure(
     if evict(catalog, spec.publication).await? {
         return Ok(None);
     }
+    if spec.resume_lsn.is_some() {
+        check_new_names(catalog, spec, &metadata).await?;
+    }
     update(catalog, spec, &comment, metadata).await
 }
 
@@ -194,9 +280,14 @@ impl PublicationDiff {
         if spec.tables.is_empty() {
             return Ok(Self::default());
         }
-        let named = resolve_tables(catalog, spec.tables).await?;
+        // I13: a table that was dropped or renamed must not stop the others.
+        let named = match spec.resume_lsn {
+            Some(_) => find_tables(catalog, spec.tables).await?.0,
+            None => resolve_tables(catalog, spec.tables).await?,
+        };
         let desired = with_children(catalog, &named).await?;
-        let published = members(catalog, spec.publication, is_managed).await?;
+        let mut published = members(catalog, spec.publication, is_managed).await?;
+        published.retain(|it| is_managed || !catalog.scope.tables.excludes(&it.schema, &it.name));
         let contains = |tables: &[PgCatalogTable], candidate: &PgCatalogTable| {
             let mut tables = tables.iter();
             tables.any(|other| {
@@ -262,14 +353,11 @@ async fn update(
     mut metadata: PublicationMetadata,
 ) -> Result<Option<PublicationState>, ConnectorError> {
     let mut diff = PublicationDiff::compute(catalog, spec, true).await?;
-    for entry in diff.retained.iter().chain(&diff.missing) {
-        // The sinks still hold the predecessor's rows under this name, just as for a table that was
-        // excluded for a while.
-        if metadata.is_successor(&table(&entry.schema, &entry.name), entry.id) {
-            metadata.exclude_table(entry.id);
-        }
-    }
+    admission::exclude_replacements(&mut metadata, &diff.retained, &diff.missing);
+    let mut uncaptured = diff.missing.clone();
+    let not_owned = admission::skip_not_owned(catalog, spec, &mut diff.missing).await?;
     let problems = admission::admit(catalog, spec, &metadata, &mut diff.missing).await?;
+    uncaptured.retain(|entry| !diff.missing.contains(entry));
     let mut statements = diff.statements(spec.publication);
     let PublicationDiff {
         retained,
@@ -290,7 +378,7 @@ async fn update(
     if !metadata.slots.iter().any(|slot| slot == spec.slot) {
         metadata.slots.push(spec.slot.to_owned());
     }
-    admission::record_backfills(catalog, spec, &mut metadata, (retained, missing)).await?;
+    admission::record_backfills(&mut metadata, retained, missing);
     for entry in extra {
         metadata.exclude_table(entry.id);
     }
@@ -306,14 +394,13 @@ async fn update(
             return Ok(None);
         }
     }
-    let published = retained.iter().chain(missing);
-    let incomplete = published.filter(|entry| metadata.excluded.contains(&entry.id));
-    let incomplete: Vec<_> = incomplete.map(|it| table(&it.schema, &it.name)).collect();
     Ok(Some(PublicationState {
         is_managed: true,
         backfills: metadata.backfills_for(spec.slot),
         excluded: problems.iter().map(|problem| problem.member).collect(),
-        warning: admission::warning(&problems, &incomplete),
+        warning: admission::warning(&problems, &not_owned),
+        uncaptured: admission::reasons(&uncaptured, &problems),
+        ..PublicationState::default()
     }))
 }
 
@@ -414,7 +501,7 @@ async fn create(
     metadata.record_names(names(&desired));
     // Publish partitions under the root's name, which the snapshot also uses. I11: list tables
     // explicitly, because `FOR TABLES IN SCHEMA` would add future tables unchecked.
-    let generated = if assessment.needs_generated {
+    let generated = if catalog.version().await? >= 18 {
         ", publish_generated_columns = stored"
     } else {
         ""
@@ -506,6 +593,26 @@ pub(crate) async fn confirm_backfills(
         }
     }
     Ok(())
+}
+
+/// Records the published tables' current names. Returns false if the publication was changed
+/// concurrently.
+async fn record_names(
+    catalog: &mut PgCatalog,
+    publication: &str,
+    names: &[(String, u32)],
+) -> Result<bool, ConnectorError> {
+    let comment = comment(catalog, publication).await?.unwrap_or_default();
+    let Some(mut metadata) = PublicationMetadata::parse(&comment) else {
+        return Ok(true);
+    };
+    metadata.record_names(names.iter().cloned());
+    if metadata.to_comment() == comment {
+        return Ok(true);
+    }
+    let comments = (Some(&*comment), Some(metadata.to_comment()));
+    let statement = comment_statement(publication, &metadata);
+    compare_and_alter(catalog, publication, comments, &[statement]).await
 }
 
 fn table_list(tables: &[PgCatalogTable]) -> String {

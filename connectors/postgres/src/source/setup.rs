@@ -1,6 +1,6 @@
 //! Preflight checks and table discovery before CDC starts, and cleanup afterward.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
 use hermod_sdk::{
     Column, ConnectorError, Dataset, ErrorKind, FindingSeverity, Message, Operation,
@@ -10,8 +10,10 @@ use hermod_sdk::{
 use super::{
     PostgresCdcConfig, PostgresSnapshot,
     catalog::{
-        PgCatalog, identity, row_security,
-        tables::{find_by_oid, load_projection},
+        PgCatalog,
+        generated::OMISSION_CAUSE,
+        identity, key_index_join, row_security,
+        tables::{capturable_columns, find_by_oid, load_projection},
     },
     client::{auth::PgSessionMode, connect::PgCdcEndpoint, connection::PgTextRow},
     codec::{
@@ -20,6 +22,7 @@ use super::{
         relation::PgStreamColumn,
     },
     publication::{self, PgCatalogTable, metadata::PublicationMetadata},
+    scope::CaptureScope,
     stream::slot_monitor,
 };
 use crate::quote::{PgTableName, literal, name, table};
@@ -53,7 +56,7 @@ const RESTATED_ERRORS: &[(&str, &str)] = &[
 pub(crate) async fn inspect(
     config: &PostgresCdcConfig,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let mut catalog = catalog(config)?;
+    let mut catalog = scoped_catalog(config)?;
     let mut findings = Vec::new();
     let server = catalog.query(SERVER_QUERY).await?.into_iter().next();
     let user = server
@@ -186,12 +189,11 @@ const CAPTURABLE: &str = "c.relkind IN ('r', 'p') AND NOT c.relispartition AND c
 
 /// Lists the tables that can be captured, with their columns.
 pub(crate) async fn tables(config: &PostgresCdcConfig) -> Result<Vec<Dataset>, ConnectorError> {
-    let mut catalog = catalog(config)?;
+    let (mut catalog, key_index) = (catalog(config)?, key_index_join());
     let rows = catalog
         .query(&format!(
-            "SELECT c.oid, n.nspname, c.relname, c.reltuples::bigint, \
-             EXISTS (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary) \
-             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+            "SELECT c.oid, n.nspname, c.relname, c.reltuples::bigint, k.columns IS NOT NULL \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace {key_index} \
              WHERE {CAPTURABLE} ORDER BY n.nspname, c.relname"
         ))
         .await?;
@@ -203,8 +205,8 @@ pub(crate) async fn tables(config: &PostgresCdcConfig) -> Result<Vec<Dataset>, C
         dataset.rows = rows.and_then(|text| text.parse().ok());
         dataset.shape = columns.remove(&id?).map(RowSchema::new);
         if has_key? != "t" {
-            let text =
-                "the table has no primary key, so its rows cannot be identified in the target";
+            let text = "the table has no primary key, so CDC requires REPLICA IDENTITY FULL, and targets \
+                 find its rows by comparing all columns";
             dataset
                 .findings
                 .push(PreflightFinding::new(FindingSeverity::Warning, text));
@@ -217,14 +219,15 @@ pub(crate) async fn tables(config: &PostgresCdcConfig) -> Result<Vec<Dataset>, C
 /// Returns the captured columns by table OID. Uses one query for all tables, because there may be
 /// thousands.
 async fn columns(catalog: &mut PgCatalog) -> Result<HashMap<String, Vec<Column>>, ConnectorError> {
+    let is_captured = capturable_columns(catalog.version().await?);
+    let key_index = key_index_join();
     let rows = catalog
         .query(&format!(
             "SELECT c.oid, a.attname, a.atttypid, a.atttypmod, a.attnotnull, \
-             coalesce(a.attnum = ANY (i.indkey), false) \
-             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+             coalesce(a.attnum = ANY (k.columns), false) \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace {key_index} \
              JOIN pg_attribute a ON a.attrelid = c.oid \
-             LEFT JOIN pg_index i ON i.indrelid = c.oid AND i.indisprimary \
-             WHERE {CAPTURABLE} AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '' \
+             WHERE {CAPTURABLE} AND a.attnum > 0 AND NOT a.attisdropped AND {is_captured} \
              ORDER BY c.oid, a.attnum"
         ))
         .await?;
@@ -279,7 +282,7 @@ pub(crate) async fn sample(
     dataset: &Dataset,
     count: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
-    let mut catalog = catalog(config)?;
+    let mut catalog = scoped_catalog(config)?;
     let table_name = PgTableName {
         schema: Some(dataset.schema.to_string()),
         table: dataset.name.to_string(),
@@ -322,6 +325,11 @@ fn catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorError> {
         PgCdcEndpoint::from_config(config)?,
         Text::new(),
     ))
+}
+
+/// Returns a catalog that applies the source's table and column patterns.
+fn scoped_catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorError> {
+    Ok(catalog(config)?.with_scope(&Arc::new(CaptureScope::from_config(config)?)))
 }
 
 /// Adds findings about the server, and returns the user name.
@@ -418,12 +426,13 @@ async fn check_omissions(
     catalog: &mut PgCatalog,
     catalog_table: &PgCatalogTable,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let is_captured = capturable_columns(catalog.version().await?);
     let rows = catalog
         .query(&format!(
             "WITH RECURSIVE tree (id) AS (SELECT {id}::oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = id) \
              SELECT (SELECT string_agg(c.oid::regclass::text, ', ') FROM tree JOIN pg_class c ON c.oid = id \
-             WHERE c.relpersistence = 'u'), (SELECT string_agg(quote_ident(attname), ', ') FROM pg_attribute \
-             WHERE attrelid = {id} AND attgenerated <> '' AND NOT attisdropped)",
+             WHERE c.relpersistence = 'u'), (SELECT string_agg(quote_ident(attname), ', ') FROM pg_attribute a \
+             WHERE attrelid = {id} AND NOT ({is_captured}) AND NOT attisdropped)",
             id = catalog_table.id
         ))
         .await?;
@@ -439,8 +448,8 @@ async fn check_omissions(
     });
     let generated = generated.map(|names| {
         let message = format!(
-            "generated columns of {table_name} are not captured ({names}), except for stored \
-             ones in a publication with `publish_generated_columns = stored` (PostgreSQL 18)"
+            "generated columns of {table_name} are not captured ({names}), because {OMISSION_CAUSE}; \
+             the table is marked as diverged unless `exclude_columns` lists them"
         );
         PreflightFinding::new(FindingSeverity::Warning, message)
     });

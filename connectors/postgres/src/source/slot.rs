@@ -259,8 +259,8 @@ pub(crate) fn check_not_advanced(
     }
     let owner = slot.active_pid.map(|pid| format!(" (in use by PID {pid})"));
     Err(shared_slot_gap(format!(
-        "the slot `{name}`{} was advanced by another client or recreated: changes between \
-         `{from}` and `{}` are missing",
+        "the slot `{name}`{} was advanced by another client or recreated, or Hermod was restored \
+         from a backup: changes between `{from}` and `{}` are missing",
         owner.unwrap_or_default(),
         slot.confirmed
     )))

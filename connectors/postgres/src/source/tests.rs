@@ -1,17 +1,22 @@
 //! Tests of PostgreSQL CDC against a real server.
 
 mod contract;
+mod definitions;
 mod gaps;
+mod generated;
 mod kills;
 mod layout;
 mod locks;
 mod login;
+mod repair;
 mod replica_identity;
 mod resnapshot;
+mod schema;
 mod setup;
 mod shared_slot;
 mod snapshot;
 mod stream;
+mod tables;
 mod values;
 
 use std::{
@@ -24,8 +29,8 @@ use std::{
 };
 
 use hermod_sdk::{
-    ConnectorError, Message, Operation, Position, ReadLimit, ReadOutcome, Source,
-    SourceConnector as _, SourceContext,
+    ColumnChange, ConnectorError, Message, Operation, Position, ReadLimit, ReadOutcome, Source,
+    SourceConnector as _, SourceContext, TableEvent,
 };
 use hermod_testkit::{PostgresTestServer, SourceCanary};
 use serde_json::Value;
@@ -52,7 +57,7 @@ fn shared() -> &'static PostgresTestServer {
     SERVER.get_or_init(|| {
         PostgresTestServer::start_with(&[
             ("wal_level", "logical"),
-            ("max_replication_slots", "100"),
+            ("max_replication_slots", "300"),
             ("max_wal_senders", "100"),
             ("max_connections", "300"),
         ])
@@ -163,6 +168,29 @@ async fn read(source: &mut PostgresCdcSource, count: usize) -> (Vec<Message>, Po
     (messages, position.expect("something was read"))
 }
 
+/// Reads up to the first message that `is_last` accepts, and returns all of them with its position.
+async fn read_until(
+    source: &mut PostgresCdcSource,
+    is_last: impl Fn(&Message) -> bool,
+) -> (Vec<Message>, Position) {
+    let mut messages = Vec::new();
+    loop {
+        let (next, position) = read(source, 1).await;
+        messages.extend(next);
+        if messages.last().is_some_and(&is_last) {
+            return (messages, position);
+        }
+    }
+}
+
+/// Returns why the source reports a table as diverged.
+fn divergence(source: &PostgresCdcSource, table: &str) -> Option<String> {
+    let mut tables = source.report().tables.into_iter();
+    tables
+        .find(|it| it.name.ends_with(&format!(".{table}")))?
+        .diverged
+}
+
 fn payload(message: &Message) -> String {
     String::from_utf8(message.payload.bytes().to_vec()).expect("JSON is UTF-8")
 }
@@ -188,6 +216,24 @@ impl UpsertReplica {
     }
 
     fn apply(&mut self, message: &Message) {
+        if let Some(TableEvent::SchemaChange { changes, .. }) = message.table_event() {
+            for row in self.0.values_mut().filter_map(Value::as_object_mut) {
+                for change in changes {
+                    match change {
+                        ColumnChange::Added { column, value } => {
+                            row.insert(column.to_string(), value.clone());
+                        }
+                        ColumnChange::Renamed { from, to } => {
+                            let value = row.remove(&**from).unwrap_or_default();
+                            row.insert(to.to_string(), value);
+                        }
+                        ColumnChange::Dropped { column } => drop(row.remove(&**column)),
+                        other => panic!("unexpected change: {other:?}"),
+                    }
+                }
+            }
+            return;
+        }
         if message.table_event().is_some() {
             self.0.clear();
             return;
@@ -204,6 +250,24 @@ impl UpsertReplica {
             row[name] = value.clone();
         }
     }
+}
+
+/// Applies messages until the replica equals table `t`, and returns them.
+async fn converge(
+    source: &mut PostgresCdcSource,
+    replica: &mut UpsertReplica,
+    fixture: &CdcFixture<'_>,
+) -> Vec<Message> {
+    let (expected, mut messages) = (table_contents(fixture), Vec::new());
+    while *replica != expected {
+        let Ok((rows, _)) = timeout(TIMEOUT / 2, read(source, 1)).await else {
+            assert_matches_table(replica, fixture);
+            break;
+        };
+        replica.apply_all(&rows);
+        messages.extend(rows);
+    }
+    messages
 }
 
 /// Returns the contents of table `t`.

@@ -3,8 +3,10 @@
 //! Without this, a slow table or a lock could block a batch forever, because every retry would
 //! write all of it.
 
+use std::{borrow::Cow, ops::Range};
+
 use hermod_connectors_kit::outcome::seq_group_end;
-use hermod_sdk::{Batch, BatchToken, RecordOutcome, SinkWriteResult};
+use hermod_sdk::{Batch, RecordOutcome, SinkWriteResult};
 
 /// Maximum number of records to write at once, if limited.
 #[derive(Debug, Default)]
@@ -31,17 +33,23 @@ impl AdaptiveBatchLimit {
         if records.len() == batch.records.len() {
             return None;
         }
-        let last = records.last()?.seq;
-        let mut newest_first = records.iter().rev();
-        Some(Batch {
-            records: records.to_vec(),
-            token: BatchToken {
-                last,
-                position: newest_first.find_map(|record| record.message.position.clone()),
-                ..batch.token.clone()
-            },
-        })
+        Some(part(batch, 0..records.len()).into_owned())
     }
+}
+
+/// Returns a range of a batch's records as a batch. All earlier ones must have been written.
+pub(crate) fn part(batch: &Batch, range: Range<usize>) -> Cow<'_, Batch> {
+    if range == (0..batch.records.len()) {
+        return Cow::Borrowed(batch);
+    }
+    let is_last_part = range.end == batch.records.len();
+    let (records, mut token) = (batch.records[range].to_vec(), batch.token.clone());
+    if let Some(last) = records.last().filter(|_| !is_last_part) {
+        token.last = last.seq;
+        let mut newest_first = records.iter().rev();
+        token.position = newest_first.find_map(|record| record.message.position.clone());
+    }
+    Cow::Owned(Batch { records, token })
 }
 
 /// Returns outcomes for `total` records when only a prefix of them was written.
@@ -64,7 +72,7 @@ pub fn pad_outcomes(
 
 #[cfg(test)]
 mod tests {
-    use hermod_sdk::{Message, SinkRecord};
+    use hermod_sdk::{BatchToken, Message, SinkRecord};
 
     use super::*;
 

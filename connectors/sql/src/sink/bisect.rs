@@ -9,7 +9,7 @@ use hermod_connectors_kit::outcome::{
 use hermod_sdk::SinkRecord;
 
 use super::{
-    error::{AmbiguousSqlError, SqlRowRejection, SqlTransactionError},
+    error::{AmbiguousSqlError, SqlRowRejection, SqlTransactionError, TableWriteFault},
     fault::FaultAttribution,
 };
 
@@ -57,6 +57,16 @@ pub trait BisectTransaction: Send {
     /// Returns whether a row is supposed to supply a column. Always true for a column of another
     /// table.
     fn supplies_column(&self, row: usize, table: &str, column: &str) -> bool;
+
+    /// Handles a row that fails because of its table. If this succeeds, the row is rejected.
+    fn blame_table(
+        &mut self,
+        row: usize,
+        fault: TableWriteFault,
+    ) -> Result<(), SqlTransactionError> {
+        let _ = row;
+        Err(fault.error.into())
+    }
 }
 
 /// Writes all rows before the sequence number of the first rejected row. Returns `None` if no row
@@ -87,8 +97,12 @@ pub async fn bisect(
             Some(rejection) if end == first_group_end => {
                 let (index, rejection) =
                     find_rejected_row(transaction, written..end, rejection).await?;
-                let reason = rejection.reason.clone();
-                attribute_fault(transaction, records, index, rejection, attribution).await?;
+                let mut reason = rejection.reason.clone();
+                let fault = find_table_fault(transaction, records, index, rejection, attribution);
+                if let Some(fault) = fault.await? {
+                    reason.clone_from(&fault.reason);
+                    transaction.blame_table(index, fault)?;
+                }
                 return Ok(Some(TransactionProgress {
                     count: written,
                     rejected: Some(RejectedSqlRecord { index, reason }),
@@ -148,33 +162,53 @@ async fn release_or_rollback(
     }
 }
 
-/// Returns an error if the table rather than the row is at fault.
-async fn attribute_fault(
+/// Returns the fault if it is the table's rather than the row's.
+async fn find_table_fault(
     transaction: &mut dyn BisectTransaction,
     records: &[&SinkRecord],
     index: usize,
     rejection: SqlRowRejection,
     attribution: &mut FaultAttribution,
-) -> Result<(), SqlTransactionError> {
+) -> Result<Option<TableWriteFault>, SqlTransactionError> {
     let Some(mut ambiguous) = rejection.ambiguous else {
-        return Ok(());
+        return Ok(None);
     };
     if let Some((table, column)) = &ambiguous.null_column {
         if transaction.supplies_column(index, table, column) {
-            return Ok(());
+            return Ok(None);
         }
-        ambiguous = AmbiguousSqlError::unmapped_column(column);
+        *ambiguous = AmbiguousSqlError::unmapped_column(column);
     }
-    transaction.savepoint("part").await?;
-    let result = transaction.write_empty(index).await;
-    if release_or_rollback(transaction, result).await?.is_some() {
-        return Err(ambiguous.to_error().into());
+    if ambiguous.affects_all_rows || empty_write_fails(transaction, index).await? {
+        return Ok(Some(TableWriteFault {
+            error: ambiguous.to_error(),
+            reason: ambiguous.to_error().report(),
+            is_certain: true,
+        }));
     }
     let any_succeeded = similar_row_succeeds(transaction, records, index).await?;
     if attribution.is_row_at_fault(records[index].seq, ambiguous.is_row_level, any_succeeded) {
-        return Ok(());
+        return Ok(None);
     }
-    Err(FaultAttribution::pause_error(&ambiguous).into())
+    Ok(Some(TableWriteFault {
+        error: FaultAttribution::pause_error(&ambiguous),
+        // I10: the message of a trigger may contain the row's values.
+        reason: if ambiguous.is_row_level {
+            rejection.reason
+        } else {
+            ambiguous.message
+        },
+        is_certain: false,
+    }))
+}
+
+async fn empty_write_fails(
+    transaction: &mut dyn BisectTransaction,
+    like: usize,
+) -> Result<bool, SqlTransactionError> {
+    transaction.savepoint("part").await?;
+    let result = transaction.write_empty(like).await;
+    Ok(release_or_rollback(transaction, result).await?.is_some())
 }
 
 /// Returns whether another row with the same operation succeeds: either an earlier one already

@@ -1,45 +1,69 @@
-//! Resolves the target table for each message, creating or altering it as needed.
+//! Resolves the target table for each message, and caches the results.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use hermod_connectors_kit::offset::OFFSET_TABLE;
-use hermod_sdk::{Column, ConnectorError, ErrorKind, Message, RowSchema, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, RowSchema, TableEvent, Text};
+use tokio::time::Instant;
 
 use super::{
-    config::{SqlDelete, SqlMapping, SqlNewColumn, SqlWriteSettings},
-    create::{add_columns_sql, create_table_sql, required_columns},
-    mapping::{SOFT_DELETE_COLUMN, SqlTableMapping},
+    config::SqlMapping,
+    documents::is_document,
+    isolation::UnwritableTables,
+    mapping::SqlTableMapping,
+    naming::{find_target, table_candidates},
     origins::{TableOriginSet, origin},
     store::SqlSinkConnection,
-    table::SqlTargetTable,
+    target::{KnownTable, TableManager, no_row_schema_error},
 };
 use crate::name::SqlTableName;
 
 /// Cache limit, well above what any target needs. Evicted mappings are looked up again.
 const MAPPINGS_MAX: usize = 10_000;
 
+/// Minimum time after a failure before tables are looked up again, in case a user has fixed one.
+const RECHECK_AFTER: Duration = Duration::from_secs(10);
+
+/// The database, schema and name of a source table, and the ID of a row schema.
+type MappingKey = (Text, Text, Text, u64);
+
 /// Per-connection cache of the target's tables.
 #[derive(Default)]
 pub(crate) struct SqlTableCatalog {
-    tables: HashMap<SqlTableName, Arc<SqlTargetTable>>,
+    pub(crate) tables: HashMap<SqlTableName, KnownTable>,
+    /// The tables that were described during the current write.
+    pub(crate) current: HashSet<SqlTableName>,
+    pub(crate) unwritable: UnwritableTables,
     /// Incremented whenever a table changes, which invalidates its mappings.
     pub(crate) version: u64,
-    mappings: HashMap<(Text, Text, Text, u64), ResolvedTableMapping>,
-    /// Source-to-target table pairs resolved since this field was last drained.
+    mappings: HashMap<MappingKey, ResolvedTableMapping>,
+    /// The source-to-target table pairs, including those that are yet to be recorded.
     pub(crate) origins: TableOriginSet,
+    has_read_origins: bool,
+    unrecorded_origins: TableOriginSet,
+    /// Whether the cache may hold a problem that a user can fix.
+    pub(crate) has_failure: bool,
+    expires_at: Option<Instant>,
 }
 
-/// The mapping for messages with one row schema. `None` if they refer to a table that does not
-/// exist and need not be created.
-pub(crate) type ResolvedTableMapping = Option<Arc<SqlTableMapping>>;
+/// The mapping for a message, `None` if it has no effect, or the reason it is rejected.
+pub(crate) type ResolvedTableMapping = Result<Option<Arc<SqlTableMapping>>, String>;
 
 /// The reason a message's table could not be resolved.
 #[derive(Debug)]
 pub(crate) enum TableResolveError {
     /// The message is at fault.
     Message(String),
-    /// The target is at fault, which affects all messages.
+    /// An operation on the table failed, which need not affect other tables.
+    Table(ConnectorError),
+    /// The target is at fault, or the settings demand a pause. This affects all messages.
     Target(ConnectorError),
+    /// All earlier messages must be committed first.
+    Deferred,
 }
 
 impl From<ConnectorError> for TableResolveError {
@@ -49,203 +73,290 @@ impl From<ConnectorError> for TableResolveError {
 }
 
 impl SqlTableCatalog {
-    /// Resolves the table for a message, creating the table or its missing columns.
+    /// Stores a table, and invalidates the mappings to its earlier version.
+    pub(crate) fn update(&mut self, known: &KnownTable) {
+        if self.forget(&known.name) {
+            self.version += 1;
+        }
+        self.tables.insert(known.name.clone(), known.clone());
+    }
+
+    /// Removes a table and its mappings. Returns whether it was cached.
+    pub(crate) fn forget(&mut self, name: &SqlTableName) -> bool {
+        let was_cached = self.tables.remove(name).is_some();
+        if was_cached {
+            self.mappings.retain(
+                |_, resolved| !matches!(resolved, Ok(Some(mapping)) if mapping.target_name == *name),
+            );
+        }
+        was_cached
+    }
+
+    /// Removes the mappings and rejections of a message's source table.
+    pub(crate) fn forget_source(&mut self, source: &Message) {
+        self.mappings.retain(|(database, schema, table, _), _| {
+            (database, schema, table) != (&source.database, &source.schema, &source.table)
+        });
+    }
+
+    pub(crate) fn add_origin(&mut self, known: &KnownTable, source: &Message) {
+        let pair = origin(&known.table.sql, source);
+        if !self.origins.contains(pair) {
+            self.origins.insert(pair);
+            self.unrecorded_origins.insert(pair);
+        }
+    }
+
+    /// Starts a write. Empties the cache if it is time to look at tables again that had a problem.
+    pub(crate) fn expire(&mut self) {
+        self.current.clear();
+        if self.expires_at.is_some_and(|time| time <= Instant::now()) {
+            self.tables.clear();
+            self.mappings.clear();
+            self.unwritable = UnwritableTables::default();
+            (self.has_failure, self.expires_at) = (false, None);
+        }
+    }
+
+    /// Schedules the expiry after a failure. I13: repeating a slow statement that fails must leave
+    /// most of the time to other tables.
+    pub(crate) fn schedule_expiry(&mut self, write_duration: Duration) {
+        if self.has_failure && self.expires_at.is_none() {
+            self.expires_at = Some(Instant::now() + RECHECK_AFTER + 10 * write_duration);
+        }
+    }
+}
+
+impl<S: SqlSinkConnection> TableManager<'_, S> {
+    /// Resolves the table for a message, and creates or alters it as needed. `is_first` says that
+    /// all earlier messages are committed. Returns `None` if the message has to wait for that.
     pub(crate) async fn resolve(
         &mut self,
-        store: &mut impl SqlSinkConnection,
-        settings: &SqlWriteSettings,
         message: &Message,
-    ) -> Result<ResolvedTableMapping, TableResolveError> {
-        let row_schema = message.row().map(|row| &**row.shape());
+        is_first: bool,
+    ) -> Result<Option<ResolvedTableMapping>, ConnectorError> {
+        match message.table_event() {
+            None => {}
+            Some(TableEvent::Truncate {
+                before_snapshot, ..
+            }) => {
+                let resolved = self.resolve_truncate(message, *before_snapshot).await;
+                return self.isolate(resolved, message);
+            }
+            // A schema change is applied before the messages that follow it are resolved.
+            Some(_) => return Ok(is_first.then_some(Ok(None))),
+        }
         let key = (
             message.database.clone(),
             message.schema.clone(),
             message.table.clone(),
-            row_schema.map_or(0, RowSchema::id),
+            message.row().map_or(0, |row| row.shape().id()),
         );
-        if let Some(cached) = self.mappings.get(&key) {
-            return Ok(cached.clone());
+        if let Some(cached) = self.catalog.mappings.get(&key) {
+            return Ok(Some(cached.clone()));
         }
-        let name = settings
-            .route
-            .render(message)
-            .map_err(TableResolveError::Message)?;
+        let resolved = self.resolve_row(message, is_first).await;
+        let resolved = self.isolate(resolved, message)?;
+        if let Some(resolved) = &resolved {
+            if self.catalog.mappings.len() >= MAPPINGS_MAX {
+                self.catalog.mappings.clear();
+            }
+            self.catalog.mappings.insert(key, resolved.clone());
+        }
+        Ok(resolved)
+    }
+
+    /// I13: turns a problem with one table into a reason for rejecting its messages. One that a
+    /// user must fix pauses the sink instead, as long as that holds up no other table.
+    pub(crate) fn isolate<T>(
+        &mut self,
+        result: Result<T, TableResolveError>,
+        source: &Message,
+    ) -> Result<Option<Result<T, String>>, ConnectorError> {
+        let error = match result {
+            Ok(value) => return Ok(Some(Ok(value))),
+            Err(TableResolveError::Deferred) => return Ok(None),
+            Err(TableResolveError::Message(reason)) => return Ok(Some(Err(reason))),
+            Err(TableResolveError::Target(error)) => return Err(error),
+            Err(TableResolveError::Table(error)) => error,
+        };
+        let has_other_tables =
+            !self.settings.route.is_fixed() && self.catalog.origins.has_other_source(source);
+        match error.kind() {
+            ErrorKind::Rejected => {}
+            ErrorKind::Auth if has_other_tables => {}
+            _ => return Err(error),
+        }
+        self.catalog.has_failure = true;
+        self.notices.diverged(source, error.report());
+        Ok(Some(Err(error.report())))
+    }
+
+    /// Records new origins, and reads those that other nodes have recorded.
+    async fn sync_origins(&mut self) -> Result<(), ConnectorError> {
+        let new = std::mem::take(&mut self.catalog.unrecorded_origins);
+        self.catalog.origins = self.store.record_origins(self.cx, &new).await?;
+        self.catalog.has_read_origins = true;
+        Ok(())
+    }
+
+    /// Records new origins. This must precede the first row that depends on one.
+    pub(crate) async fn record_origins(&mut self) -> Result<(), ConnectorError> {
+        if self.catalog.unrecorded_origins.is_empty() {
+            return Ok(());
+        }
+        self.sync_origins().await
+    }
+
+    /// Returns the name of the target for a message's source table, and the table if it exists.
+    pub(crate) async fn find(
+        &mut self,
+        source: &Message,
+    ) -> Result<(SqlTableName, Option<KnownTable>), TableResolveError> {
+        let candidates =
+            table_candidates(self.settings, source).map_err(TableResolveError::Message)?;
         // The source may be another sink's target. Replicating its offset table would overwrite
         // this sink's offsets and hide unwritten data.
-        if name.table.eq_ignore_ascii_case(OFFSET_TABLE) {
+        if candidates[0].table.eq_ignore_ascii_case(OFFSET_TABLE) {
             return Err(TableResolveError::Message(format!(
-                "the sink stores its committed offsets in `{name}`; exclude that table at the source"
+                "the sink stores its committed offsets in `{}`; exclude that table at the source",
+                candidates[0]
             )));
         }
-        if message.table_event().is_some() && row_schema.is_none() {
-            // A missing table is already empty. Do not cache the result, since later rows may
-            // create the table.
-            let cached = self.table(store, settings, &name).await?;
-            return Ok(cached.map(|table| Arc::new(SqlTableMapping::new(table, None, settings))));
+        if !self.catalog.has_read_origins {
+            self.sync_origins().await?;
         }
-        let table = self
-            .ensure_table(store, settings, &name, row_schema)
-            .await?;
-        if message.table_event().is_none() {
-            self.origins.insert(origin(&table.sql, message));
-        }
-        let mapping = Some(Arc::new(SqlTableMapping::new(table, row_schema, settings)));
-        if self.mappings.len() >= MAPPINGS_MAX {
-            self.mappings.clear();
-        }
-        self.mappings.insert(key, mapping.clone());
-        Ok(mapping)
-    }
-
-    async fn table(
-        &mut self,
-        store: &mut impl SqlSinkConnection,
-        settings: &SqlWriteSettings,
-        name: &SqlTableName,
-    ) -> Result<Option<Arc<SqlTargetTable>>, ConnectorError> {
-        if let Some(table) = self.tables.get(name) {
-            return Ok(Some(table.clone()));
-        }
-        let mut described = store.describe(name).await?;
-        if let Some(history) = &settings.history {
-            described = described
-                .map(|table| history.adapt_table(table))
-                .transpose()?;
-        }
-        let described = described.map(Arc::new);
-        if let Some(table) = &described {
-            self.tables.insert(name.clone(), table.clone());
-        }
-        Ok(described)
-    }
-
-    /// Returns a table that has the columns of the row schema, creating or altering it if allowed.
-    async fn ensure_table(
-        &mut self,
-        store: &mut impl SqlSinkConnection,
-        settings: &SqlWriteSettings,
-        name: &SqlTableName,
-        row_schema: Option<&RowSchema>,
-    ) -> Result<Arc<SqlTargetTable>, ConnectorError> {
-        let columns = match (settings.mapping, row_schema) {
-            (SqlMapping::Document, _) => Some(&settings.document_columns[..]),
-            (SqlMapping::Auto, row_schema) => row_schema.map(RowSchema::columns),
-        };
-        let Some(table) = self.table(store, settings, name).await? else {
-            let Some(columns) = columns else {
-                return Err(no_row_schema_error(store, settings, name).await);
-            };
-            let columns = required_columns(columns, settings);
-            let statements = create_table_sql(store, name, &columns).await?;
-            if !settings.create_table {
-                let message = describe_missing_table(store, name).await;
-                let hint = format!("set `create_table`, or run: {}", statements.join("; "));
-                return Err(
-                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint)
-                );
+        for name in &candidates {
+            if let Some(known) = self.catalog.tables.get(name)
+                && (candidates.len() == 1
+                    || self
+                        .catalog
+                        .origins
+                        .contains(origin(&known.table.sql, source)))
+            {
+                return Ok((name.clone(), Some(known.clone())));
             }
-            store.execute_ddl(name, &statements).await?;
-            tracing::info!(table = %name, "created table");
-            return self.table(store, settings, name).await?.ok_or_else(|| {
-                let message = format!("table `{name}` was created but no longer exists");
-                ConnectorError::new(ErrorKind::Unavailable, message)
-            });
-        };
-        let columns = required_columns(columns.unwrap_or_default(), settings);
-        self.add_missing_columns(store, settings, name, table, columns)
-            .await
-    }
-
-    /// Adds missing columns to a table, as far as the settings allow, and returns the updated
-    /// table.
-    pub(crate) async fn add_missing_columns(
-        &mut self,
-        store: &mut impl SqlSinkConnection,
-        settings: &SqlWriteSettings,
-        name: &SqlTableName,
-        table: Arc<SqlTargetTable>,
-        mut columns: Vec<Column>,
-    ) -> Result<Arc<SqlTargetTable>, ConnectorError> {
-        let lacks =
-            |table: &SqlTargetTable, column: &Column| table.column_index(&column.name).is_none();
-        columns.retain(|column| lacks(&table, column));
-        // The soft-delete and history columns are always required: without them, a deleted row
-        // would either be removed or look live.
-        let is_bookkeeping = |column: &Column| {
-            let is_history_column = settings.history.as_ref().is_some_and(|history| {
-                let mut history_column = history.columns().into_iter();
-                history_column.any(|history_column| history_column.name == column.name)
-            });
-            is_history_column
-                || (settings.on_delete == SqlDelete::Mark && column.name == SOFT_DELETE_COLUMN)
-        };
-        let is_document = settings.mapping == SqlMapping::Document
-            && columns.iter().any(|column| !is_bookkeeping(column));
-        if settings.new_column == SqlNewColumn::Ignore && !is_document {
-            columns.retain(is_bookkeeping);
         }
-        if columns.is_empty() {
-            return Ok(table);
-        }
-        let statements = add_columns_sql(store, &table, &columns).await?;
-        if settings.new_column == SqlNewColumn::Refuse || is_document {
-            let names: Vec<_> = columns.iter().map(|column| &*column.name).collect();
-            let message = format!("table `{name}` has no column `{}`", names.join("`, `"));
-            let hint = if is_document {
-                "set `mapping: auto` to write to the existing columns".to_owned()
-            } else {
-                statements.join("; ")
-            };
-            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint));
-        }
-        store.execute_ddl(name, &statements).await?;
-        tracing::info!(table = %name, columns = columns.len(), "added columns to table");
-        self.tables.retain(|_, cached| cached.sql != table.sql);
-        // Cached mappings do not include the new columns.
-        self.mappings.clear();
-        self.version += 1;
-        let Some(table) = self.table(store, settings, name).await? else {
-            let message = format!("table `{name}` no longer exists");
-            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
-        };
-        // Some databases treat `é` as equal to `e` and report that the column already exists.
-        if let Some(column) = columns.iter().find(|column| lacks(&table, column)) {
-            let message = format!(
-                "table `{name}` has a column whose name the database considers equal to `{}`",
-                column.name
+        let choice = find_target(
+            &mut *self.store,
+            self.settings,
+            &self.catalog.origins,
+            source,
+        );
+        let choice = choice.await.map_err(TableResolveError::Table)?;
+        if let Some(taken) = &choice.instead_of {
+            let warning = format!(
+                "table `{taken}` belongs to another source table, so the rows of `{}` are written \
+                 to `{}`; use `{{database}}` or `{{schema}}` in `table` to choose the names, or set \
+                 `merge_tables` to combine the tables",
+                source.qualified_table(),
+                choice.name
             );
-            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-                .with_remedy("rename one of the two columns, or set `on_new_column: ignore`"));
+            self.notices.warn(source, &warning);
         }
-        Ok(table)
+        let cached = self.catalog.tables.get(&choice.name).cloned();
+        let known = match (cached, choice.table) {
+            (_, None) => None,
+            (Some(known), Some(_)) => Some(known),
+            (None, Some(table)) => {
+                let loaded = self.load(&choice.name, table).await;
+                Some(loaded.map_err(TableResolveError::Table)?)
+            }
+        };
+        Ok((choice.name, known))
     }
-}
 
-/// States that a table does not exist, and suggests a similar one.
-async fn describe_missing_table(store: &mut impl SqlSinkConnection, name: &SqlTableName) -> String {
-    match store.similar_table(name).await {
-        Some(similar) => format!("table `{name}` does not exist (did you mean `{similar}`?)"),
-        None => format!("table `{name}` does not exist"),
+    /// Returns whether a table may also hold rows of source tables other than a message's.
+    pub(crate) fn is_shared(&self, known: &KnownTable, source: &Message) -> bool {
+        let pair = origin(&known.table.sql, source);
+        self.catalog.origins.is_shared(pair)
     }
-}
 
-/// Returns the error for a missing table that cannot be created from the messages.
-async fn no_row_schema_error(
-    store: &mut impl SqlSinkConnection,
-    settings: &SqlWriteSettings,
-    name: &SqlTableName,
-) -> ConnectorError {
-    let missing = describe_missing_table(store, name).await;
-    let message = format!("{missing}, and the messages have no row schema to create it from");
-    let remedy = if settings.route.has_table() {
-        "set `table` to an existing table (this name comes from the message's source), or create \
-         this one with a column for each field"
-            .to_owned()
-    } else {
-        format!(
-            "correct `table`, or create the table with a column for each field: CREATE TABLE {} (...)",
-            name.quoted(|name| store.quoted(name))
-        )
-    };
-    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(remedy)
+    async fn resolve_row(
+        &mut self,
+        message: &Message,
+        is_first: bool,
+    ) -> Result<Option<Arc<SqlTableMapping>>, TableResolveError> {
+        let settings = self.settings;
+        let is_auto = settings.mapping == SqlMapping::Auto;
+        let row_schema = message.row().map(|row| &**row.shape()).filter(|_| is_auto);
+        let columns = if is_auto {
+            row_schema.map(RowSchema::columns)
+        } else {
+            Some(&settings.document_columns[..])
+        };
+        let are_inferred = is_auto && is_document(message);
+        let (name, known) = self.find(message).await?;
+        if let Some(reason) = self.catalog.unwritable.reason(&name) {
+            return Err(TableResolveError::Message(reason.clone()));
+        }
+        let mut known = match (known, columns) {
+            (Some(known), _) => known,
+            (None, Some(columns)) => self.create(&name, message, columns, None).await?,
+            (None, None) => {
+                let error = no_row_schema_error(&mut *self.store, settings, &name).await;
+                return Err(error.into());
+            }
+        };
+        self.catalog.add_origin(&known, message);
+        if settings.route.has_table() && !settings.merge_tables && self.is_shared(&known, message) {
+            let warning = format!(
+                "table `{name}` holds rows of several source tables, which overwrite each other if \
+                 their keys are equal; use `{{database}}` or `{{schema}}` in `table`, or set \
+                 `merge_tables` if this is intended"
+            );
+            self.notices.warn(message, &warning);
+        }
+        let columns = columns.unwrap_or_default();
+        let lost = self
+            .lost_columns(&known, message, columns, is_first)
+            .await?;
+        self.add_missing_columns(&mut known, message, columns, are_inferred)
+            .await?;
+        self.report_lost_columns(&known, message, lost);
+        if row_schema.is_some() && !are_inferred {
+            self.follow_schema(&mut known, message, columns, is_first)
+                .await?;
+        }
+        Ok(Some(Arc::new(SqlTableMapping::new(
+            &known, message, settings,
+        ))))
+    }
+
+    async fn resolve_truncate(
+        &mut self,
+        message: &Message,
+        is_before_snapshot: bool,
+    ) -> Result<Option<Arc<SqlTableMapping>>, TableResolveError> {
+        // A change that the table's rows prevented may be possible afterward.
+        self.catalog.forget_source(message);
+        self.notices.forget(message);
+        // Other nodes may have recorded more origins in the meantime.
+        self.sync_origins().await?;
+        let (name, known) = self.find(message).await?;
+        self.catalog.unwritable.remove(&name);
+        let Some(known) = known else {
+            // A missing table is already empty, and has thus lost no rows.
+            self.clear_state(&name).await?;
+            return Ok(None);
+        };
+        let obstacle = if !self.settings.applies_truncate() {
+            "`on_delete` is not `delete`"
+        } else if !self.is_shared(&known, message) {
+            let mapping = SqlTableMapping::new(&known, message, self.settings);
+            return Ok(Some(Arc::new(mapping)));
+        } else if is_before_snapshot {
+            "it may also hold rows from other tables"
+        } else {
+            return Err(TableResolveError::Message(format!(
+                "`{}` was truncated at the source, but table `{name}` may also hold rows from other \
+                 tables; delete the affected rows manually, or use `{{schema}}` and `{{table}}` in \
+                 the sink's `table` to give each source table its own target",
+                message.table
+            )));
+        };
+        let detail = format!("table `{name}` was not truncated, because {obstacle}");
+        self.notices.diverged(message, detail);
+        Ok(None)
+    }
 }

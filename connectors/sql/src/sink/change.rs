@@ -28,4 +28,6 @@ pub(crate) struct SqlRowChange<'a> {
     pub(crate) operation: RowOperation,
     /// One cell per table column.
     pub(crate) cells: Vec<SqlRowCell<'a>>,
+    /// The whole old row, if that is what identifies the row because the table has no key.
+    pub(crate) old_row: Option<Vec<SqlRowCell<'a>>>,
 }

@@ -6,6 +6,9 @@
 //! children. Truncates use the same order as deletes. If this order violates a constraint, the
 //! batch is split into progressively smaller parts, and ultimately applied in its original order.
 //! If a key may appear in two equivalent forms, everything before the second form is written first.
+//!
+//! In a table without a key, an update inserts the new row and deletes one that equals the old row.
+//! The inserts run first, so that every delete finds its row.
 
 use std::{borrow::Cow, collections::HashMap, ptr};
 
@@ -27,6 +30,15 @@ pub enum SqlStatementKind {
     },
     /// Deletes rows by key.
     Delete,
+    /// For each row, removes exactly one that has the same values. Fails if there is none.
+    DeleteMatching {
+        /// The soft-delete column. Rows in which it is true do not match.
+        soft_delete_column: Option<usize>,
+        /// Whether that column is set instead of deleting the row.
+        marks: bool,
+    },
+    /// Sets columns of all rows to the values of the step's only row.
+    Fill,
     /// Inserts rows.
     Insert,
     /// Inserts rows, or updates those with the same key.
@@ -55,6 +67,56 @@ pub struct SqlWriteStep<'a> {
     pub(crate) inherited: Vec<usize>,
     /// The rows, each with one cell per table column.
     pub rows: Vec<Cow<'a, [SqlRowCell<'a>]>>,
+}
+
+impl SqlWriteStep<'_> {
+    /// Returns the WHERE clause of a [`Fill`](SqlStatementKind::Fill), which spares past versions.
+    pub fn fill_filter(&self, quote: fn(&str) -> String) -> String {
+        let Some(versions) = &self.table.versions else {
+            return String::new();
+        };
+        let valid_to = quote(&self.table.columns[versions.to].spec.name);
+        format!(" WHERE {valid_to} IS NULL")
+    }
+}
+
+/// Returns one plain insert for the complete new rows of one table, without comparing their keys.
+/// The database rejects it if a key repeats. Returns `None` if there is any other change.
+pub(crate) fn plain_insert<'a>(
+    changes: &'a [Option<SqlRowChange<'a>>],
+) -> Option<SqlWriteStep<'a>> {
+    let first = changes.first()?.as_ref()?;
+    let table: &SqlTargetTable = &first.mapping.table;
+    let has_value = |cell: &SqlRowCell<'_>| !matches!(cell, SqlRowCell::Absent);
+    let mut expected = first.mapping.expected.iter().zip(&first.cells);
+    if !expected.all(|(is_expected, cell)| !is_expected || has_value(cell)) {
+        return None;
+    }
+    let mut rows = Vec::with_capacity(changes.len());
+    for change in changes {
+        let change = change.as_ref()?;
+        let mut cells = change.cells.iter().zip(&first.cells);
+        if change.operation != (RowOperation::Write { is_new: true })
+            || !ptr::eq(change.mapping, first.mapping)
+            || cells.any(|(one, other)| has_value(one) != has_value(other))
+        {
+            return None;
+        }
+        rows.push(Cow::Borrowed(&change.cells[..]));
+    }
+    Some(SqlWriteStep {
+        table,
+        action: SqlStatementKind::Insert,
+        columns: present_columns(&first.cells),
+        inherited: Vec::new(),
+        rows,
+    })
+}
+
+/// Returns the indexes of the columns that a row has values for.
+pub(crate) fn present_columns(cells: &[SqlRowCell<'_>]) -> Vec<usize> {
+    let has_value = |index: &usize| cells[*index] != SqlRowCell::Absent;
+    (0..cells.len()).filter(has_value).collect()
 }
 
 /// Coalesces changes into steps. With `direct`, rows that are expected to be new use a plain
@@ -150,6 +212,8 @@ struct TableChangeGroup<'a> {
     rows: Vec<CoalescedRow<'a>>,
     /// Row indexes by normalized key.
     index_by_key: HashMap<Vec<u8>, usize>,
+    /// The steps that remove rows by their old values.
+    removals: Vec<SqlWriteStep<'a>>,
 }
 
 fn coalesce_rows<'a>(
@@ -167,7 +231,7 @@ fn coalesce_rows<'a>(
         };
         // Two forms of a possibly equal key are written in sequence, so that the database decides
         // whether they match. The same goes for two versions of one row.
-        if find_group(&groups).is_some_and(|index| groups[index].conflicts_with(&key)) {
+        if find_group(&groups).is_some_and(|index| groups[index].conflicts_with(change, &key)) {
             flush_groups(std::mem::take(&mut groups), direct, steps);
         }
         let index = find_group(&groups).unwrap_or_else(|| {
@@ -175,6 +239,7 @@ fn coalesce_rows<'a>(
                 table,
                 rows: Vec::new(),
                 index_by_key: HashMap::new(),
+                removals: Vec::new(),
             });
             groups.len() - 1
         });
@@ -217,13 +282,47 @@ fn flush_groups<'a>(
 impl<'a> TableChangeGroup<'a> {
     /// Returns whether the group has a row with a possibly equal key that cannot be merged with
     /// this one.
-    fn conflicts_with(&self, key: &RowChangeKey) -> bool {
+    fn conflicts_with(&self, change: &SqlRowChange<'_>, key: &RowChangeKey) -> bool {
+        if self.removes_first() && (change.old_row.is_some() || !self.removals.is_empty()) {
+            return true;
+        }
         let existing = self.index_by_key.get(&key.normalized);
         let keeps_history = self.table.versions.is_some();
         existing.is_some_and(|index| keeps_history || self.rows[*index].key != key.exact)
     }
 
+    /// Returns whether a row's old and new values cannot coexist. Changes without a key are then
+    /// applied one at a time.
+    fn removes_first(&self) -> bool {
+        !self.table.unique_indexes.is_empty()
+    }
+
+    fn add_removal(&mut self, change: &'a SqlRowChange<'a>, old_row: &'a [SqlRowCell<'a>]) {
+        let action = SqlStatementKind::DeleteMatching {
+            soft_delete_column: change.mapping.soft_delete_column,
+            marks: change.operation == RowOperation::SoftDelete,
+        };
+        let columns = present_columns(old_row);
+        let mut removals = self.removals.iter_mut();
+        match removals.find(|step| step.action == action && step.columns == columns) {
+            Some(step) => step.rows.push(Cow::Borrowed(old_row)),
+            None => self.removals.push(SqlWriteStep {
+                table: self.table,
+                action,
+                columns,
+                inherited: Vec::new(),
+                rows: vec![Cow::Borrowed(old_row)],
+            }),
+        }
+    }
+
     fn add(&mut self, change: &'a SqlRowChange<'a>, key: RowChangeKey) {
+        if let Some(old_row) = &change.old_row {
+            self.add_removal(change, old_row);
+            if !matches!(change.operation, RowOperation::Write { .. }) {
+                return;
+            }
+        }
         let is_new = change.operation == RowOperation::Write { is_new: true };
         let Some(index) = self.index_by_key.get(&key.normalized).copied() else {
             if !key.exact.is_empty() {
@@ -262,7 +361,10 @@ impl<'a> TableChangeGroup<'a> {
         row.is_new &= !row.is_deleted;
     }
 
-    fn emit_steps(self, direct: bool, steps: &mut Vec<SqlWriteStep<'a>>) {
+    fn emit_steps(mut self, direct: bool, steps: &mut Vec<SqlWriteStep<'a>>) {
+        if self.removes_first() {
+            steps.append(&mut self.removals);
+        }
         let first_step = steps.len();
         for row in self.rows {
             if row.is_deleted && !row.is_alive {
@@ -297,13 +399,12 @@ impl<'a> TableChangeGroup<'a> {
             steps.push(SqlWriteStep {
                 table: self.table,
                 action,
-                columns: (0..row.cells.len())
-                    .filter(|index| has_value(*index))
-                    .collect(),
+                columns: present_columns(&row.cells),
                 inherited,
                 rows: vec![row.cells],
             });
         }
+        steps.extend(self.removals);
     }
 }
 

@@ -1,6 +1,8 @@
 //! Configuration shared by the SQL sinks.
 
-use hermod_sdk::{Column, ColumnKind, OutputFormat, SinkCapabilities, TableEventKind};
+use hermod_sdk::{
+    Column, ColumnKind, OutputFormat, SchemaChangePolicy, SinkCapabilities, TableEventKind,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -60,9 +62,46 @@ pub enum SqlDelete {
     Mark,
 }
 
+/// What to do with a value that its column cannot hold, even when widened.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum SqlUnsupportedValue {
+    /// Reject the row, naming the column.
+    #[default]
+    Reject,
+    /// Write NULL instead.
+    SetNull,
+    /// Round a value that has too many fractional digits, and write NULL for any other.
+    Coerce,
+}
+
+/// The kind of database that a sink writes to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SqlDialect {
+    /// PostgreSQL or YugabyteDB.
+    Postgres,
+    /// MySQL or MariaDB.
+    Mysql,
+    /// SQLite.
+    Sqlite,
+}
+
 /// Settings that control how messages become rows.
 #[derive(Clone, Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is an independent option"
+)]
 pub struct SqlWriteSettings {
+    /// The kind of database.
+    pub dialect: SqlDialect,
+    /// Whether the source's schema changes are applied to existing tables.
+    pub on_schema_change: SchemaChangePolicy,
+    /// What to do with a value that its column cannot hold.
+    pub on_unsupported_value: SqlUnsupportedValue,
+    /// Whether source tables share a target if `route` gives them the same name.
+    pub merge_tables: bool,
     /// Selects the target table for each message.
     pub route: TableNameTemplate,
     /// How message fields map to columns.
@@ -88,7 +127,10 @@ pub struct SqlWriteSettings {
 impl SqlWriteSettings {
     /// Returns the sink capabilities that follow from these settings.
     pub fn terms(&self) -> SinkCapabilities {
-        if self.supports_truncate() {
+        if self.mapping == SqlMapping::Auto {
+            SinkCapabilities::new()
+                .supporting(&[TableEventKind::Truncate, TableEventKind::SchemaChange])
+        } else if self.supports_truncate() {
             SinkCapabilities::new().supporting(&[TableEventKind::Truncate])
         } else {
             SinkCapabilities::new()
@@ -105,6 +147,11 @@ impl SqlWriteSettings {
     /// Returns whether a truncate at the source truncates the target table.
     pub(crate) fn applies_truncate(&self) -> bool {
         self.supports_truncate() && self.on_delete == SqlDelete::Delete
+    }
+
+    /// Returns whether existing tables are left as they are.
+    pub(crate) fn ignores_schema_changes(&self) -> bool {
+        self.on_schema_change == SchemaChangePolicy::Ignore
     }
 
     /// Returns the columns of a document table, given the type of its `data` column.

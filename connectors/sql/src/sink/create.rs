@@ -6,7 +6,6 @@ use super::{
     config::{SqlDelete, SqlWriteSettings},
     mapping::SOFT_DELETE_COLUMN,
     store::SqlSinkConnection,
-    table::SqlTargetTable,
 };
 use crate::name::SqlTableName;
 
@@ -53,7 +52,9 @@ pub(crate) async fn create_table_sql(
     let mut definitions: Vec<_> = columns.iter().zip(types).map(column).collect();
     let keys = columns.iter().filter(|column| column.key);
     let keys: Vec<_> = keys.map(|column| store.quoted(&column.name)).collect();
-    if !keys.is_empty() {
+    if keys.is_empty() {
+        definitions.extend(store.surrogate_key());
+    } else {
         definitions.push(format!("PRIMARY KEY ({})", keys.join(", ")));
     }
     statements.push(format!(
@@ -65,16 +66,9 @@ pub(crate) async fn create_table_sql(
     Ok(statements)
 }
 
-/// Returns the statements that add columns to a table.
-pub(crate) async fn add_columns_sql(
-    store: &mut impl SqlSinkConnection,
-    table: &SqlTargetTable,
-    columns: &[Column],
-) -> Result<Vec<String>, ConnectorError> {
-    let types = store.types(columns).await?;
-    let add_column_sql = |(column, type_name): (&Column, String)| {
-        let name = store.quoted(&column.name);
-        format!("ALTER TABLE {} ADD COLUMN {name} {type_name}", table.sql)
-    };
-    Ok(columns.iter().zip(types).map(add_column_sql).collect())
+/// Returns whether a column is one of the soft-delete and history columns.
+pub(crate) fn is_bookkeeping(name: &str, settings: &SqlWriteSettings) -> bool {
+    let history = settings.history.as_ref();
+    history.is_some_and(|history| history.from == name || history.to == name)
+        || (settings.on_delete == SqlDelete::Mark && name == SOFT_DELETE_COLUMN)
 }

@@ -2,6 +2,8 @@
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
+use crate::name::SqlTableName;
+
 /// The reason a transaction failed.
 #[derive(Debug)]
 pub enum SqlTransactionError {
@@ -14,6 +16,25 @@ pub enum SqlTransactionError {
     Other(ConnectorError),
 }
 
+impl SqlTransactionError {
+    /// Creates the error for a row that the sink itself finds at fault.
+    pub fn rejected(reason: String) -> Self {
+        Self::Rejected(SqlRowRejection {
+            is_unique_violation: false,
+            reason,
+            ambiguous: None,
+        })
+    }
+
+    /// Creates the error for a change to a keyless table that finds no row to change (I12).
+    pub fn no_matching_row(table: &SqlTableName) -> Self {
+        Self::rejected(format!(
+            "table `{table}` has no key, and none of its rows has the old values of the changed \
+             row; snapshot the table again"
+        ))
+    }
+}
+
 /// The server's rejection of data that was sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqlRowRejection {
@@ -22,7 +43,7 @@ pub struct SqlRowRejection {
     /// The reason, without any row values.
     pub reason: String,
     /// Set if the table rather than the row may be at fault.
-    pub ambiguous: Option<AmbiguousSqlError>,
+    pub ambiguous: Option<Box<AmbiguousSqlError>>,
 }
 
 /// An error that may affect every row rather than only this one.
@@ -39,6 +60,21 @@ pub struct AmbiguousSqlError {
     pub message: String,
     /// Whether the user lacks a privilege.
     pub is_denied: bool,
+    /// Whether the error itself shows that the table accepts no such change.
+    pub affects_all_rows: bool,
+    /// What fixes the table, unless the message says so.
+    pub remedy: Option<String>,
+}
+
+/// A failure to write a row, for which its table is blamed.
+#[derive(Debug)]
+pub struct TableWriteFault {
+    /// The error that pauses the sink.
+    pub error: ConnectorError,
+    /// The reason for rejecting the row instead.
+    pub reason: String,
+    /// Whether the row is ruled out as the cause.
+    pub is_certain: bool,
 }
 
 impl AmbiguousSqlError {
@@ -49,6 +85,8 @@ impl AmbiguousSqlError {
             null_column: None,
             kind: ErrorKind::ACTION_REQUIRED,
             is_denied: false,
+            affects_all_rows: false,
+            remedy: None,
             message: format!(
                 "column `{column}` is NOT NULL, has no default and is not listed in `columns`; \
                  give it a default or add it to `columns`"
@@ -58,7 +96,11 @@ impl AmbiguousSqlError {
 
     /// Returns the error that pauses the sink if the table is at fault.
     pub fn to_error(&self) -> ConnectorError {
-        ConnectorError::new(self.kind, &self.message).denied_if(self.is_denied)
+        let error = ConnectorError::new(self.kind, &self.message).denied_if(self.is_denied);
+        match &self.remedy {
+            Some(remedy) => error.with_remedy(remedy.clone()),
+            None => error,
+        }
     }
 }
 

@@ -11,6 +11,8 @@
 //!    times.
 //! 4. Otherwise the sink pauses. A message that blocks it for 15 minutes becomes a dead letter, so
 //!    a table that stays broken costs four messages per hour.
+//!
+//! A sink that also writes other tables does not pause; see `isolation`.
 
 use std::time::Duration;
 

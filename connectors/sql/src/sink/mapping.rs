@@ -1,100 +1,196 @@
 //! Maps message fields to table columns.
 
-use std::{borrow::Cow, fmt, sync::Arc};
+mod conform;
+
+use std::{borrow::Cow, sync::Arc};
 
 use bytes::Bytes;
 use hermod_sdk::{
     Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, TableEvent, Text,
 };
-use serde::de::{DeserializeSeed, Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
 
 use super::{
     change::{RowOperation, SqlRowChange},
-    config::{SqlDelete, SqlMapping, SqlNewColumn, SqlWriteSettings},
+    config::{
+        SqlDelete, SqlDialect, SqlMapping, SqlNewColumn, SqlUnsupportedValue, SqlWriteSettings,
+    },
+    create::is_bookkeeping,
+    documents,
+    fit::{ColumnCheck, infer_kind},
     history,
-    table::{self, ColumnWritability, SqlTargetTable},
+    naming::{column_names, valid_column_name},
+    notices::TableNotices,
+    payload::{ExtraFields, MappedField, parse_fields},
+    table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
+    table_state::has_name,
+    target::KnownTable,
     unmatched::{self, DroppedFieldLog},
     value::SqlRowCell,
 };
+use crate::name::SqlTableName;
 
 /// Name of the soft-delete column.
 pub(crate) const SOFT_DELETE_COLUMN: &str = "_deleted";
 
 /// The mapping from one row schema to one table.
 #[derive(Clone, Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is an independent property"
+)]
 pub(crate) struct SqlTableMapping {
     pub(crate) table: Arc<SqlTargetTable>,
+    /// The name under which the table was looked up.
+    pub(crate) target_name: SqlTableName,
     fields: Vec<MappedField>,
     /// For each table column, whether a complete row has a value for it.
     pub(crate) expected: Vec<bool>,
+    /// The columns that may be unable to store a value, by index.
+    checks: Vec<(usize, ColumnCheck)>,
+    /// The columns that become NULL if a document lacks their field.
+    cleared_columns: Vec<usize>,
+    /// The columns that could not be added or altered, each with the reason.
+    failures: Vec<(String, String)>,
+    dialect: SqlDialect,
     kind: SqlMapping,
     format: OutputFormat,
     on_delete: SqlDelete,
-    soft_delete_column: Option<usize>,
+    on_unsupported_value: SqlUnsupportedValue,
+    pub(crate) soft_delete_column: Option<usize>,
     rejects_deletes: bool,
     insert_only: bool,
     /// Policy for fields that have no column.
     new_column: SqlNewColumn,
-    has_row_schema: bool,
+    /// Whether a value may cause its column to be altered.
+    alters_columns: bool,
+    /// Whether neither the source nor the target has a key that identifies a row.
+    is_keyless: bool,
 }
 
-/// The payload fields that are not mapped fields, each with its value as JSON text.
-type ExtraFields<'a> = Vec<(Cow<'a, str>, &'a str)>;
+/// A change that a table needs before a row can be written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ColumnNeed {
+    /// A column whose type is inferred from a value.
+    Add(Column),
+    /// A wider type for the column with this name.
+    Widen(Column),
+    /// The removal of a column's NOT NULL constraint.
+    AllowNull(Text),
+}
 
-#[derive(Clone, Debug)]
-struct MappedField {
-    name: Text,
-    column: Option<usize>,
-    kind: ColumnKind,
+impl ColumnNeed {
+    pub(crate) fn column_name(&self) -> &str {
+        match self {
+            Self::Add(column) | Self::Widen(column) => &column.name,
+            Self::AllowNull(name) => name,
+        }
+    }
+}
+
+/// Receives what decoding a message finds besides its change.
+pub(crate) struct DecodeFindings<'a> {
+    pub(crate) needs: Vec<ColumnNeed>,
+    pub(crate) dropped_fields: &'a mut DroppedFieldLog,
+    pub(crate) notices: &'a mut TableNotices,
+}
+
+/// Returns the columns of a row schema or, without one, the table's columns as payload fields.
+fn mapped_fields(
+    table: &SqlTargetTable,
+    row_schema: Option<&RowSchema>,
+    dialect: SqlDialect,
+) -> Vec<MappedField> {
+    let is_writable = |index: &usize| table.columns[*index].writability != ColumnWritability::Never;
+    let Some(row_schema) = row_schema else {
+        let field = |(index, column): (usize, &SqlTableColumn)| MappedField {
+            name: column.spec.name.clone(),
+            column: Some(index).filter(is_writable),
+            kind: ColumnKind::Other,
+        };
+        return table.columns.iter().enumerate().map(field).collect();
+    };
+    let names = column_names(dialect, &table.column_names(), row_schema.columns());
+    let field = |(column, name): (&Column, String)| MappedField {
+        name: column.name.clone(),
+        column: table.position(&name).filter(is_writable),
+        kind: column.kind,
+    };
+    row_schema.columns().iter().zip(names).map(field).collect()
+}
+
+/// Returns the columns that become NULL if a document lacks their field. A column with a default is
+/// assumed to be the target's own, unless the sink has added it.
+fn cleared_columns(known: &KnownTable, settings: &SqlWriteSettings) -> Vec<usize> {
+    let is_cleared = |index: &usize| {
+        let column = &known.table.columns[*index];
+        let name = &*column.spec.name;
+        column.spec.nullable
+            && column.writability == ColumnWritability::Always
+            && !is_bookkeeping(name, settings)
+            && (!column.has_default || has_name(&known.state.inferred, name))
+    };
+    (0..known.table.columns.len()).filter(is_cleared).collect()
 }
 
 impl SqlTableMapping {
-    /// Maps the columns of a row schema or, without one, the fields that match a column name.
-    pub(crate) fn new(
-        table: Arc<SqlTargetTable>,
-        row_schema: Option<&RowSchema>,
-        settings: &SqlWriteSettings,
-    ) -> Self {
-        let is_writable =
-            |index: &usize| table.columns[*index].writability != ColumnWritability::Never;
-        let fields: Vec<_> = if let Some(row_schema) = row_schema {
-            let columns = row_schema.columns().iter();
-            let field = |column: &Column| MappedField {
-                name: column.name.clone(),
-                column: table.column_index(&column.name).filter(is_writable),
-                kind: column.kind,
-            };
-            columns.map(field).collect()
-        } else {
-            let columns = table.columns.iter().enumerate();
-            let field = |(index, column): (usize, &table::SqlTableColumn)| MappedField {
-                name: column.spec.name.clone(),
-                column: Some(index).filter(is_writable),
-                kind: ColumnKind::Other,
-            };
-            columns.map(field).collect()
-        };
-        let columns = table.columns.iter();
-        let mut expected: Vec<_> = columns.map(table::SqlTableColumn::is_required).collect();
-        if row_schema.is_some() {
-            for index in fields.iter().filter_map(|field| field.column) {
-                expected[index] = true;
+    /// Maps the columns of a message's row schema or, without one, the fields that match a column
+    /// name.
+    pub(crate) fn new(known: &KnownTable, message: &Message, settings: &SqlWriteSettings) -> Self {
+        let table = known.table.clone();
+        let row_schema = message.row().map(|row| &**row.shape());
+        let fields = mapped_fields(&table, row_schema, settings.dialect);
+        let mut sources: Vec<Option<&Column>> = vec![None; table.columns.len()];
+        for (field, source) in fields
+            .iter()
+            .zip(row_schema.map_or(&[][..], RowSchema::columns))
+        {
+            if let Some(index) = field.column {
+                sources[index] = Some(source);
             }
         }
+        let is_auto = settings.mapping == SqlMapping::Auto;
+        let (mut expected, mut checks) = (Vec::new(), Vec::new());
+        for (index, column) in table.columns.iter().enumerate() {
+            expected.push(column.is_required() || sources[index].is_some());
+            let name = &*column.spec.name;
+            let mixes_types = row_schema.is_some()
+                && (has_name(&known.state.inferred, name) || has_name(&known.state.outdated, name));
+            let check = ColumnCheck::new(&column.spec, sources[index], mixes_types, settings);
+            if is_auto && check.is_needed(&column.spec) {
+                checks.push((index, check));
+            }
+        }
+        let is_keyless = is_auto
+            && row_schema.is_some_and(|row_schema| row_schema.key().next().is_none())
+            && table.versions.is_none()
+            && table
+                .key
+                .iter()
+                .all(|index| sources[*index].is_none() && table.columns[*index].has_default);
         let soft_delete_column =
             (settings.on_delete == SqlDelete::Mark).then(|| table.column_index(SOFT_DELETE_COLUMN));
         Self {
+            target_name: known.name.clone(),
             fields,
             expected,
+            checks,
+            cleared_columns: if is_auto && documents::is_document(message) {
+                cleared_columns(known, settings)
+            } else {
+                Vec::new()
+            },
+            failures: known.failures.clone(),
+            dialect: settings.dialect,
             kind: settings.mapping,
             format: settings.format,
             on_delete: settings.on_delete,
+            on_unsupported_value: settings.on_unsupported_value,
             soft_delete_column: soft_delete_column.flatten(),
             rejects_deletes: settings.rejects_deletes,
             insert_only: settings.insert_only,
             new_column: settings.new_column,
-            has_row_schema: row_schema.is_some(),
+            alters_columns: row_schema.is_some() && !settings.ignores_schema_changes(),
+            is_keyless,
             table,
         }
     }
@@ -140,57 +236,49 @@ impl SqlTableMapping {
     }
 
     /// Converts a message into a row change, or `None` if it has no effect. The error is the reason
-    /// for rejecting the message. Columns that should be added to the table are appended to
-    /// `missing_columns`.
+    /// for rejecting the message. If needs are found, the change must not be written.
     pub(crate) fn decode_change<'a>(
         &'a self,
         message: &'a Message,
         body: &'a [u8],
-        missing_columns: &mut Vec<Column>,
-        dropped_fields: &mut DroppedFieldLog,
+        findings: &mut DecodeFindings<'_>,
     ) -> Result<Option<SqlRowChange<'a>>, String> {
-        let change = |operation, cells| {
-            Ok(Some(SqlRowChange {
-                mapping: self,
-                operation,
-                cells,
-            }))
-        };
         let is_delete = message.operation == Operation::Delete;
         match message.table_event() {
-            Some(TableEvent::Truncate {
-                restart_identity, ..
-            }) => {
-                let restart = *restart_identity;
-                let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
-                self.set_validity(message, &mut cells);
-                return match self.on_delete {
-                    SqlDelete::Delete => change(RowOperation::Truncate { restart }, cells),
-                    _ => Ok(None),
-                };
-            }
-            Some(_) => return Ok(None),
+            Some(event) => return Ok(self.decode_event(message, event)),
             None if is_delete && self.on_delete == SqlDelete::Ignore => return Ok(None),
+            None if is_delete && self.rejects_deletes => {
+                let reason = "the message is a delete, which `operation_mode` does not allow";
+                return Err(reason.to_owned());
+            }
             None => {}
         }
         let (mut cells, unmatched) = self.cells(message, body)?;
-        // Only the key matters for a delete.
-        if !is_delete {
-            self.check_fields(body, &cells, &unmatched, missing_columns, dropped_fields)?;
-        }
         let is_changed = is_delete
             || (message.operation == Operation::Update && !self.insert_only)
             || self.table.versions.is_some();
-        if is_changed {
-            self.check_key(is_delete, &cells)?;
-        }
+        // A step may supply a key that the row schema lacks.
+        let lacks_key = |index: &usize| cells[*index] == SqlRowCell::Absent;
+        let old_row = if is_changed && self.is_keyless && self.table.key.iter().all(lacks_key) {
+            Some(self.old_row(message, body, &mut cells, findings)?)
+        } else {
+            None
+        };
         if is_delete {
+            // Only the key matters for a delete.
             for (index, cell) in cells.iter_mut().enumerate() {
                 if !self.table.key.contains(&index) {
                     *cell = SqlRowCell::Absent;
                 }
             }
+        } else {
+            self.check_fields(body, &cells, &unmatched, findings)?;
+            self.clear_removed_fields(message, &mut cells);
         }
+        if is_changed && old_row.is_none() {
+            self.check_key(is_delete, &cells)?;
+        }
+        self.conform(message, &mut cells, findings)?;
         if let Some(soft_delete_column) = self.soft_delete_column {
             cells[soft_delete_column] = SqlRowCell::Json(if is_delete { "true" } else { "false" });
         }
@@ -202,7 +290,103 @@ impl SqlTableMapping {
                 is_new: !is_changed,
             },
         };
-        change(operation, cells)
+        Ok(Some(SqlRowChange {
+            mapping: self,
+            operation,
+            cells,
+            old_row,
+        }))
+    }
+
+    fn decode_event<'a>(
+        &'a self,
+        message: &Message,
+        event: &TableEvent,
+    ) -> Option<SqlRowChange<'a>> {
+        let TableEvent::Truncate {
+            restart_identity, ..
+        } = event
+        else {
+            return None;
+        };
+        let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
+        self.set_validity(message, &mut cells);
+        Some(SqlRowChange {
+            mapping: self,
+            operation: RowOperation::Truncate {
+                restart: *restart_identity,
+            },
+            cells,
+            old_row: None,
+        })
+    }
+
+    /// Returns the values that identify the row of a change to a keyless table, and completes the
+    /// new row with those that did not change.
+    fn old_row<'a>(
+        &self,
+        message: &'a Message,
+        body: &'a [u8],
+        new_row: &mut [SqlRowCell<'a>],
+        findings: &mut DecodeFindings<'_>,
+    ) -> Result<Vec<SqlRowCell<'a>>, String> {
+        let incomplete = |missing: &str| {
+            format!(
+                "table {} has no primary key, so a change must have the whole old row, but it lacks \
+                 {missing}; give the table a key, or use full row images at the source",
+                self.table.sql
+            )
+        };
+        let image = match message.operation {
+            Operation::Delete => body,
+            _ => message.before.as_deref().unwrap_or(&b"{}"[..]),
+        };
+        let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
+        parse_fields(&self.fields, image, &mut cells)?;
+        for field in &self.fields {
+            let Some(index) = field.column else { continue };
+            if cells[index] == SqlRowCell::Absent {
+                return Err(incomplete(&format!("column `{}`", field.name)));
+            }
+            if new_row[index] == SqlRowCell::Absent {
+                new_row[index] = cells[index];
+            }
+        }
+        if cells.iter().all(|cell| *cell == SqlRowCell::Absent) {
+            return Err(incomplete("all of its columns"));
+        }
+        self.conform(message, &mut cells, findings)?;
+        for field in self
+            .fields
+            .iter()
+            .filter(|field| field.kind == ColumnKind::Json)
+        {
+            if let Some(index) = field.column
+                && cells[index] == SqlRowCell::Null
+                && !self.table.columns[index].spec.list
+            {
+                cells[index] = SqlRowCell::JSON_NULL;
+            }
+        }
+        Ok(cells)
+    }
+
+    /// I12: a field that was removed from a document must not keep its old value.
+    fn clear_removed_fields(&self, message: &Message, cells: &mut [SqlRowCell<'_>]) {
+        if self.cleared_columns.is_empty() || !documents::is_complete(message) {
+            return;
+        }
+        for index in &self.cleared_columns {
+            if cells[*index] == SqlRowCell::Absent {
+                cells[*index] = SqlRowCell::Null;
+            }
+        }
+    }
+
+    /// Returns the reason a column could not be added or altered.
+    fn failure(&self, column: &str) -> Option<&str> {
+        let failure = self.failures.iter().find(|(name, _)| name == column);
+        failure.map(|(_, reason)| reason.as_str())
     }
 
     /// Rejects a row that fills no column, and applies the policy for fields that have no column.
@@ -211,14 +395,19 @@ impl SqlTableMapping {
         body: &[u8],
         cells: &[SqlRowCell<'_>],
         unmatched: &ExtraFields<'_>,
-        missing_columns: &mut Vec<Column>,
-        dropped_fields: &mut DroppedFieldLog,
+        findings: &mut DecodeFindings<'_>,
     ) -> Result<(), String> {
-        if self.has_row_schema {
+        if self.alters_columns {
             // A workflow added these fields beyond the row schema.
             for (name, text) in unmatched {
-                if self.table.column_index(name).is_none() {
-                    missing_columns.push(Column::new(name.to_string(), infer_kind(text)));
+                let column = valid_column_name(self.dialect, name);
+                if self.extra_column(name).is_some() {
+                    findings.dropped_fields.warn_duplicate(&self.table, name);
+                } else if let Some(reason) = self.failure(&column) {
+                    return Err(reason.to_owned());
+                } else {
+                    let column = Column::new(column.into_owned(), infer_kind(text));
+                    findings.needs.push(ColumnNeed::Add(column));
                 }
             }
         }
@@ -226,7 +415,7 @@ impl SqlTableMapping {
         if cells.iter().all(|cell| *cell == SqlRowCell::Absent) {
             return Err(unmatched::no_match_reason(&self.table, body));
         }
-        if self.has_row_schema || unmatched.is_empty() {
+        if self.alters_columns || unmatched.is_empty() {
             return Ok(());
         }
         // I12: no field is dropped silently. Without a row schema the sender chooses the names, so
@@ -236,9 +425,18 @@ impl SqlTableMapping {
             return Err(unmatched::refusal_reason(&self.table, names));
         }
         for name in names {
-            dropped_fields.warn_once(&self.table, name);
+            findings.dropped_fields.warn_once(&self.table, name);
         }
         Ok(())
+    }
+
+    /// Returns the column for a field that is not a mapped field.
+    fn extra_column(&self, name: &str) -> Option<usize> {
+        let index = self.table.column_index(name);
+        index.or_else(|| match valid_column_name(self.dialect, name) {
+            Cow::Borrowed(_) => None,
+            Cow::Owned(replacement) => self.table.column_index(&replacement),
+        })
     }
 
     /// Writes an extra field to the column with its name, ignoring case, unless another field has
@@ -249,12 +447,12 @@ impl SqlTableMapping {
         text: &'a str,
         cells: &mut [SqlRowCell<'a>],
     ) -> bool {
-        let Some(index) = self.table.column_index(name) else {
+        let Some(index) = self.extra_column(name) else {
             return false;
         };
         let is_free = cells[index] == SqlRowCell::Absent;
         if is_free && self.table.columns[index].writability != ColumnWritability::Never {
-            cells[index] = cell(text, ColumnKind::Other);
+            cells[index] = SqlRowCell::from_json(text, ColumnKind::Other);
         }
         is_free
     }
@@ -277,7 +475,7 @@ impl SqlTableMapping {
                 };
             }
         } else {
-            self.fill(body, &mut cells, &mut extra_fields)?;
+            extra_fields = parse_fields(&self.fields, body, &mut cells)?;
             extra_fields.retain(|(name, text)| {
                 !self.place_extra_field(name, text, &mut cells)
                     && self.new_column != SqlNewColumn::Ignore
@@ -290,7 +488,7 @@ impl SqlTableMapping {
                 if let Some(column) = field.and_then(|field| field.column)
                     && cells[column] == SqlRowCell::Null
                 {
-                    cells[column] = SqlRowCell::Document("null");
+                    cells[column] = SqlRowCell::JSON_NULL;
                 }
             }
         }
@@ -307,11 +505,6 @@ impl SqlTableMapping {
 
     fn check_key(&self, is_delete: bool, cells: &[SqlRowCell<'_>]) -> Result<(), String> {
         let operation = if is_delete { "a delete" } else { "an update" };
-        if is_delete && self.rejects_deletes {
-            return Err(format!(
-                "the message is {operation}, which `operation_mode` does not allow"
-            ));
-        }
         if self.table.key.is_empty() {
             return Err(format!(
                 "the message is {operation}, but table {} has no primary key to identify the row; to \
@@ -328,144 +521,5 @@ impl SqlTableMapping {
             )),
             None => Ok(()),
         }
-    }
-
-    /// Parses the fields of a JSON object into the cells of their columns.
-    fn fill<'a>(
-        &self,
-        body: &'a [u8],
-        cells: &mut [SqlRowCell<'a>],
-        extra_fields: &mut ExtraFields<'a>,
-    ) -> Result<(), String> {
-        let mut reader = serde_json::Deserializer::from_slice(body);
-        let visitor = RowCellsVisitor {
-            mapping: self,
-            cells,
-            extra_fields,
-        };
-        let result = visitor.deserialize(&mut reader).and_then(|()| reader.end());
-        result.map_err(|error| {
-            let problem = if error.is_data() {
-                "must be a JSON object for its fields to be mapped to columns"
-            } else {
-                "is not valid JSON"
-            };
-            format!(
-                "payload {problem} (line {}, column {})",
-                error.line(),
-                error.column()
-            )
-        })
-    }
-}
-
-struct RowCellsVisitor<'m, 'a> {
-    mapping: &'m SqlTableMapping,
-    cells: &'m mut [SqlRowCell<'a>],
-    extra_fields: &'m mut ExtraFields<'a>,
-}
-
-fn cell(text: &str, kind: ColumnKind) -> SqlRowCell<'_> {
-    match (text, kind) {
-        ("null", _) => SqlRowCell::Null,
-        (text, ColumnKind::Bytes) => SqlRowCell::Base64(text),
-        (text, ColumnKind::Json) => SqlRowCell::Document(text),
-        (text, _) => SqlRowCell::Json(text),
-    }
-}
-
-/// Infers a column type from its first value.
-fn infer_kind(text: &str) -> ColumnKind {
-    match text.as_bytes().first() {
-        Some(b'"') => ColumnKind::Text,
-        Some(b't' | b'f') => ColumnKind::Boolean,
-        Some(b'{' | b'[') => ColumnKind::Json,
-        _ if text.parse::<i64>().is_ok() => ColumnKind::Integer,
-        _ => ColumnKind::Decimal,
-    }
-}
-
-impl<'a> DeserializeSeed<'a> for RowCellsVisitor<'_, 'a> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-impl<'a> Visitor<'a> for RowCellsVisitor<'_, 'a> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON object")
-    }
-
-    fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<(), A::Error> {
-        // Fields usually arrive in row schema order.
-        let mut next = 0;
-        let fields = &self.mapping.fields[..];
-        while let Some(lookup) = map.next_key_seed(FieldNameSeed { fields, next })? {
-            let value: &'a RawValue = map.next_value()?;
-            match lookup {
-                FieldLookupResult::Field(index) => {
-                    next = index + 1;
-                    if let Some(column) = fields[index].column {
-                        self.cells[column] = cell(value.get(), fields[index].kind);
-                    }
-                }
-                FieldLookupResult::Extra(name) => self.extra_fields.push((name, value.get())),
-            }
-        }
-        Ok(())
-    }
-}
-
-/// The result of looking up a payload key.
-enum FieldLookupResult<'a> {
-    /// The mapped field at this index.
-    Field(usize),
-    /// A key that is not a mapped field.
-    Extra(Cow<'a, str>),
-}
-
-/// Looks up a field's index by name.
-struct FieldNameSeed<'m> {
-    fields: &'m [MappedField],
-    next: usize,
-}
-
-impl<'a> DeserializeSeed<'a> for FieldNameSeed<'_> {
-    type Value = FieldLookupResult<'a>;
-
-    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_str(self)
-    }
-}
-
-impl<'a> Visitor<'a> for FieldNameSeed<'_> {
-    type Value = FieldLookupResult<'a>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a field name")
-    }
-
-    fn visit_borrowed_str<E>(self, name: &'a str) -> Result<Self::Value, E> {
-        let field = self.index_of(name).map(FieldLookupResult::Field);
-        Ok(field.unwrap_or(FieldLookupResult::Extra(Cow::Borrowed(name))))
-    }
-
-    fn visit_str<E>(self, name: &str) -> Result<Self::Value, E> {
-        let field = self.index_of(name).map(FieldLookupResult::Field);
-        Ok(field.unwrap_or_else(|| FieldLookupResult::Extra(Cow::Owned(name.to_owned()))))
-    }
-}
-
-impl FieldNameSeed<'_> {
-    fn index_of(&self, name: &str) -> Option<usize> {
-        let expected = self.fields.get(self.next);
-        if expected.is_some_and(|field| *field.name == *name) {
-            return Some(self.next);
-        }
-        self.fields.iter().position(|field| *field.name == *name)
     }
 }

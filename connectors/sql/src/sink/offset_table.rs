@@ -210,6 +210,47 @@ pub async fn record_origins<C: SqlTextClient>(
     Ok(origins)
 }
 
+fn table_state_predicate(client: &impl SqlTextClient, cx: &SinkContext, key: &str) -> String {
+    let (workflow, key) = (client.literal(&cx.workflow), client.literal(key));
+    format!("workflow = {workflow} AND sink = {key} AND stream = ''")
+}
+
+/// Reads the table state that is stored under a key. Empty if there is none.
+pub async fn load_table_state<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+    key: &str,
+) -> Result<Vec<u8>, ConnectorError> {
+    let select = format!(
+        "SELECT HEX(position) FROM {} WHERE {}",
+        client.offset_table_name(),
+        table_state_predicate(client, cx, key)
+    );
+    let rows = client.query_as_text(&select).await?;
+    let encoded = rows.first().and_then(|row| row.first().cloned().flatten());
+    decode_hex(&encoded.unwrap_or_default()).ok_or_else(corrupt_position)
+}
+
+/// Stores a table state under a key.
+pub async fn save_table_state<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+    key: &str,
+    state: &[u8],
+) -> Result<(), ConnectorError> {
+    let mut row = cx.clone();
+    row.sink = key.into();
+    let insert = insert(client, &row, "", to_db_integer(cx.epoch)?);
+    let update = format!(
+        "UPDATE {} SET position = {}, updated_at = CURRENT_TIMESTAMP WHERE {}",
+        client.offset_table_name(),
+        hex_literal(state),
+        table_state_predicate(client, cx, key)
+    );
+    client.query_as_text(&insert).await?;
+    client.query_as_text(&update).await.map(drop)
+}
+
 /// Starts a transaction and locks the stream's offset row.
 pub async fn begin<C: SqlTextClient>(
     client: &mut C,

@@ -4,7 +4,7 @@
 //! Truncating one of them at the source must not remove the rows of the others. The sink stores
 //! these origins in its fence row so that they survive a restart.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use hermod_sdk::{ConnectorError, ErrorKind, Message, fingerprint};
 
@@ -23,11 +23,13 @@ pub struct TableOriginSet(BTreeSet<TableOrigin>);
 
 /// Returns the origin for a message's source table and the quoted name of its target table.
 pub(crate) fn origin(table: &str, message: &Message) -> TableOrigin {
+    (fingerprint(table.as_bytes()), source_hash(message))
+}
+
+/// Returns the hash that identifies a message's source table.
+pub(crate) fn source_hash(message: &Message) -> u64 {
     let source = [&*message.database, &*message.schema, &*message.table];
-    (
-        fingerprint(table.as_bytes()),
-        fingerprint(source.join("\0").as_bytes()),
-    )
+    fingerprint(source.join("\0").as_bytes())
 }
 
 impl TableOriginSet {
@@ -47,14 +49,43 @@ impl TableOriginSet {
         self.0.len() > previous_len
     }
 
-    pub(crate) fn contains_all(&self, others: &Self) -> bool {
-        others.0.is_subset(&self.0)
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn contains(&self, origin: TableOrigin) -> bool {
+        self.0.contains(&origin)
+    }
+
+    /// Returns whether a message's source table feeds any target table.
+    pub(crate) fn has_source(&self, message: &Message) -> bool {
+        let source = source_hash(message);
+        self.0.iter().any(|(_, other)| *other == source)
+    }
+
+    /// Returns whether any source table other than a message's feeds a target table.
+    pub(crate) fn has_other_source(&self, message: &Message) -> bool {
+        let source = source_hash(message);
+        self.0.iter().any(|(_, other)| *other != source)
+    }
+
+    /// Returns whether any source table that is not among the given hashes feeds a target table.
+    pub(crate) fn has_source_outside(&self, sources: &HashSet<u64>) -> bool {
+        self.0.iter().any(|(_, source)| !sources.contains(source))
+    }
+
+    /// Returns the number of other source tables that are known to feed the target table, up to 2.
+    pub(crate) fn other_sources(&self, (table, source): TableOrigin) -> usize {
+        let sources = self.0.range((table, 0)..=(table, u64::MAX));
+        sources
+            .filter(|(_, other)| *other != source)
+            .take(2)
+            .count()
     }
 
     /// Returns whether the target table may also hold rows from another source table.
-    pub(crate) fn is_shared(&self, (table, source): TableOrigin) -> bool {
-        let mut sources = self.0.range((table, 0)..=(table, u64::MAX));
-        sources.any(|(_, other)| *other != source) || self.0.len() >= ORIGINS_MAX
+    pub(crate) fn is_shared(&self, origin: TableOrigin) -> bool {
+        self.other_sources(origin) > 0 || self.0.len() >= ORIGINS_MAX
     }
 
     /// Serializes the set for the offset table.

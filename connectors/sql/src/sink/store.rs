@@ -2,11 +2,11 @@
 
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
-use hermod_sdk::{Batch, CommittedOffset, ConnectorError, Position, SinkContext};
+use hermod_sdk::{Batch, CommittedOffset, ConnectorError, IndexDefinition, Position, SinkContext};
 
 use super::{
-    coalesce::SqlWriteStep, error::SqlTransactionError, origins::TableOriginSet,
-    table::SqlTargetTable,
+    alteration::TableAlteration, coalesce::SqlWriteStep, error::SqlTransactionError,
+    origins::TableOriginSet, table::SqlTargetTable,
 };
 use crate::name::SqlTableName;
 
@@ -41,7 +41,7 @@ pub trait SqlSinkConnection: Send + 'static {
         Some(table.name.table)
     }
 
-    /// Returns this database's type for each source column.
+    /// Returns this database's type for each column of a new table.
     async fn types(
         &mut self,
         columns: &[hermod_sdk::Column],
@@ -52,10 +52,68 @@ pub trait SqlSinkConnection: Send + 'static {
         ""
     }
 
+    /// Returns the definition of a primary key column for tables without a key, if the server
+    /// requires one.
+    fn surrogate_key(&self) -> Option<String> {
+        None
+    }
+
     /// Returns whether a schema exists.
     async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError>;
 
-    /// Runs DDL statements outside a transaction.
+    /// Returns whether a table has no rows.
+    async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError>;
+
+    /// Lists a table's indexes on plain columns, including its primary key.
+    async fn indexes(
+        &mut self,
+        table: &SqlTargetTable,
+    ) -> Result<Vec<IndexDefinition>, ConnectorError>;
+
+    /// Returns the statements that change a table, which are none if they would have no effect.
+    /// Fails with [`Rejected`](hermod_sdk::ErrorKind::Rejected) if the change is not possible.
+    async fn alter_table_sql(
+        &mut self,
+        table: &SqlTargetTable,
+        alteration: &TableAlteration,
+    ) -> Result<Vec<String>, ConnectorError>;
+
+    /// Acquires or releases a lock that keeps the sink's other connections from renaming columns.
+    /// It is needed only if DDL ends the transaction, and with it the lock on the offset row.
+    async fn set_schema_lock(
+        &mut self,
+        cx: &SinkContext,
+        is_locked: bool,
+    ) -> Result<(), ConnectorError> {
+        let _ = (cx, is_locked);
+        Ok(())
+    }
+
+    /// Renames columns simultaneously and atomically: either in the open transaction, or after
+    /// committing it. Errors are as for [`execute_ddl`](Self::execute_ddl).
+    async fn rename_columns(
+        &mut self,
+        table: &SqlTargetTable,
+        renames: &[(String, String)],
+    ) -> Result<(), ConnectorError>;
+
+    /// Reads the table state that is stored under a key. Empty if there is none.
+    async fn load_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+    ) -> Result<Vec<u8>, ConnectorError>;
+
+    /// Stores a table state, in the open transaction if there is one.
+    async fn save_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+        state: &[u8],
+    ) -> Result<(), ConnectorError>;
+
+    /// Runs DDL statements outside a transaction. Fails with
+    /// [`Rejected`](hermod_sdk::ErrorKind::Rejected) if the table or its rows do not allow them.
     async fn execute_ddl(
         &mut self,
         table: &SqlTableName,

@@ -20,6 +20,8 @@ pub struct SqlTableColumn {
     pub has_default: bool,
     /// Whether the sink may write to the column.
     pub writability: ColumnWritability,
+    /// Whether the column has a sequence that the sink keeps ahead of the values it writes.
+    pub has_copied_sequence: bool,
 }
 
 /// When a column can be written.
@@ -42,6 +44,7 @@ impl SqlTableColumn {
             is_nested: false,
             has_default: false,
             writability: ColumnWritability::Always,
+            has_copied_sequence: false,
         }
     }
 
@@ -63,6 +66,8 @@ pub struct SqlTargetTable {
     /// Indexes of the columns that identify a row: the primary key, or else a unique index on
     /// non-nullable columns.
     pub key: Vec<usize>,
+    /// The name of the index that enforces the key, if the database reports one.
+    pub key_index: Option<String>,
     /// Names of any other unique indexes.
     pub unique_indexes: Vec<String>,
     /// Quoted names of the tables that it references.
@@ -82,6 +87,7 @@ impl SqlTargetTable {
             sql,
             columns,
             key: Vec::new(),
+            key_index: None,
             unique_indexes: Vec::new(),
             parents: Vec::new(),
             versions: None,
@@ -99,6 +105,18 @@ impl SqlTargetTable {
             }
         }
         self
+    }
+
+    /// Returns the names of the columns, in table order.
+    pub fn column_names(&self) -> Vec<&str> {
+        let columns = self.columns.iter();
+        columns.map(|column| &*column.spec.name).collect()
+    }
+
+    /// Returns the index of the column with exactly this name.
+    pub fn position(&self, name: &str) -> Option<usize> {
+        let mut columns = self.columns.iter();
+        columns.position(|column| column.spec.name == name)
     }
 
     /// Returns the index of the column with this exact name or, failing that, of the only

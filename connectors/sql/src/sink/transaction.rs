@@ -4,13 +4,14 @@ use std::{ops::Range, sync::Arc};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
-use hermod_sdk::{Batch, SinkContext};
+use hermod_sdk::{Batch, SinkContext, SinkRecord};
 
 use super::{
     bisect::BisectTransaction,
     change::{RowOperation, SqlRowChange},
     coalesce::{SqlStatementKind, coalesce},
-    error::SqlTransactionError,
+    error::{SqlTransactionError, TableWriteFault},
+    isolation::TableIsolation,
     store::SqlSinkConnection,
     value::SqlRowCell,
 };
@@ -21,7 +22,10 @@ pub(crate) struct OpenBatchTransaction<'a, S> {
     pub(crate) cx: &'a SinkContext,
     pub(crate) batch: &'a Batch,
     pub(crate) offset: LockedSqlOffset,
+    /// The records that are not committed yet, and the change that each makes.
+    pub(crate) records: &'a [&'a SinkRecord],
     pub(crate) changes: &'a [Option<SqlRowChange<'a>>],
+    pub(crate) isolation: TableIsolation<'a>,
     /// The operations performed so far that have not been rolled back.
     pub(crate) performed: Vec<TransactionOperation>,
 }
@@ -147,5 +151,17 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
             change.cells[index] != SqlRowCell::Absent || change.mapping.maps_column(index)
         };
         target.sql != table || column_index.is_some_and(is_supplied)
+    }
+
+    fn blame_table(
+        &mut self,
+        row: usize,
+        fault: TableWriteFault,
+    ) -> Result<(), SqlTransactionError> {
+        let source = &self.records[row].message;
+        match &self.changes[row] {
+            Some(change) => self.isolation.isolate(source, change, fault),
+            None => Err(fault.error.into()),
+        }
     }
 }

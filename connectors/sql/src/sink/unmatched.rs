@@ -40,6 +40,18 @@ impl DroppedFieldLog {
         }
     }
 
+    /// Warns once about a field whose column another field of the message has filled.
+    pub(crate) fn warn_duplicate(&mut self, table: &SqlTargetTable, field: &str) {
+        if self.insert(&table.sql, field) {
+            tracing::warn!(
+                "field {} is not written to table `{}`, because its name differs only in case from \
+                 that of another field; rename one of them in a step",
+                list([field]),
+                table.name
+            );
+        }
+    }
+
     /// Returns whether the field is new and within the limit.
     fn insert(&mut self, table: &str, field: &str) -> bool {
         let hash = self.warned.hasher().hash_one((table, field));

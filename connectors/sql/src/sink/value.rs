@@ -46,6 +46,20 @@ pub enum SqlParameterValue<'a> {
 }
 
 impl<'a> SqlRowCell<'a> {
+    /// The JSON null. In the old row of a change it also stands for NULL, because the two look
+    /// the same there.
+    pub const JSON_NULL: Self = Self::Document("null");
+
+    /// Creates the cell for a payload's value, given the type of its source column.
+    pub fn from_json(text: &'a str, kind: ColumnKind) -> Self {
+        match (text, kind) {
+            ("null", _) => Self::Null,
+            (text, ColumnKind::Bytes) => Self::Base64(text),
+            (text, ColumnKind::Json) => Self::Document(text),
+            (text, _) => Self::Json(text),
+        }
+    }
+
     /// Converts the cell to a value for the column, or returns the reason it cannot be converted.
     pub fn value(self, column: &SqlTableColumn) -> Result<SqlParameterValue<'a>, String> {
         let name = &column.spec.name;

@@ -25,7 +25,7 @@ pub(crate) fn classify_write_error(error: sqlx::Error) -> SqlTransactionError {
             let rejection = SqlRowRejection {
                 is_unique_violation: false,
                 reason: "the statement fails for this row but not for others".to_owned(),
-                ambiguous: Some(ambiguous_error(false, format!("SQLite error: {text}"))),
+                ambiguous: Some(ambiguous_error(false, format!("SQLite error: {text}")).into()),
             };
             return SqlTransactionError::Rejected(rejection);
         }
@@ -33,15 +33,28 @@ pub(crate) fn classify_write_error(error: sqlx::Error) -> SqlTransactionError {
     };
     // The text after `failed: ` names only tables, columns and constraints. A trigger's message is
     // arbitrary, so it is left out.
-    let constraint = text.split_once("failed: ").filter(|_| code != 1811);
+    // That of a STRICT table is `cannot store TEXT value in REAL column t.c`.
+    let separator = if code == 3091 { " column " } else { "failed: " };
+    let constraint = text.split_once(separator).filter(|_| code != 1811);
     let constraint =
         constraint.map_or(String::new(), |(_, constraint)| format!("`{constraint}`, "));
     let reason = format!("{summary} ({constraint}error {code})");
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: matches!(code, 1555 | 2067 | 2579),
-        ambiguous: (code == 1811).then(|| ambiguous_error(true, reason.clone())),
+        ambiguous: (code == 1811).then(|| ambiguous_error(true, reason.clone()).into()),
         reason,
     })
+}
+
+/// Converts the error of a DDL statement. It is `Rejected` if the table or its rows are the cause.
+pub(crate) fn ddl_error(error: sqlx::Error) -> ConnectorError {
+    match code_and_message(&error) {
+        Some((code, text)) if matches!(code & 255, 1 | 19 | 20) => {
+            let message = format!("SQLite error: {text} (error {code})");
+            ConnectorError::new(ErrorKind::Rejected, message)
+        }
+        _ => connector_error(error),
+    }
 }
 
 fn ambiguous_error(is_row_level: bool, message: String) -> AmbiguousSqlError {
@@ -50,6 +63,8 @@ fn ambiguous_error(is_row_level: bool, message: String) -> AmbiguousSqlError {
         null_column: None,
         kind: ErrorKind::ACTION_REQUIRED,
         is_denied: false,
+        affects_all_rows: false,
+        remedy: None,
         message,
     }
 }

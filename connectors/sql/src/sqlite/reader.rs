@@ -4,6 +4,8 @@
 //! stays open for longer than one page. A long read would block other writers or their WAL
 //! checkpoints.
 
+pub mod scan;
+
 use std::{
     io,
     os::unix::fs::MetadataExt as _,

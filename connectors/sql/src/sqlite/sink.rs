@@ -1,11 +1,12 @@
 //! The `sqlite` sink, which writes rows to tables in a SQLite file. Each batch is one transaction
 //! that also stores its offset.
 
+mod alter;
 mod check;
 pub(crate) mod config;
 mod describe;
 mod foreign_keys;
-mod store;
+pub(crate) mod store;
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
-    SinkContext, SinkDurability, SinkWriteResult,
+    SinkContext, SinkDurability, SinkWriteResult, TableNotice,
 };
 
 use crate::sink::{read_back::DocumentTableReader, table_sink::SqlTableSink};
@@ -45,6 +46,10 @@ impl Sink for SqliteSink {
     async fn close(&mut self) -> Result<(), ConnectorError> {
         self.0.close().await;
         Ok(())
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.0.take_notices()
     }
 
     fn committed(&self) -> &[CommittedOffset] {

@@ -54,6 +54,14 @@ pub(crate) fn build_statements(
             &format!("DELETE FROM {table} WHERE ({keys}) IN (VALUES "),
             ")",
         ),
+        SqlStatementKind::DeleteMatching {
+            soft_delete_column,
+            marks,
+        } => delete_matching(step, soft_delete_column, marks),
+        SqlStatementKind::Fill => chunk(
+            &format!("UPDATE {table} SET ({names}) = "),
+            &step.fill_filter(quote_identifier),
+        ),
         SqlStatementKind::Insert => chunk(&format!("INSERT INTO {table} ({names}) VALUES "), ""),
         SqlStatementKind::Upsert => {
             let set = join_columns(step, ", ", is_non_key, |name| {
@@ -69,6 +77,40 @@ pub(crate) fn build_statements(
         // `ON CONFLICT` requires a value for every NOT NULL column, even when it only updates.
         SqlStatementKind::Patch | SqlStatementKind::Update => per_row_statements(step, &names),
     }
+}
+
+/// Returns a statement for each row, which deletes or marks one row with the same values.
+fn delete_matching(
+    step: &SqlWriteStep<'_>,
+    soft_delete_column: Option<usize>,
+    marks: bool,
+) -> Result<Vec<SqliteBoundStatement>, String> {
+    let (table, columns) = (&step.table.sql, &step.table.columns);
+    let flag = soft_delete_column.map(|index| quote_identifier(&columns[index].spec.name));
+    let action = match flag.as_ref().filter(|_| marks) {
+        Some(flag) => format!("UPDATE {table} SET {flag} = 1"),
+        None => format!("DELETE FROM {table}"),
+    };
+    let mut statements = Vec::with_capacity(step.rows.len());
+    for row in &step.rows {
+        let (mut conditions, mut values) = (Vec::new(), Vec::new());
+        for index in &step.columns {
+            let name = quote_identifier(&columns[*index].spec.name);
+            conditions.push(if row[*index] == SqlRowCell::JSON_NULL {
+                format!("COALESCE({name}, 'null') = ?")
+            } else {
+                format!("{name} IS ? COLLATE BINARY")
+            });
+            values.push(bind_value(row[*index], step.table, *index)?);
+        }
+        conditions.extend(flag.as_ref().map(|flag| format!("{flag} IS NOT TRUE")));
+        let sql = format!(
+            "{action} WHERE _rowid_ = (SELECT _rowid_ FROM {table} WHERE {} LIMIT 1)",
+            conditions.join(" AND ")
+        );
+        statements.push(SqliteBoundStatement { sql, values });
+    }
+    Ok(statements)
 }
 
 /// History statements that read the incoming rows from a `VALUES` subquery.
@@ -239,6 +281,12 @@ fn bind_value(
                 }
                 _ => return lossy("a number with this many digits"),
             }
+        }
+        SqlParameterValue::Text(text) if kind == ColumnKind::Float && text == "Infinity" => {
+            SqliteBindValue::Real(f64::INFINITY)
+        }
+        SqlParameterValue::Text(text) if kind == ColumnKind::Float && text == "-Infinity" => {
+            SqliteBindValue::Real(f64::NEG_INFINITY)
         }
         SqlParameterValue::Text(text) => {
             let is_lossy = |number: f64| {

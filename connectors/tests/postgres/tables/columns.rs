@@ -123,7 +123,8 @@ async fn narrow_column_is_reported_and_rejects_only_that_row() {
         "CREATE TABLE {schema}.t (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, note varchar(3))"
     ));
     let row_schema = notes_schema();
-    let mut sink = open(&minimal_config(&schema, json!({}))).await;
+    let config = minimal_config(&schema, json!({"on_schema_change": "ignore"}));
+    let mut sink = open(&config).await;
     let row = |id, note: &str| {
         change(
             &schema,
@@ -240,13 +241,13 @@ async fn column_limit_is_not_reported_as_missing_privilege() {
         )]
     };
     let soft_delete = minimal_config(&schema, json!({"on_delete": "mark"}));
-    let error = open(&soft_delete)
-        .await
-        .write(&batch(1, row()))
-        .await
-        .unwrap_err();
-    assert!(error.to_string().contains("1600 columns"), "{error}");
-    assert_eq!(error.remedy(), None);
+    let outcomes = write(&mut open(&soft_delete).await, &batch(1, row())).await;
+    let reason = format!("{outcomes:?}");
+    assert_eq!(outcome_codes(&outcomes), "x");
+    assert!(
+        reason.contains("1600 columns") && !reason.contains("GRANT"),
+        "{reason}"
+    );
     let mut sink = open(&minimal_config(&schema, json!({}))).await;
     assert_eq!(
         sink.write(&batch(1, row())).await.unwrap(),

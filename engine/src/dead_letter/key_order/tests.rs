@@ -36,7 +36,7 @@ fn dead_letter(seq: u64, entry: DeadLetterEntry) -> DeadLetter {
 
 fn key_ordered_queues() -> KeyQueues {
     let queues = KeyQueues::default();
-    queues.start(1, [(SINK, SinkOrdering::Key)]);
+    queues.start(("orders".into(), 1), [(SINK, SinkOrdering::Key)]);
     queues
 }
 
@@ -113,9 +113,10 @@ fn i4_dead_letter_that_fails_again_keeps_its_position() {
 #[test]
 fn ordering_is_tracked_only_during_automatic_replay() {
     let queues = key_ordered_queues();
-    queues.stop(0);
+    queues.stop(&("orders".into(), 0));
+    queues.stop(&("orders~a".into(), 1));
     assert!(queues.lock().is_some());
-    queues.stop(1);
+    queues.stop(&("orders".into(), 1));
     queues.on_opened(5, &[entry("a", "rejected", 10, None)]);
     assert!(queues.is_idle());
     assert_eq!(blocked_by(&queues, 100, "a", None), None);

@@ -7,7 +7,7 @@ mod lookups;
 
 use std::{ops::Range, sync::Arc, time::Instant};
 
-use hermod_sdk::{Message, Position, SinkRecord, Text};
+use hermod_sdk::{Message, Operation, Position, SinkRecord, Text};
 use prometheus::IntCounter;
 
 use super::{
@@ -364,7 +364,10 @@ impl GraphEvaluator {
         }
         // A replayed dead letter is never part of a transaction.
         if entry.replay.is_none() && self.transactions.includes(&entry.message) {
-            boundaries.record(entry.seq, entry.message.position.is_some());
+            // A snapshot is no transaction, and waiting for its end would leave the sink idle.
+            let message = &entry.message;
+            let is_last = message.position.is_some() || message.operation == Operation::Snapshot;
+            boundaries.record(entry.seq, is_last);
         } else {
             boundaries.record_standalone(entry.seq);
         }

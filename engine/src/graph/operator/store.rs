@@ -59,6 +59,8 @@ struct StateSlot {
 #[derive(Debug, Default)]
 pub(crate) struct OperatorStateStore {
     entries: BTreeMap<StateKey, StateSlot>,
+    /// Number of entries by the first byte of their key.
+    counts: BTreeMap<Option<u8>, u64>,
     bytes: usize,
     changed_keys: Vec<StateKey>,
     /// Size of the changed keys and values.
@@ -113,6 +115,24 @@ impl OperatorStateStore {
         self.entries.len()
     }
 
+    /// Returns the number of entries whose keys start with `kind`.
+    pub(crate) fn count_of(&self, kind: u8) -> u64 {
+        self.counts.get(&Some(kind)).copied().unwrap_or(0)
+    }
+
+    fn insert_entry(&mut self, key: StateKey, slot: StateSlot) {
+        let kind = key.first().copied();
+        if self.entries.insert(key, slot).is_none() {
+            *self.counts.entry(kind).or_default() += 1;
+        }
+    }
+
+    fn remove_entry(&mut self, key: &[u8]) -> Option<(StateKey, StateSlot)> {
+        let removed = self.entries.remove_entry(key)?;
+        *self.counts.entry(key.first().copied()).or_default() -= 1;
+        Some(removed)
+    }
+
     pub(crate) fn get(&self, key: &[u8]) -> Option<&[u8]> {
         self.entries.get(key).map(|slot| &*slot.value)
     }
@@ -156,8 +176,8 @@ impl OperatorStateStore {
         };
         for (key, slot) in undo.previous.into_iter().rev() {
             match slot {
-                Some(slot) => drop(self.entries.insert(key, slot)),
-                None => drop(self.entries.remove(&key)),
+                Some(slot) => self.insert_entry(key, slot),
+                None => drop(self.remove_entry(&key)),
             }
         }
         self.changed_keys.truncate(undo.changed_len);
@@ -190,14 +210,14 @@ impl OperatorStateStore {
             }
         } else {
             self.bytes += key.len() + ENTRY_OVERHEAD_BYTES;
-            self.entries.insert(key.into(), slot);
+            self.insert_entry(key.into(), slot);
             self.record_undo(key, None);
             self.record_change(key.into());
         }
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) {
-        let Some((key, slot)) = self.entries.remove_entry(key) else {
+        let Some((key, slot)) = self.remove_entry(key) else {
             return;
         };
         self.bytes -= key.len() + slot.value.len() + ENTRY_OVERHEAD_BYTES;
@@ -497,6 +517,9 @@ mod tests {
                 store.rollback();
             }
             prop_assert_eq!(contents(&store), contents(&copy));
+            for kind in 0..12 {
+                prop_assert_eq!(store.count_of(kind), store.with_prefix(&[kind]).count() as u64);
+            }
             prop_assert_eq!((store.bytes(), store.changed_bytes()), (copy.bytes(), copy.changed_bytes()));
             prop_assert_eq!(store.take_delta(BUDGET).record, copy.take_delta(BUDGET).record);
         }

@@ -13,9 +13,10 @@ use super::{expiry, group::GroupByFields, typed::TypedOperator};
 use crate::graph::{
     branch::OutputBranches,
     images,
+    lineage::{DerivedSchemas, SchemaProbe, TraceFields},
     operator::{
-        OperatorContext, StateDecoder, StateEncoder, StatefulOperator, decode_message,
-        encode_message,
+        OperatorContext, OperatorStateStore, StateDecoder, StateEncoder, StatefulOperator,
+        decode_message, encode_message,
     },
 };
 
@@ -89,6 +90,7 @@ pub(super) struct CollectOperator {
     field: Option<(String, FieldPath)>,
     to: Option<FieldPath>,
     merge: bool,
+    schemas: DerivedSchemas,
 }
 
 impl TypedOperator for CollectOperator {
@@ -121,6 +123,7 @@ impl TypedOperator for CollectOperator {
                 (path, field)
             }),
             merge: config.merge,
+            schemas: DerivedSchemas::default(),
         }
     }
 
@@ -141,6 +144,20 @@ impl CollectedSize {
         let (expires_at, mut entry) = expiry::get(group, cx)?;
         let (count, bytes) = (entry.time() as u64, entry.time() as u64);
         Some((expires_at, Self { count, bytes }))
+    }
+}
+
+impl TraceFields for CollectOperator {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        let (Some((path, field)), Some(to)) = (&self.field, &self.to) else {
+            // Whole payloads are collected, so the output has none of their columns.
+            probe.root = Value::Null;
+            return;
+        };
+        let element = get_path(&probe.root, path).cloned().filter(|_| !self.merge);
+        field.remove(&mut probe.root);
+        let combined = element.map_or(Value::Null, |element| Value::Array(vec![element]));
+        to.set(&mut probe.root, combined).ok();
     }
 }
 
@@ -205,6 +222,7 @@ impl CollectOperator {
             _ => Payload::from(combined),
         };
         message.payload = payload;
+        self.schemas.retype(self, &mut message);
         if self.batching.is_some() {
             message.operation = Operation::Event;
             message.key = (!self.grouping.is_empty()).then(|| group.to_vec().into());
@@ -314,6 +332,10 @@ impl StatefulOperator for CollectOperator {
         if self.batching.is_none() {
             self.emit_group(ONE_MESSAGE, "", cx);
         }
+    }
+
+    fn held_messages(&self, store: &OperatorStateStore) -> u64 {
+        store.count_of(ITEM)
     }
 
     fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {

@@ -1,17 +1,18 @@
 //! The `convert` step: converts fields to another type.
 
 use hermod_sdk::{
-    ConnectorConfig, FieldPath, Message, Transform, TransformError, TransformOutputs, parse_json,
-    parse_number,
+    ColumnKind, ConnectorConfig, FieldPath, Message, Transform, TransformError, TransformOutputs,
+    parse_json, parse_number,
 };
 use jiff::{Timestamp, civil::DateTime, fmt::strtime, tz::TimeZone};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::typed::TypedStep;
+use super::{StepAction, typed::TypedStep};
 use crate::graph::{
     images,
+    lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
     numeral::{DecimalMark, NumericText},
     parse_timestamp,
 };
@@ -125,6 +126,10 @@ impl TypedStep for ConvertStep {
             zone: zone.map_err(|error| ("time_zone", error.to_string()))?,
             on_failure: config.on_failure,
         })
+    }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
     }
 }
 
@@ -266,6 +271,22 @@ fn parse_bool(text: &str) -> Option<Value> {
         "true" | "yes" | "y" | "on" | "1" | "t" => Some(Value::Bool(true)),
         "false" | "no" | "n" | "off" | "0" | "f" => Some(Value::Bool(false)),
         _ => None,
+    }
+}
+
+impl TraceFields for ConvertStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        let effect = FieldEffect::Converted(match self.to {
+            ConversionTarget::Integer => ColumnKind::Integer,
+            ConversionTarget::Number => ColumnKind::Decimal,
+            ConversionTarget::Text => ColumnKind::Text,
+            ConversionTarget::Boolean => ColumnKind::Boolean,
+            ConversionTarget::Time => ColumnKind::Instant,
+            ConversionTarget::Json => ColumnKind::Json,
+        });
+        for (_, field) in &self.fields {
+            field.change(&mut probe.root, &mut |value| mark(value, effect));
+        }
     }
 }
 

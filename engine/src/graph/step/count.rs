@@ -9,6 +9,7 @@ use super::{expiry, group::GroupByFields, typed::TypedOperator};
 use crate::graph::{
     branch::OutputBranches,
     images,
+    lineage::DerivedSchemas,
     operator::{ExactDecimal, OperatorContext, StateEncoder, StatefulOperator},
 };
 
@@ -45,6 +46,7 @@ pub(super) struct CountOperator {
     grouping: GroupByFields,
     field: Option<String>,
     to: FieldPath,
+    schemas: DerivedSchemas,
     forget_after: i64,
 }
 
@@ -73,6 +75,7 @@ impl TypedOperator for CountOperator {
             grouping: GroupByFields::new(config.by),
             field: config.field,
             to: FieldPath::new(&config.to),
+            schemas: DerivedSchemas::default(),
             forget_after: config.forget_after as i64,
         }
     }
@@ -127,6 +130,7 @@ impl StatefulOperator for CountOperator {
             let result = self.to.set(root, value);
             result.map_err(|error| TransformError::new(error.to_string()))?;
         }
+        self.schemas.retype(&self.to, &mut message);
         // Extend the expiry in coarse increments, so that not every message has to move it.
         let expires_at = match stored {
             Some((expires_at, _)) if expires_at > now + self.forget_after => expires_at,

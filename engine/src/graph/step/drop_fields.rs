@@ -8,8 +8,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::typed::TypedStep;
-use crate::graph::images;
+use super::{StepAction, typed::TypedStep};
+use crate::graph::{
+    images,
+    lineage::{SchemaProbe, TraceFields},
+};
 
 /// Configuration for the `drop_fields` step.
 #[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -61,6 +64,10 @@ impl TypedStep for DropFieldsStep {
             )),
         }
     }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
+    }
 }
 
 impl Transform for DropFieldsStep {
@@ -70,25 +77,38 @@ impl Transform for DropFieldsStep {
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
         images::for_each_mut(&mut message, |image, image_name| {
-            match self {
-                Self::Remove(paths) => paths.iter().for_each(|path| {
-                    path.remove(image);
-                }),
-                Self::KeepOnly(paths) => {
-                    images::ensure_object(image, image_name)?;
-                    let mut kept = Value::Object(Map::new());
-                    for path in paths {
-                        if let Some(value) = get_path(image, path) {
-                            let result = set_path(&mut kept, path, value.clone());
-                            result.map_err(|error| TransformError::new(error.to_string()))?;
-                        }
-                    }
-                    *image = kept;
-                }
-            }
-            Ok(())
+            self.drop_from(image, image_name)
         })?;
         outputs.push(message);
         Ok(())
+    }
+}
+
+impl DropFieldsStep {
+    fn drop_from(&self, image: &mut Value, image_name: &str) -> Result<(), TransformError> {
+        match self {
+            Self::Remove(paths) => paths.iter().for_each(|path| {
+                path.remove(image);
+            }),
+            Self::KeepOnly(paths) => {
+                images::ensure_object(image, image_name)?;
+                let mut kept = Value::Object(Map::new());
+                for path in paths {
+                    if let Some(value) = get_path(image, path) {
+                        let result = set_path(&mut kept, path, value.clone());
+                        result.map_err(|error| TransformError::new(error.to_string()))?;
+                    }
+                }
+                *image = kept;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl TraceFields for DropFieldsStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        // A probe on which the step fails stands for rows on which it fails.
+        self.drop_from(&mut probe.root, "payload").ok();
     }
 }

@@ -8,7 +8,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::typed::TypedStep;
+use super::{StepAction, typed::TypedStep};
+use crate::graph::lineage::{SchemaProbe, TraceFields};
 
 /// Maximum number of messages produced from one message. Sinks receive them in one batch (I9).
 const MESSAGES_MAX: usize = 100_000;
@@ -51,6 +52,10 @@ impl TypedStep for ForeachStep {
 
     fn from_config(config: ForeachConfig) -> Result<Self, (&'static str, String)> {
         Ok(Self(config))
+    }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
     }
 }
 
@@ -143,5 +148,20 @@ impl Transform for ForeachStep {
             outputs.push(element);
         }
         Ok(())
+    }
+}
+
+impl TraceFields for ForeachStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        let array = get_path(&probe.root, &self.0.field);
+        // The elements of an array in a JSON column are JSON too.
+        let element = array.map(|array| array.get(0).unwrap_or(array).clone());
+        match element {
+            Some(element) if self.0.keep_rest => {
+                set_path(&mut probe.root, &self.0.field, element).ok();
+            }
+            None if self.0.keep_rest => {}
+            element => probe.root = element.unwrap_or_default(),
+        }
     }
 }

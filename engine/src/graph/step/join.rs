@@ -13,6 +13,7 @@ use super::{
 use crate::graph::{
     branch::OutputBranches,
     images,
+    lineage::DerivedSchemas,
     operator::{
         EventTimeClock, OperatorContext, StateDecoder, StateEncoder, StatefulOperator,
         decode_message, encode_message,
@@ -137,6 +138,7 @@ pub(super) struct JoinOperator {
     sides: [String; 2],
     groupings: [GroupByFields; 2],
     to: FieldPath,
+    schemas: DerivedSchemas,
     within: i64,
     allowed_lateness_ms: i64,
     kind: JoinKind,
@@ -197,6 +199,7 @@ impl TypedOperator for JoinOperator {
             sides: [config.left, config.right],
             groupings: [GroupByFields::new(config.on), GroupByFields::new(right)],
             to: FieldPath::new(&config.to),
+            schemas: DerivedSchemas::default(),
             within: config.within as i64,
             allowed_lateness_ms: config.wait as i64,
             kind: config.kind,
@@ -245,6 +248,7 @@ impl JoinOperator {
         message.ingest_time_ms = left.ingest_time_ms.max(right.ingest_time_ms);
         let root = images::parse_mut(&mut message.payload, "payload")?;
         self.to.set(root, value).map_err(|error| to_error(&error))?;
+        self.schemas.retype(&self.to, &mut message);
         Ok(message)
     }
 
@@ -257,6 +261,7 @@ impl JoinOperator {
                 // unchanged.
                 if let Ok(root) = message.payload.value_mut() {
                     drop(self.to.set(root, Value::Null));
+                    self.schemas.retype(&self.to, &mut message);
                 }
                 Some(message)
             }
@@ -264,10 +269,13 @@ impl JoinOperator {
                 let mut payload = message.payload.clone();
                 let mut root = Value::Object(Map::new());
                 drop(self.to.set(&mut root, payload.value().ok()?.clone()));
-                Some(Message {
+                let mut message = Message {
                     payload: Payload::from(root),
                     ..message
-                })
+                };
+                // The row's columns are no longer its top-level fields.
+                message.set_row(None);
+                Some(message)
             }
             _ => None,
         }

@@ -16,6 +16,7 @@ use crate::{
     graph::{
         branch::OutputBranches,
         images,
+        lineage::{DerivedSchemas, SchemaProbe, TraceFields},
         lookups::{
             KeyLookupOutcome, LookupCacheLimits, LookupResultCache, LookupResults, MissingLookupKey,
         },
@@ -77,8 +78,20 @@ pub(crate) struct LookupStep {
     on_miss: LookupMissPolicy,
     default: Value,
     cache: LookupResultCache,
+    schemas: DerivedSchemas,
     /// The lookup client, or the reason it is unavailable.
     client: OnceLock<Result<Arc<dyn hermod_sdk::Lookup>, String>>,
+}
+
+impl TraceFields for LookupStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        self.to.trace(probe);
+    }
+
+    fn depends_on(&self, column: &str) -> bool {
+        let mut segments = self.keys.iter().flat_map(|path| path.split(['.', '/']));
+        segments.any(|segment| segment == column)
+    }
 }
 
 impl LookupStep {
@@ -96,6 +109,7 @@ impl LookupStep {
                 ttl: std::time::Duration::from_millis(config.ttl),
                 miss_ttl: std::time::Duration::from_millis(config.miss_ttl),
             }),
+            schemas: DerivedSchemas::default(),
             client: OnceLock::new(),
         }
     }
@@ -208,6 +222,7 @@ impl LookupStep {
             self.write(&mut image, "before image", value)?;
             message.before = Some(image.bytes());
         }
+        self.schemas.retype(self, &mut message);
         outputs.push(message);
         Ok(StepProgress::Done)
     }

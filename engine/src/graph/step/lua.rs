@@ -5,7 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::typed::TypedStep;
+use super::{StepAction, typed::TypedStep};
+use crate::graph::lineage::{SchemaProbe, TraceFields, trace_script};
 
 /// Configuration for the `lua` step.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -55,6 +56,10 @@ impl TypedStep for LuaStep {
          use a `mapping` step with a VRL program";
         Err(("script", message.to_owned()))
     }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
+    }
 }
 
 impl Transform for LuaStep {
@@ -77,5 +82,17 @@ impl Transform for LuaStep {
     #[cfg(not(feature = "lua"))]
     fn apply(&self, _: Message, _: &mut TransformOutputs) -> Result<(), TransformError> {
         Err(TransformError::new("Lua is not built into this binary"))
+    }
+}
+
+impl TraceFields for LuaStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        let may_reroute = self.depends_on("message");
+        trace_script(self, None, may_reroute, probe);
+    }
+
+    #[cfg(feature = "lua")]
+    fn depends_on(&self, column: &str) -> bool {
+        self.0.mentions(column)
     }
 }

@@ -18,7 +18,12 @@ use serde_json::{Map, Value};
 
 use super::{ConfiguredStep, StepAction, StepType};
 use crate::{
-    graph::{branch::OutputBranches, images, script},
+    graph::{
+        branch::OutputBranches,
+        images,
+        lineage::{SchemaProbe, TraceFields, trace_script},
+        script,
+    },
     plan::{DocumentSection, ValidationReport, escape},
 };
 
@@ -96,6 +101,17 @@ impl Transform for VrlMappingStep {
     }
 }
 
+impl TraceFields for VrlMappingStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        let fields = self.0.fields();
+        trace_script(self, fields.as_deref(), self.0.may_reroute(), probe);
+    }
+
+    fn depends_on(&self, column: &str) -> bool {
+        self.0.mentions(column)
+    }
+}
+
 fn read_program(
     section: &mut DocumentSection<'_>,
     report: &mut ValidationReport,
@@ -114,8 +130,9 @@ fn read_program(
     let (program, normalized) = script::read(section, ProgramPurpose::Change, report)?;
     Some(ConfiguredStep {
         branches: OutputBranches::single(),
-        action: StepAction::Transform(Box::new(VrlMappingStep(program))),
-        reads_payload: true,
+        // A program parses the fields that it names by itself, which is cheaper.
+        reads_payload: program.fields().is_none(),
+        action: StepAction::traced(VrlMappingStep(program)),
         normalized,
     })
 }
@@ -165,7 +182,7 @@ fn read(
     normalized.insert("fields".to_owned(), Value::Object(fields));
     Some(ConfiguredStep {
         branches: OutputBranches::single(),
-        action: StepAction::Transform(Box::new(MappingStep(assignments))),
+        action: StepAction::traced(MappingStep(assignments)),
         reads_payload: true,
         normalized,
     })
@@ -261,6 +278,13 @@ impl Transform for MappingStep {
         })?;
         outputs.push(message);
         Ok(())
+    }
+}
+
+impl TraceFields for MappingStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        // A probe on which the step fails stands for rows on which it fails.
+        self.map(&mut probe.root, "payload").ok();
     }
 }
 

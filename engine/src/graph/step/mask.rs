@@ -3,7 +3,8 @@
 use std::sync::LazyLock;
 
 use hermod_sdk::{
-    ConnectorConfig, FieldPath, Message, Secret, Transform, TransformError, TransformOutputs,
+    ColumnKind, ConnectorConfig, FieldPath, Message, Secret, Transform, TransformError,
+    TransformOutputs,
 };
 use hmac::{Hmac, KeyInit, Mac};
 use regex::{Captures, Regex};
@@ -12,8 +13,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
-use super::typed::TypedStep;
-use crate::graph::images;
+use super::{StepAction, typed::TypedStep};
+use crate::graph::{
+    images,
+    lineage::{FieldEffect, SchemaProbe, TraceFields, mark_leaves},
+};
 
 /// The masking strategy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -111,6 +115,10 @@ impl TypedStep for MaskStep {
             key: hash_key(config.way, config.key.as_ref()).map_err(|message| ("key", message))?,
         })
     }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
+    }
 }
 
 fn hash_key(strategy: MaskStrategy, key: Option<&Secret>) -> Result<Option<Hmac<Sha256>>, String> {
@@ -138,12 +146,7 @@ impl Transform for MaskStep {
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
         images::for_each_mut(&mut message, |image, _| {
-            for field in &self.fields {
-                field.change(image, &mut |value| self.mask_value(value));
-            }
-            if !self.names.is_empty() {
-                self.mask_by_name(image);
-            }
+            self.for_each_match(image, &|value| self.mask_value(value));
             Ok(())
         })?;
         outputs.push(message);
@@ -152,18 +155,29 @@ impl Transform for MaskStep {
 }
 
 impl MaskStep {
-    fn mask_by_name(&self, value: &mut Value) {
+    fn for_each_match(&self, image: &mut Value, mask: &dyn Fn(&mut Value)) {
+        for field in &self.fields {
+            field.change(image, &mut |value| mask(value));
+        }
+        if !self.names.is_empty() {
+            self.mask_by_name(image, mask);
+        }
+    }
+
+    fn mask_by_name(&self, value: &mut Value, mask: &dyn Fn(&mut Value)) {
         match value {
             Value::Object(fields) => {
                 for (name, value) in fields {
                     if self.names.iter().any(|pattern| pattern.is_match(name)) {
-                        self.mask_value(value);
+                        mask(value);
                     } else {
-                        self.mask_by_name(value);
+                        self.mask_by_name(value, mask);
                     }
                 }
             }
-            Value::Array(items) => items.iter_mut().for_each(|item| self.mask_by_name(item)),
+            Value::Array(items) => items
+                .iter_mut()
+                .for_each(|item| self.mask_by_name(item, mask)),
             _ => {}
         }
     }
@@ -275,6 +289,18 @@ fn mask_pii(text: &str) -> String {
         mask_digits(matched, if digit_count >= 12 { 4 } else { 3 })
     };
     pattern.replace_all(text, hide).into_owned()
+}
+
+impl TraceFields for MaskStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        let effect = match self.strategy {
+            // It leaves most values as they are.
+            MaskStrategy::Personal => FieldEffect::Changed,
+            MaskStrategy::Hash => FieldEffect::Converted(ColumnKind::Text),
+            _ => FieldEffect::Redacted,
+        };
+        self.for_each_match(&mut probe.root, &|value| mark_leaves(value, effect));
+    }
 }
 
 #[cfg(test)]

@@ -1,14 +1,18 @@
 //! The `pivot` and `unpivot` steps: convert an array of name-value pairs to an object, and back.
 
 use hermod_sdk::{
-    ConnectorConfig, Message, Transform, TransformError, TransformOutputs, get_path, set_path,
+    ColumnKind, ConnectorConfig, Message, Transform, TransformError, TransformOutputs, get_path,
+    set_path,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::typed::TypedStep;
-use crate::graph::images;
+use super::{StepAction, typed::TypedStep};
+use crate::graph::{
+    images,
+    lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
+};
 
 /// Configuration for the `pivot` and `unpivot` steps.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -52,6 +56,10 @@ impl TypedStep for PivotStep {
     fn from_config(config: PivotConfig) -> Result<Self, (&'static str, String)> {
         Ok(Self(config))
     }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
+    }
 }
 
 impl Transform for PivotStep {
@@ -94,6 +102,10 @@ impl TypedStep for UnpivotStep {
     fn from_config(config: PivotConfig) -> Result<Self, (&'static str, String)> {
         Ok(Self(config))
     }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
+    }
 }
 
 impl Transform for UnpivotStep {
@@ -135,4 +147,23 @@ fn replace(
     })?;
     outputs.push(message);
     Ok(())
+}
+
+impl TraceFields for PivotStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        trace(&self.0, probe);
+    }
+}
+
+impl TraceFields for UnpivotStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        trace(&self.0, probe);
+    }
+}
+
+fn trace(config: &PivotConfig, probe: &mut SchemaProbe) {
+    if let Some(mut value) = get_path(&probe.root, &config.field).cloned() {
+        mark(&mut value, FieldEffect::Converted(ColumnKind::Json));
+        set_path(&mut probe.root, &config.field, value).ok();
+    }
 }

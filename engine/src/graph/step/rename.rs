@@ -10,8 +10,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::typed::TypedStep;
-use crate::graph::images;
+use super::{StepAction, typed::TypedStep};
+use crate::graph::{
+    images,
+    lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
+};
 
 /// Configuration for the `rename` step.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -40,6 +43,10 @@ impl TypedStep for RenameStep {
 
     fn from_config(config: RenameConfig) -> Result<Self, (&'static str, String)> {
         Ok(Self(config.fields.into_iter().collect()))
+    }
+
+    fn into_action(self) -> StepAction {
+        StepAction::traced(self)
     }
 }
 
@@ -74,4 +81,25 @@ fn take_field(image: &mut Value, path: &str) -> Option<Value> {
     let value = get_path(image, path).cloned()?;
     FieldPath::new(path).remove(image);
     Some(value)
+}
+
+impl TraceFields for RenameStep {
+    fn trace(&self, probe: &mut SchemaProbe) {
+        let root = &mut probe.root;
+        let values: Vec<_> = self
+            .0
+            .iter()
+            .map(|(from, _)| take_field(root, from))
+            .collect();
+        for ((_, to), value) in self.0.iter().zip(values) {
+            match value {
+                // A path that cannot be set fails the rows too.
+                Some(value) => drop(set_path(root, to, value)),
+                // A row may have the field although its schema does not.
+                None => {
+                    FieldPath::new(to).change(root, &mut |old| mark(old, FieldEffect::Uncertain));
+                }
+            }
+        }
+    }
 }

@@ -34,6 +34,11 @@ pub(super) trait TypedStep: hermod_sdk::Transform + Sized + 'static {
     fn branches(&self) -> OutputBranches {
         OutputBranches::single()
     }
+
+    /// Returns the step's action. A step that changes fields must override this.
+    fn into_action(self) -> StepAction {
+        StepAction::Transform(Box::new(self))
+    }
 }
 
 /// A stateful operator whose configuration is a struct.
@@ -91,7 +96,7 @@ pub(super) fn read<N: TypedStep>(
     match N::from_config(config) {
         Ok(step) => Some(ConfiguredStep {
             branches: step.branches(),
-            action: StepAction::Transform(Box::new(step)),
+            action: step.into_action(),
             reads_payload: true,
             normalized,
         }),

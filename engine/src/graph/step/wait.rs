@@ -11,8 +11,8 @@ use super::typed::TypedOperator;
 use crate::graph::{
     branch::OutputBranches,
     operator::{
-        OperatorContext, StateDecoder, StateEncoder, StatefulOperator, decode_message,
-        encode_message,
+        OperatorContext, OperatorStateStore, StateDecoder, StateEncoder, StatefulOperator,
+        decode_message, encode_message,
     },
     parse_timestamp,
 };
@@ -132,6 +132,10 @@ impl StatefulOperator for WaitOperator {
 
     fn has_delayed_messages(&self, ctx: &OperatorContext<'_>) -> bool {
         ctx.first_of(DUE).is_some()
+    }
+
+    fn held_messages(&self, store: &OperatorStateStore) -> u64 {
+        store.count_of(DUE)
     }
 }
 

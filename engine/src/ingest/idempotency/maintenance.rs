@@ -25,7 +25,7 @@ use crate::{
 const BATCH_BYTES_MAX: usize = 256 << 10;
 
 /// Keys per packed record.
-const RECORD_KEYS: usize = 512;
+pub(super) const RECORD_KEYS: usize = 512;
 
 /// Keys removed from the hash map per lock, so that requests do not wait for a whole run.
 const KEYS_PER_LOCK: usize = 1024;
@@ -343,7 +343,7 @@ impl IdempotencyStore {
         usage.used_bytes > unused || (total > unused && own * workflows >= total)
     }
 
-    async fn write(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
+    pub(super) async fn write(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
         let log = DataLog::new(self.log().clone());
         let enqueued = log.enqueue_with(|log| {
             // I5: the next run of the workflow may already have loaded the keys.
@@ -368,7 +368,7 @@ impl IdempotencyStore {
         keys::key_manifest(&self.workflow)
     }
 
-    fn batch_bytes(&self) -> usize {
+    pub(super) fn batch_bytes(&self) -> usize {
         BATCH_BYTES_MAX.min(self.log().batch_bytes_max() / 4)
     }
 

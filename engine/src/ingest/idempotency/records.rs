@@ -125,8 +125,18 @@ pub(super) fn read_oldest(
     stream: StreamId,
     count: usize,
 ) -> Result<(Vec<KeyEntry>, Seq), KeyStorageError> {
+    read_range(log, stream, durable_range(log, stream), count)
+}
+
+/// Like [`read_oldest`], but reads only the records in `range`.
+pub(super) fn read_range(
+    log: &Log,
+    stream: StreamId,
+    range: Range<u64>,
+    count: usize,
+) -> Result<(Vec<KeyEntry>, Seq), KeyStorageError> {
     let mut entries = Vec::new();
-    let next = scan(log, stream, durable_range(log, stream), |record| {
+    let next = scan(log, stream, range, |record| {
         let wants_more = entries.len() < count;
         if wants_more {
             entries.extend(decode(record)?);

@@ -16,7 +16,6 @@ use crate::{
     },
     plan::WorkflowPlan,
     runtime::{cluster_log::ClusterLog, pipeline::Workflow, takeover::StartError},
-    storage::keys,
 };
 
 impl Engine {
@@ -67,34 +66,6 @@ impl Engine {
     ) -> Result<Workflow, StartError> {
         self.take_over(plan, Some(ownership), Some(cluster_log), previous)
             .await
-    }
-
-    /// Returns the workflows that have open dead letters in the node's own log.
-    pub fn workflows_with_local_dead_letters(&self) -> Vec<String> {
-        let streams = self.log().map(|log| log.log().streams());
-        let streams = streams.into_iter().flatten();
-        let prefix = keys::dead_letter_stream("");
-        streams
-            .filter(|stream| stream.first < stream.next)
-            .filter_map(|stream| Some(stream.name.strip_prefix(&prefix)?.to_owned()))
-            .filter(|id| (self.local_dead_letters(id)).is_some_and(|queue| queue.count() > 0))
-            .collect()
-    }
-
-    /// Passes the open dead letters in the node's own log to `store`, which is to have the
-    /// workflow's replicated log [adopt](ClusterLog::adopt_dead_letters) them, and closes them here.
-    ///
-    /// # Errors
-    /// Fails if `store` or the log does. A dead letter may then be in both logs, but is never lost.
-    pub async fn hand_over_dead_letters<F: Future<Output = Result<(), MigrationError>>>(
-        &self,
-        workflow: &str,
-        store: impl Fn(Vec<Bytes>) -> F,
-    ) -> Result<(), MigrationError> {
-        match self.local_dead_letters(workflow) {
-            Some(queue) => queue.hand_over(store).await,
-            None => Ok(()),
-        }
     }
 
     /// Pauses and resumes the sinks of an orphaned buffer's drain to match those of its workflow.

@@ -24,6 +24,9 @@ const CHUNK: usize = 256;
 /// Interval between checks for dead letters that are no longer blocked.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// How long ingestion waits for a startup replay that is itself waiting for previous owners.
+const INGEST_DELAY_MAX: Duration = Duration::from_millis(500);
+
 /// Backoff between probes of a sink whose retries were exhausted.
 const PROBE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const PROBE_INTERVAL_MAX: Duration = Duration::from_mins(1);
@@ -45,7 +48,7 @@ impl AutoReplayer {
         dead_letter_sink: Option<Arc<DeadLetterSinkSync>>,
     ) -> Option<Self> {
         let dead_letters = workflow.dead_letters()?;
-        workflow.replay_coordinator().is_enabled().then_some(Self {
+        workflow.replay_coordinator().needs_index().then_some(Self {
             workflow,
             dead_letters,
             dead_letter_sink,
@@ -59,30 +62,24 @@ impl AutoReplayer {
     /// Runs until the future is dropped.
     pub(crate) async fn run(self) -> Result<(), StopReason> {
         let coordinator = self.workflow.replay_coordinator();
-        let sinks = self.plan().sinks.iter();
-        let orders = sinks.map(|sink| (sink.id.clone(), sink.factory.terms().order));
-        self.dead_letters
-            .key_queues()
-            .start(self.workflow.epoch(), orders);
+        if !coordinator.is_enabled() {
+            // A drain that the workflow did not wait for shares its key queues, if it runs on this node.
+            if !self.dead_letters.key_queues().is_started() {
+                self.start_key_queues();
+                self.index_keys().await?;
+            }
+            coordinator.mark_indexed();
+            return Ok(());
+        }
+        self.wait_for_previous_owners().await;
+        self.start_key_queues();
         let is_prioritized = self.plan().prioritizes_dead_letters();
         if let Some(dead_letter_sink) = self.dead_letter_sink.as_ref().filter(|_| is_prioritized) {
             dead_letter_sink.take_over().await?;
         }
-        let (mut from, end) = self.dead_letters.bounds();
-        while let Some(dead_letters) = self.next_replayable(&mut from, end)? {
-            self.dead_letters.key_queues().load(&dead_letters);
-            tokio::task::yield_now().await;
-        }
+        let end = self.index_keys().await?;
         coordinator.mark_indexed();
-        // An outage may have ended while the workflow was not running.
-        let count = self
-            .replay_matching(end, |dead_letter| {
-                is_prioritized || is_caused_by_outage(dead_letter)
-            })
-            .await?;
-        if is_prioritized || count > 0 {
-            tracing::info!(workflow = %self.plan().id, count, "replayed dead letters ahead of new messages");
-        }
+        self.replay_inherited(end).await?;
         coordinator.mark_startup_replayed();
         let mut rejected_retried_at = Instant::now();
         let mut backoff = Backoff::new(PROBE_INTERVAL_MIN, PROBE_INTERVAL_MAX);
@@ -96,6 +93,7 @@ impl AutoReplayer {
                     }
                     self.replay_after_outage(include_rejected).await?;
                 }
+                () = coordinator.wait_for_adoption() => self.replay_inherited(self.dead_letters.bounds().1).await?,
                 () = tokio::time::sleep(POLL_INTERVAL) => self.replay_unblocked().await?,
             }
             if coordinator.exhausted_sinks().is_empty() {
@@ -106,6 +104,55 @@ impl AutoReplayer {
                 probe_at = Instant::now() + backoff.next_delay();
             }
         }
+    }
+
+    /// I4: until the older backlogs are delivered, their drains need the dead letters and the key
+    /// queues, and a replay into this run's buffer would follow their newer messages.
+    async fn wait_for_previous_owners(&self) {
+        let (coordinator, progress) =
+            (self.workflow.replay_coordinator(), self.workflow.progress());
+        let unblocked = tokio::time::timeout(INGEST_DELAY_MAX, progress.wait_until_unblocked());
+        if unblocked.await.is_err() {
+            coordinator.mark_startup_replayed();
+            progress.wait_until_unblocked().await;
+        }
+    }
+
+    fn start_key_queues(&self) {
+        let sinks = self.plan().sinks.iter();
+        let orders = sinks.map(|sink| (sink.id.clone(), sink.factory.terms().order));
+        let run = (self.workflow.scope().clone(), self.workflow.epoch());
+        self.dead_letters.key_queues().start(run, orders);
+    }
+
+    /// Adds the open dead letters to the key queues, and returns the sequence number after them.
+    async fn index_keys(&self) -> Result<u64, StopReason> {
+        let (mut from, end) = self.dead_letters.bounds();
+        while let Some(dead_letters) = self.next_replayable(&mut from, end)? {
+            self.dead_letters.key_queues().load(&dead_letters);
+            tokio::task::yield_now().await;
+        }
+        let (queue, scope) = (self.dead_letters.clone(), self.workflow.scope().clone());
+        let indexed = tokio::task::spawn_blocking(move || queue.index_pending_replays(&scope));
+        let indexed = indexed
+            .await
+            .map_err(|error| StopReason::failed(error.to_string()))?;
+        indexed.map_err(|error| StopReason::failed(error.to_string()))?;
+        Ok(end)
+    }
+
+    /// Replays the dead letters below `end` that an earlier run or owner has left.
+    async fn replay_inherited(&self, end: u64) -> Result<(), StopReason> {
+        let is_prioritized = self.plan().prioritizes_dead_letters();
+        // An outage may have ended while the workflow was not running.
+        let count = self.replay_matching(end, |dead_letter| {
+            is_prioritized || is_caused_by_outage(dead_letter)
+        });
+        let count = count.await?;
+        if is_prioritized || count > 0 {
+            tracing::info!(workflow = %self.plan().id, count, "replayed dead letters ahead of new messages");
+        }
+        Ok(())
     }
 
     /// Replays the dead letters of recovered sinks: those caused by the outage and, if requested,

@@ -81,6 +81,7 @@ impl Pipeline {
             safe_position: self.checkpoint.safe_position.subscribe(),
             commands: self.shared.source_mailbox.take_receiver(),
             mailbox: self.shared.source_mailbox.clone(),
+            tables: self.shared.tables.clone(),
             oversized: self.oversized(),
             status: status.clone(),
             metrics: self.options.metrics.clone(),

@@ -1,5 +1,7 @@
 //! A handle to a running workflow.
 
+mod delivered;
+
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -11,13 +13,15 @@ use super::{
     outcome::{DrainOutcome, WorkflowOutcome},
 };
 use crate::{
+    buffer::progress::DeliveryProgress,
     buffer::remote::record::RemoteBufferRecord,
-    buffer::{RingBuffer, WorkflowBuffer},
+    buffer::{RingBuffer, WorkflowBuffer, migration::MigrationError, table_store::TableStore},
     dead_letter::{
         DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState,
         coordinator::ReplayCoordinator, ensure_sinks_exist,
     },
     delivery::FlowControl,
+    graph::stateful_kind,
     ingest::{idempotency::IdempotencyStatus, ingress::Ingress},
     observe::{
         counters::GraphCounts,
@@ -26,6 +30,7 @@ use crate::{
         tap::{LiveTap, TapError},
     },
     plan::WorkflowPlan,
+    storage::held,
 };
 
 /// A handle to a running workflow.
@@ -41,6 +46,20 @@ impl Workflow {
 
     pub(crate) fn replay_coordinator(&self) -> &ReplayCoordinator {
         &self.shared.replay_coordinator
+    }
+
+    pub(super) fn table_store(&self) -> &TableStore {
+        &self.shared.tables
+    }
+
+    pub(crate) fn progress(&self) -> &DeliveryProgress {
+        &self.shared.progress
+    }
+
+    /// Returns whether a replay would follow newer messages with the same key, because previous
+    /// owners are still delivering those.
+    pub fn replay_must_wait(&self) -> bool {
+        self.passes_on_dead_letters() && self.replay_coordinator().is_deferred()
     }
 
     /// Returns the workflow's state.
@@ -89,7 +108,7 @@ impl Workflow {
             status.state,
             WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
         ) {
-            record.messages = Some(status.buffered);
+            record.messages = Some(status.buffered + self.held_messages().iter().sum::<u64>());
             record.dead_letters = status.dead_letters.unwrap_or(0);
         }
         Some(record)
@@ -241,7 +260,7 @@ impl Workflow {
         taps.open(edge, contains)
     }
 
-    /// Returns the source's latest report.
+    /// Returns the source's latest report. Its tables are in [`Self::tables`] instead.
     pub fn source_report(&self) -> SourceReport {
         self.shared.source_mailbox.report()
     }
@@ -263,6 +282,44 @@ impl Workflow {
     /// source, has a ring buffer, or has idempotent ingestion disabled.
     pub fn idempotency(&self) -> Option<IdempotencyStatus> {
         Some(self.shared.idempotency()?.status())
+    }
+
+    /// Stores idempotency keys that a former owner [hands over](crate::Engine::hand_over_keys).
+    ///
+    /// # Errors
+    /// Fails if the workflow keeps no keys, or cannot store them now.
+    pub async fn adopt_keys(&self, record: &Bytes) -> Result<(), MigrationError> {
+        let no_keys = || MigrationError::Source("its owner keeps no idempotency keys".to_owned());
+        let store = self.shared.idempotency().ok_or_else(no_keys)?;
+        let adopted = store.adopt(record).await;
+        adopted.map_err(|error| MigrationError::Source(error.to_string()))
+    }
+
+    /// Returns whether the next owner needs this run's open dead letters to keep each key's order.
+    /// With a dead-letter sink, it imports them from there.
+    pub fn passes_on_dead_letters(&self) -> bool {
+        let plan = &self.shared.plan;
+        plan.prioritizes_dead_letters() && !plan.has_dead_letter_sink()
+    }
+
+    /// Returns the number of messages that each `wait` or `collect` step holds, in status order. It
+    /// is zero for all other sinks.
+    pub fn held_messages(&self) -> Vec<u64> {
+        let sinks = self.shared.plan.sinks.iter();
+        let held = sinks.map(|sink| match &self.shared.buffer {
+            WorkflowBuffer::File(file) if stateful_kind(sink.kind).is_some() => {
+                held::by_step(file.log(), self.scope(), &sink.id)
+            }
+            _ => 0,
+        });
+        held.collect()
+    }
+
+    /// Returns the IDs of the sinks that are not stateful steps.
+    pub fn connector_sinks(&self) -> Vec<Text> {
+        let sinks = self.shared.plan.written();
+        let connectors = sinks.filter(|sink| stateful_kind(sink.kind).is_none());
+        connectors.map(|sink| sink.id.clone()).collect()
     }
 
     /// Returns one ingress for each push source.

@@ -70,7 +70,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/something",
             json!(1),
             "/workflow/something",
-            "`tags`, `tests`, `tests_must_pass`, `worker_id`",
+            "`tags`, `tests`, `tests_must_pass`, `verify`, `worker_id`",
         ),
         (
             "/workflow/require",

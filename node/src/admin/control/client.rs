@@ -27,7 +27,11 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, CommandError> {
     runtime.map_err(|error| CommandError::new(ErrorCode::Control, error))
 }
 
-async fn send_request(directory: &Path, request: &ControlRequest) -> Result<Value, CommandError> {
+/// Like [`request_node`], for callers that have a runtime.
+pub(crate) async fn send_request(
+    directory: &Path,
+    request: &ControlRequest,
+) -> Result<Value, CommandError> {
     let failed = |error: io::Error| {
         let socket = directory.join(SOCKET);
         CommandError::new(

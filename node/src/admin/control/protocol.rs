@@ -27,6 +27,22 @@ pub(super) const TIMEOUT: Duration = Duration::from_mins(5);
 pub(crate) enum ControlRequest {
     /// A dead-letter query or change.
     DeadLetters(dead_letters::LocalDeadLetterRequest),
+    /// Returns how far a sink of `hermod run` has delivered.
+    DeliveryStatus {
+        /// The workflow ID.
+        workflow: String,
+        /// The sink ID.
+        sink: String,
+        /// The table whose snapshot is of interest.
+        table: String,
+    },
+    /// Sends a command to the source of `hermod run`.
+    CommandSource {
+        /// The workflow ID.
+        workflow: String,
+        /// The command.
+        command: hermod_sdk::SourceCommand,
+    },
     /// Creates the first administrator.
     SetUp {
         /// The username.

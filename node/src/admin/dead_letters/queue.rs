@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hermod_api::platform::PlatformError;
+use hermod_api::platform::{PlatformError, PlatformErrorKind};
 use hermod_engine::{
     BufferPlan, DeadLetter, DeadLetterError, DeadLetterQueue, Engine, Workflow, WorkflowRunState,
 };
@@ -104,6 +104,23 @@ impl WorkflowDeadLetters {
             };
             count += chunk.iter().filter(is_repeat).count() as u64;
         }
+    }
+
+    /// Rejects a replay that would put a dead letter behind newer messages with its key (I4).
+    pub(super) fn check_change(&self, change: DeadLetterChange) -> Result<(), PlatformError> {
+        let must_wait = self
+            .running
+            .as_ref()
+            .is_some_and(Workflow::replay_must_wait);
+        if change == DeadLetterChange::Replay && must_wait {
+            let message = format!(
+                "workflow `{}` is waiting for the backlogs of its previous owners; it replays its \
+                 dead letters once those are delivered",
+                self.id
+            );
+            return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+        }
+        Ok(())
     }
 
     /// Replays one dead letter, optionally with a replacement payload.

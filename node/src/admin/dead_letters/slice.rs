@@ -75,6 +75,9 @@ pub(crate) async fn process_slice(
         outcome.skipped = selection.seqs.as_ref().map_or(0, |seqs| seqs.len() as u64);
         return Ok(outcome);
     };
+    if let Some(change) = change {
+        queue.check_change(change)?;
+    }
     let correction = options
         .correct
         .as_deref()

@@ -151,6 +151,7 @@ impl LocalDeadLetters {
                     let message = format!("workflow `{workflow}` has no dead letter {seq}");
                     PlatformError::new(PlatformErrorKind::Missing, message)
                 })?;
+                queue.check_change(DeadLetterChange::Replay)?;
                 let result = queue.replay_one(seq, payload.map(Bytes::from)).await;
                 to_json(&result.map_err(|error| api_error(&error))?)
             }

@@ -6,7 +6,7 @@ use hermod_api::platform::WorkflowStatus;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::ClientArgs;
+use super::{ClientArgs, tables};
 use crate::{
     client::{ApiClient, ServerSentEvent},
     console::output::{self, CliOutputFormat, cell, truncate},
@@ -46,10 +46,18 @@ pub(super) fn show(
         Some(response) => response.body,
         None => listed_status(&workflow),
     };
+    let first_tables = match client_args.output {
+        CliOutputFormat::Table => tables::first_page(client, id, &status)?,
+        CliOutputFormat::Json => None,
+    };
     client_args.print(&status, |status| {
         print_all(&Value::Array(vec![status.clone()]), heading);
         print_source(&status["source"]);
         print_sinks(&status["sinks"]);
+        if let Some(page) = &first_tables {
+            output::line("");
+            tables::print(id, page);
+        }
         print_warning(status);
     });
     Ok(())
@@ -140,6 +148,10 @@ fn format_status_line(status: &Value) -> String {
     }
     if let Some(count) = parsed.dead_letters.filter(|count| *count > 0) {
         line += &format!("  dead letters {count}");
+    }
+    let diverged = status["source"]["tables"]["diverged"].as_u64();
+    if let Some(count) = diverged.filter(|count| *count > 0) {
+        line += &format!("  diverged tables {count}");
     }
     if let Some(reason) = &parsed.reason {
         line += &format!("  {}", truncate(reason, 120));
@@ -248,6 +260,10 @@ fn print_sinks(sinks: &Value) {
         .map(|sink| {
             let [id, kind, backlog, lagging, error] =
                 ["id", "type", "backlog", "lagging", "blocked"].map(|name| full_cell(&sink[name]));
+            let backlog = match sink["held"].as_u64() {
+                Some(held @ 1..) => format!("{backlog} ({held} held)"),
+                _ => backlog,
+            };
             [id, kind, backlog, lagging, error_kind_cell(sink), error]
         })
         .collect();

@@ -5,12 +5,15 @@ use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use hermod_api::platform::{PlatformError, PlatformErrorKind};
-use hermod_engine::{ClusterLog, MigrationError, MigrationSource, WorkflowManifest};
+use hermod_engine::{
+    ClusterLog, DeadLetterChunk, MigrationError, MigrationSource, WorkflowManifest,
+};
 use hermod_storage::{ObjectKind, ReadConsistency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
+    key_transfer,
     peers::{self, PeerNode},
     rpc::{NodeRuntimeRequest, buffer::BufferMigrationRequest, call_peer},
 };
@@ -122,8 +125,6 @@ pub(crate) async fn handle(
     request: BufferMigrationRequest,
 ) -> Result<Value, PlatformError> {
     let engine = &context.engine;
-    let conflict =
-        |error: &dyn ToString| PlatformError::new(PlatformErrorKind::Conflict, error.to_string());
     match request {
         BufferMigrationRequest::Manifest { workflow, since } => {
             let store = context.metadata.id();
@@ -144,17 +145,35 @@ pub(crate) async fn handle(
             let removed = engine.remove_exported(&workflow, digest).await;
             to_json(&removed.map_err(|error| conflict(&error))?)
         }
-        BufferMigrationRequest::AdoptDeadLetters { workflow, records } => {
-            let group = context.cluster_buffer.led_group(&workflow);
-            let group = group.filter(|group| group.log.holds(&workflow));
-            let Some((_lease, group)) = group.and_then(|group| Some((group.enter()?, group)))
-            else {
-                return to_json(&false);
-            };
+        BufferMigrationRequest::AdoptDeadLetters {
+            workflow,
+            is_replicated,
+            id,
+            records,
+        } => {
             let records = decode_records(&records).map_err(|error| conflict(&error))?;
-            let adopted = group.log.adopt_dead_letters(&workflow, records).await;
-            adopted.map_err(|error| conflict(&error))?;
-            to_json(&true)
+            let chunk = DeadLetterChunk { id, records };
+            let adoption = engine.adopt_dead_letters(&workflow, is_replicated, chunk);
+            write_dead_letters(context, &workflow, is_replicated, adoption).await
+        }
+        BufferMigrationRequest::FinishAdoption {
+            workflow,
+            is_replicated,
+        } => {
+            let finish = engine.finish_adoption(&workflow, is_replicated);
+            write_dead_letters(context, &workflow, is_replicated, finish).await
+        }
+        BufferMigrationRequest::AdoptKeys { workflow, record } => {
+            let adopted = key_transfer::adopt(context, &workflow, &record).await;
+            to_json(&adopted.map_err(|error| conflict(&error))?)
+        }
+        BufferMigrationRequest::SendKeys {
+            workflow,
+            since,
+            to,
+        } => {
+            let sent = key_transfer::send_on_request(context, &workflow, since, to).await;
+            to_json(&sent.map_err(|error| conflict(&error))?)
         }
         BufferMigrationRequest::Release { workflow } => {
             let group = context.cluster_buffer.led_group(&workflow);
@@ -171,7 +190,28 @@ pub(crate) async fn handle(
     }
 }
 
-pub(super) fn encode_records(records: &[Bytes]) -> Vec<String> {
+fn conflict(error: &dyn ToString) -> PlatformError {
+    PlatformError::new(PlatformErrorKind::Conflict, error.to_string())
+}
+
+/// Runs `write` and responds with `true`, unless the queue is replicated and not writable here.
+async fn write_dead_letters(
+    context: &PlatformContext,
+    workflow: &str,
+    is_replicated: bool,
+    write: impl Future<Output = Result<(), MigrationError>>,
+) -> Result<Value, PlatformError> {
+    let group = context.cluster_buffer.led_group(workflow);
+    let group = group.filter(|group| group.log.holds(workflow));
+    let lease = group.and_then(|group| group.enter());
+    if is_replicated && lease.is_none() {
+        return to_json(&false);
+    }
+    write.await.map_err(|error| conflict(&error))?;
+    to_json(&true)
+}
+
+pub(crate) fn encode_records(records: &[Bytes]) -> Vec<String> {
     records.iter().map(|record| BASE64.encode(record)).collect()
 }
 
@@ -182,7 +222,7 @@ fn decode_records(encoded: &[String]) -> Result<Vec<Bytes>, MigrationError> {
 }
 
 /// Sends a request to a peer, or handles it on this node.
-pub(super) async fn call<T: DeserializeOwned>(
+pub(crate) async fn call<T: DeserializeOwned>(
     context: &PlatformContext,
     peer: Option<&PeerNode>,
     request: BufferMigrationRequest,

@@ -5,8 +5,9 @@ pub(crate) mod job;
 
 use hermod_api::platform::{
     DeadLetterActionResult, MessageQuery, PlatformError, PlatformErrorKind, ResendMessagesRequest,
-    SinkControlCommand, TapQuery,
+    SinkControlCommand, TableQuery, TapQuery,
 };
+use hermod_engine::TableVerification;
 use hermod_sdk::SourceCommand;
 use hermod_storage::channel::{RpcError, RpcTopic};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -44,6 +45,11 @@ pub(crate) enum NodeRuntimeRequest {
         workflow: String,
         command: SourceCommand,
     },
+    /// Reads or changes the status of the tables of a workflow running on the node.
+    Tables {
+        workflow: String,
+        request: NodeTableRequest,
+    },
     /// Sends a command to a sink of a workflow running on the node.
     Sink {
         workflow: String,
@@ -72,6 +78,15 @@ pub(crate) enum NodeRuntimeRequest {
     HandOverGroups,
     /// A step of moving a workflow into or out of the cluster buffer.
     BufferMigration(buffer::BufferMigrationRequest),
+}
+
+/// A request about a workflow's tables.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeTableRequest {
+    List(TableQuery),
+    RecordVerifications(Vec<(String, TableVerification)>),
+    MarkRepaired(Vec<String>),
 }
 
 impl NodeRequest {

@@ -4,6 +4,9 @@
 //! store before it releases the lease. The next owner accepts messages at once, but delivers none
 //! until the previous owner has drained that stream and removed the record. With `failover: wait`
 //! the record is written before the first message is accepted, so it also outlasts a crash.
+//!
+//! If newer messages wait behind dead letters with the same key, the record also stays until the
+//! previous owner has passed its dead letters on.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -18,8 +21,10 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::platform::{
+    base::node_id::parse_hex,
     cluster::members::is_member,
     context::{PlatformContext, workflow_lease_name},
+    documents::compatibility::CLUSTER_BUFFER,
 };
 
 /// Key prefix of the records. The workflow ID and the stream's instance follow.
@@ -37,6 +42,9 @@ pub(super) struct HandoverRecord {
     /// ID of the node that has the stream, in hexadecimal.
     pub(super) node: String,
     pub(super) node_name: String,
+    /// Whether the next owner also waits for the node's dead letters.
+    #[serde(default)]
+    passes_on_dead_letters: bool,
 }
 
 /// Returns the key of the marker that declares a stream lost.
@@ -132,7 +140,7 @@ pub(super) async fn older_backlog(
 }
 
 /// Writes or removes the record of a workflow that has started on this node, depending on whether
-/// its next owner is to wait after a crash. Stops the workflow if that fails.
+/// its next owner is to wait after a crash.
 pub(super) async fn record_start(
     context: &PlatformContext,
     workflow: &Workflow,
@@ -140,13 +148,7 @@ pub(super) async fn record_start(
     lease_lost: &CancellationToken,
 ) -> Result<(), String> {
     let is_awaited = waits_after_crash(document) && is_durable(workflow);
-    let result = update(context, workflow, is_awaited, lease_lost).await;
-    if result.is_err() {
-        workflow.abort();
-        workflow.ended().await;
-        context.engine.forget(workflow.id());
-    }
-    result.map_err(|reason| format!("cannot record its buffer in the metadata store: {reason}"))
+    update(context, workflow, is_awaited, lease_lost).await
 }
 
 /// Records whether a workflow that has stopped leaves a backlog. Must be called before its lease is
@@ -156,7 +158,10 @@ pub(super) async fn record_stop(
     workflow: &Workflow,
     lease_lost: &CancellationToken,
 ) {
-    let is_awaited = workflow.status().buffered > 0 && is_durable(workflow);
+    let status = workflow.status();
+    let has_dead_letters = status.dead_letters.is_some_and(|count| count > 0);
+    let is_awaited = (status.buffered > 0 && is_durable(workflow))
+        || (has_dead_letters && passes_on_dead_letters(context, workflow));
     if let Err(reason) = update(context, workflow, is_awaited, lease_lost).await {
         tracing::warn!(
             workflow = %workflow.id(),
@@ -165,6 +170,66 @@ pub(super) async fn record_stop(
              newer messages first"
         );
     }
+}
+
+/// A remote worker cannot call other nodes, and an older node cannot receive dead letters.
+fn passes_on_dead_letters(context: &PlatformContext, workflow: &Workflow) -> bool {
+    workflow.passes_on_dead_letters()
+        && context.metadata.has_peers()
+        && !context.metadata.is_remote()
+        && context.compatibility.all_support(CLUSTER_BUFFER)
+}
+
+/// Returns whether an owner before the latest one has yet to pass on a workflow's dead letters.
+pub(crate) async fn is_passing_on_dead_letters(
+    context: &PlatformContext,
+    workflow: &str,
+) -> Result<bool, RegistryError> {
+    let since = context.lease(workflow).await.map(|lease| lease.since);
+    let records = awaited(context, Some(workflow)).await?;
+    Ok(records
+        .iter()
+        .any(|record| record.passes_on_dead_letters && first_epoch(&record.stream) < since))
+}
+
+/// Returns the node that is waiting for this node's dead letters of a workflow, once their turn has
+/// come: the node with the next backlog, or else the owner.
+pub(super) async fn dead_letter_successor(
+    context: &PlatformContext,
+    workflow: &str,
+) -> Result<Option<u64>, RegistryError> {
+    let mut records = awaited(context, Some(workflow)).await?;
+    records.sort_by_key(|record| first_epoch(&record.stream));
+    let is_own = |record: &&HandoverRecord| record.node == context.node_hex();
+    let oldest = records.first().filter(is_own);
+    let Some(oldest) = oldest.filter(|record| record.passes_on_dead_letters) else {
+        return Ok(None);
+    };
+    // The rest of the backlog may add dead letters.
+    let mut backlogs = context.engine.backlogs().into_iter();
+    if backlogs.any(|backlog| backlog.stream == oldest.stream) {
+        return Ok(None);
+    }
+    let next = next_holder(context, oldest, &records).await;
+    Ok(next.filter(|node| *node != context.owner.node))
+}
+
+/// Returns the node with the backlog that follows `record`, or else the owner. `records` are the
+/// awaited records of its workflow.
+async fn next_holder(
+    context: &PlatformContext,
+    record: &HandoverRecord,
+    records: &[HandoverRecord],
+) -> Option<u64> {
+    let epoch_of = |record: &&HandoverRecord| first_epoch(&record.stream);
+    let later = records
+        .iter()
+        .filter(|other| epoch_of(other) > epoch_of(&record));
+    if let Some(next) = later.min_by_key(epoch_of) {
+        return parse_hex(&next.node);
+    }
+    let lease = context.lease(&record.workflow).await?;
+    Some(lease.live_owner(context.store().now_ms())?.node)
 }
 
 /// At level `delivered`, the next owner gets the backlog from the source again.
@@ -201,6 +266,7 @@ async fn update(
             stream: backlog.stream,
             node: context.node_hex(),
             node_name: context.name.clone(),
+            passes_on_dead_letters: passes_on_dead_letters(context, workflow),
         };
         transaction.put(key, ObjectPrecondition::Any, json!(record).to_string())
     } else {
@@ -236,7 +302,12 @@ pub(super) async fn release_delivered(
         backlog.messages() > 0 || (!backlog.is_orphaned() && active.contains(&backlog.workflow))
     };
     let in_use = context.engine.backlogs().into_iter().filter(is_in_use);
-    let in_use: HashSet<String> = in_use.map(|backlog| backlog.stream).collect();
+    let mut in_use: HashSet<String> = in_use.map(|backlog| backlog.stream).collect();
+    for (_, record) in &records {
+        if owes_dead_letters(context, record).await? {
+            in_use.insert(record.stream.clone());
+        }
+    }
     let (remaining, delivered): (Vec<_>, Vec<_>) = records
         .into_iter()
         .partition(|(_, record)| in_use.contains(&record.stream));
@@ -252,6 +323,26 @@ pub(super) async fn release_delivered(
     }
     let streams = remaining.into_iter().map(|(_, record)| record.stream);
     Ok(streams.collect())
+}
+
+/// Returns whether this node has dead letters to pass on, or may yet receive some.
+async fn owes_dead_letters(
+    context: &PlatformContext,
+    record: &HandoverRecord,
+) -> Result<bool, RegistryError> {
+    if !record.passes_on_dead_letters {
+        return Ok(false);
+    }
+    let older = older_backlog(context, &record.workflow, &record.stream).await?;
+    if older.is_some() {
+        return Ok(true);
+    }
+    if !context.engine.has_local_dead_letters(&record.workflow) {
+        return Ok(false);
+    }
+    // The workflow may have returned to this node, with backlogs of other nodes in between.
+    let records = awaited(context, Some(&record.workflow)).await?;
+    Ok(next_holder(context, record, &records).await != Some(context.owner.node))
 }
 
 /// Maximum number of records removed at a time. The next call removes the rest.

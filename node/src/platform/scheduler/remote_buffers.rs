@@ -130,19 +130,13 @@ pub(super) async fn record_refusal(
     }
 }
 
-/// Records the buffer of a workflow that has started. Stops the workflow if that fails.
+/// Records the buffer of a workflow that has started.
 pub(super) async fn record_start(
     context: &PlatformContext,
     workflow: &Workflow,
 ) -> Result<(), String> {
     let buffer = workflow.remote_buffer();
-    let result = write(context, workflow.id(), workflow.epoch(), buffer, false).await;
-    if result.is_err() {
-        workflow.abort();
-        workflow.ended().await;
-        context.engine.forget(workflow.id());
-    }
-    result.map_err(|reason| format!("cannot record its buffer in the metadata store: {reason}"))
+    write(context, workflow.id(), workflow.epoch(), buffer, false).await
 }
 
 /// Records what a workflow that has stopped leaves in its remote buffer. Must be called before its

@@ -33,6 +33,7 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
     source.more.error_kind = workflow.source_error_kind().map(str::to_owned);
     let window = workflow.idempotency().map(|keys| keys.effective_window);
     source.more.idempotency_window_seconds = window.map(|window| window.as_secs());
+    source.more.tables = Some(workflow.table_summary()).filter(|tables| tables.count > 0);
     status.source = Some(source);
     let sink_details = workflow.delivered().into_iter().zip(workflow.flows());
     let sink_details = sink_details.zip(workflow.sink_error_kinds());
@@ -55,6 +56,9 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         sink
     });
     status.sinks = sinks.collect();
+    for (sink, held) in status.sinks.iter_mut().zip(workflow.held_messages()) {
+        sink.more.held = (held > 0).then_some(held);
+    }
     status
 }
 
@@ -113,6 +117,10 @@ pub(crate) fn differs(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) ->
             .as_ref()
             .and_then(|source| blocked_reason(&source.trouble))
     };
+    let diverged = |status: &ExtendedWorkflowStatus| {
+        let tables = status.source.as_ref()?.more.tables.as_ref()?;
+        tables.describe_divergence()
+    };
     let sinks = |status: &ExtendedWorkflowStatus| {
         let sinks = status.sinks.iter();
         sinks
@@ -125,6 +133,7 @@ pub(crate) fn differs(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) ->
     (a.state, &a.reason, &a.node, a.epoch, a.version)
         != (b.state, &b.reason, &b.node, b.epoch, b.version)
         || source(a) != source(b)
+        || diverged(a) != diverged(b)
         || sinks(a) != sinks(b)
 }
 

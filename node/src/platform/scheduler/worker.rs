@@ -16,6 +16,7 @@ mod presentation;
 mod report;
 mod start;
 mod state;
+mod transfer;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -38,7 +39,6 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     node::{ServerBackend, WorkerMetrics},
     platform::{
-        cluster::dead_letter_transfer,
         context::{PlatformContext, workflow_lease_name},
         documents::paths::EndpointDirectory,
         scheduler::{handover, remote_buffers},
@@ -171,8 +171,9 @@ impl WorkflowWorker {
             "orphaned backlogs",
             backlogs.follow(self.context.clone(), stop.clone()),
         );
-        let transfer = dead_letter_transfer::run(self.context.clone(), stop.clone());
-        tasks.spawn("dead-letter transfer", transfer);
+        // The next owners of a stopping node's workflows need these transfers most.
+        let transfers = transfer::run(self.context.clone(), stop_reporting.clone());
+        tasks.spawn("transfers to next owners", transfers);
         let mut watch = self.context.store().watch();
         let mut leadership = self.context.cluster_buffer.leadership_changes();
         while !stop.is_cancelled() {

@@ -87,6 +87,10 @@ impl ControlHandler for PlatformControlHandler {
                 let password = Secret::new(password);
                 self.set_up(&audit_log, &user, &password, recover).await
             }
+            ControlRequest::DeliveryStatus { .. } | ControlRequest::CommandSource { .. } => {
+                let message = "this node has a metadata store; verify the workflow by its ID";
+                Err(CommandError::new(hermod_api::ErrorCode::Control, message))
+            }
             ControlRequest::RenewSetup => self.renew_setup().await,
             ControlRequest::Cluster => self.cluster().await,
             ControlRequest::BufferGroups => self.buffer_groups().await,

@@ -14,7 +14,7 @@ use hermod_sdk::SourceCommand;
 use hermod_storage::channel::{RpcHandler, RpcRequest};
 use serde::de::DeserializeOwned;
 
-use super::{jobs::JobService, retained, sink_controls, taps::TapViewerRegistry};
+use super::{jobs::JobService, retained, sink_controls, tables, taps::TapViewerRegistry};
 use crate::{
     admin::dead_letters::to_json,
     platform::{
@@ -88,6 +88,9 @@ impl NodeRequestHandler {
             }
             NodeRuntimeRequest::Source { workflow, command } => {
                 to_json(&send_source_command(context, &workflow, command).await?)
+            }
+            NodeRuntimeRequest::Tables { workflow, request } => {
+                tables::handle(context, &workflow, request)
             }
             NodeRuntimeRequest::Sink {
                 workflow,

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use hermod_api::platform::{
     EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, PlatformError,
 };
-use hermod_engine::{Workflow, WorkflowRunState};
+use hermod_engine::{TableTimelineKind, Workflow, WorkflowRunState};
 use hermod_history::{
     HistoryEvent, HistoryEventKind, HistoryRecorder, HistoryStore, HistoryStoreError,
     MetricResolution, MetricsTimeSeries, ObservedOutage, SinkCounterSample, WorkflowCounterSample,
@@ -18,6 +18,7 @@ use super::handler::NodeRequestHandler;
 use crate::platform::{
     cluster::rpc::NodeRuntimeRequest,
     context::{PlatformContext, history_store::NodeHistoryRequest},
+    documents::compatibility::TABLE_STATUS,
     scheduler::worker,
 };
 
@@ -140,8 +141,15 @@ impl HistorySampler {
             .iter()
             .map(|one| self.sample_workflow(one))
             .collect();
+        // An older member cannot read these kinds of event, so they wait in the engine.
+        let records_tables = self.context.compatibility.all_support(TABLE_STATUS);
+        let recorder = &mut self.recorder;
         self.running.retain(|workflow| {
+            // Read first, so that an ended run has no further entries.
             let state = workflow.state();
+            if records_tables {
+                record_table_events(recorder, workflow);
+            }
             !matches!(
                 state,
                 WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
@@ -204,6 +212,18 @@ impl HistorySampler {
             _ => {}
         }
         self.is_failing = is_failing;
+    }
+}
+
+fn record_table_events(recorder: &mut HistoryRecorder, workflow: &Workflow) {
+    for entry in workflow.take_table_timeline() {
+        let kind = match entry.kind {
+            TableTimelineKind::SchemaChanged => HistoryEventKind::SchemaChanged,
+            TableTimelineKind::Diverged => HistoryEventKind::TableDiverged,
+            TableTimelineKind::Repaired => HistoryEventKind::TableRepaired,
+        };
+        let event = HistoryEvent::at(entry.at_ms, kind).of(workflow.id());
+        recorder.record_event(event.part(&entry.table).with_reason(entry.detail));
     }
 }
 

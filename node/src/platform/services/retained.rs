@@ -103,7 +103,8 @@ pub(crate) async fn resend(
         seqs: (request.from, request.until),
         contains: request.contains.clone(),
         sinks: if request.sinks.is_empty() {
-            all_sinks
+            // A stateful step's output is retained too, so resending its input would double it.
+            running.connector_sinks()
         } else {
             request.sinks.iter().map(|id| id.as_str().into()).collect()
         },

@@ -24,8 +24,9 @@ fn status_shows_the_kind_of_an_error_and_its_cause_once() {
     fixture.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
     let table = wait_for("the sink's error", || {
         let table = fixture.ok(&["workflow", "status", "orders"]);
-        table.contains("unavailable").then_some(table)
+        table.contains(&address).then_some(table)
     });
+    assert!(table.contains("unavailable"), "{table}");
     assert!(table.contains("connecting"), "{table}");
     assert_eq!(table.matches(&address).count(), 1, "{table}");
     let status = fixture.json(&["workflow", "status", "orders"]);

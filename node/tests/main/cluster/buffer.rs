@@ -298,8 +298,8 @@ fn i3_migration_keeps_backlog_and_dead_letters_in_both_directions() {
 fn i3_dead_letters_of_former_owners_follow_a_migration() {
     let mut scenario = ClusterScenario::with_buffer(&json!({"type": "file"}));
     let mut former_owners = Vec::new();
+    scenario.service.rejecting.store(true, Ordering::SeqCst);
     for round in 0..2 {
-        scenario.service.rejecting.store(true, Ordering::SeqCst);
         scenario.send_range(round..round + 1);
         scenario.wait_for_dead_letters(round + 1);
         let cluster = &scenario.cluster;
@@ -310,16 +310,26 @@ fn i3_dead_letters_of_former_owners_follow_a_migration() {
         });
         former_owners.push(owner);
     }
+    scenario.send_range(2..3);
+    scenario.wait_for_dead_letters(3);
     scenario.set_buffer_type("cluster");
     wait_for("the owner to have all dead letters", || {
         let status = scenario.get(STATUS);
-        (status["buffer"]["type"] == "cluster" && status["dead_letters"] == 2).then_some(())
+        (status["buffer"]["type"] == "cluster" && status["dead_letters"] == 3).then_some(())
     });
+    for owner in &former_owners {
+        let node = scenario.cluster.nodes[*owner].as_mut().unwrap();
+        node.wait_for_log("moved this node's dead letters to the cluster buffer");
+    }
     scenario.cluster.nodes[former_owners[0]]
         .take()
         .unwrap()
         .kill();
-    scenario.wait_for_dead_letters(2);
+    scenario.wait_for_dead_letters(3);
+    scenario.service.rejecting.store(false, Ordering::SeqCst);
+    let replay = "/api/workflows/orders/dead-letters/replay";
+    scenario.cluster.post(replay, &json!({"all": true}));
+    scenario.assert_delivered_in_order();
 }
 
 #[test]

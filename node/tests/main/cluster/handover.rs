@@ -12,7 +12,7 @@ use crate::{documents::webhook_to_file, platform::post, process::wait_for};
 
 const STRANDED: &str = r#"hermod_stranded_messages{workflow_id="orders"}"#;
 
-fn send(cluster: &NodeProcessCluster, body: &str) {
+pub(super) fn send(cluster: &NodeProcessCluster, body: &str) {
     let (_, node) = cluster.running_nodes().next().unwrap();
     assert_eq!(post(node.address, "in", body.as_bytes()), 200, "{body}");
 }
@@ -29,7 +29,7 @@ fn wait_until_blocked(cluster: &NodeProcessCluster, previous: usize, awaited: us
 }
 
 /// Waits for the last of `expected`, and checks that all arrived in order.
-fn assert_delivered(service: &MockHttpService, expected: &[&str]) {
+pub(super) fn assert_delivered(service: &MockHttpService, expected: &[&str]) {
     wait_for("delivery", || {
         service.received().take(*expected.last().unwrap())
     });

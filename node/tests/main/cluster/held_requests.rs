@@ -25,11 +25,16 @@ use crate::{
 
 /// Starts a cluster with a workflow from a webhook to an HTTP service.
 pub(super) fn start_with(buffer: &Value) -> (NodeProcessCluster, MockHttpService) {
+    let mut bundle = webhook_to_file();
+    bundle["workflow"]["buffer"] = buffer.clone();
+    start_bundle(bundle)
+}
+
+/// Starts a cluster with a workflow whose sink is replaced by an HTTP service.
+pub(super) fn start_bundle(mut bundle: Value) -> (NodeProcessCluster, MockHttpService) {
     let cluster = NodeProcessCluster::start();
     cluster.wait_for_fault_tolerance(1);
     let service = MockHttpService::default();
-    let mut bundle = webhook_to_file();
-    bundle["workflow"]["buffer"] = buffer.clone();
     let url = format!("http://127.0.0.1:{}/", service.start());
     bundle["sinks"][0] = json!({"id": "file", "type": "http", "config": {"url": url}});
     cluster.post("/api/workflows/import", &bundle);

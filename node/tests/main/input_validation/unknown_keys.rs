@@ -12,7 +12,9 @@ use crate::{
 };
 
 /// Objects with user-defined keys.
-const FREE_FORM: [&str; 5] = ["fields", "schema", "payload", "expect", "metadata"];
+const FREE_FORM: [&str; 6] = [
+    "fields", "schema", "payload", "expect", "metadata", "headers",
+];
 
 /// Returns every step type with a valid configuration.
 fn steps() -> Vec<(&'static str, Value)> {

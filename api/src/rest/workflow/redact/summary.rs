@@ -10,6 +10,7 @@ pub(super) const HIDDEN: &str = "details may contain message data and require th
 #[rustfmt::skip]
 const CLASSES: &[(&str, &[&str])] = &[
     ("the workflow has unknown keys, which are ignored; validate it to list them", &["has unknown keys"]),
+    ("a table has diverged", &["has diverged", "have diverged"]),
     ("waiting for approval", &["waiting for approval", "waits for approval"]),
     ("authentication failed or permission was denied", &["returned 401", "returned 403", "answered with 401", "answered with 403"]),
     ("the server is throttling requests", &["returned 429", "answered with 429"]),

@@ -74,6 +74,14 @@ impl MongodbDocumentMapper {
         is_text && self.id.is_none() && !self.is_insert_only()
     }
 
+    /// Returns the collection of a row if its key alone identifies it there.
+    pub(crate) fn keyed_collection(&self, row: &Message) -> Option<Text> {
+        let collection = name::render(&self.collection, &TemplateMessageContext::new(row, None));
+        collection
+            .ok()
+            .filter(|_| self.id.is_none() && !self.is_insert_only())
+    }
+
     /// Returns the change for a message, or the reason it is invalid. `stream` names the log stream
     /// that assigned its sequence number.
     pub(crate) fn change<'a>(

@@ -109,7 +109,7 @@ impl MongodbMessageConverter {
             .with_operation(Operation::Snapshot)
             .with_table(collection)
             .with_key(key)
-            .with_row(self.row(id, document)?);
+            .with_row(self.row(id, Some(document))?);
         message.database = database.into();
         Ok(message)
     }
@@ -150,7 +150,7 @@ impl MongodbMessageConverter {
         )
         .with_operation(operation)
         .with_key(value_to_string(id).map_err(invalid_bson_error)?)
-        .with_row(self.row(id, document)?);
+        .with_row(self.row(id, (!is_gone).then_some(document))?);
         message.before = match operation {
             Operation::Delete => Some(message.payload.bytes()),
             _ => before
@@ -175,17 +175,19 @@ impl MongodbMessageConverter {
         Ok(Value::Object(fields).to_string())
     }
 
-    /// Builds the row schema for the fields whose type is not evident from their JSON.
+    /// Builds the row schema of a whole document or, without one, of its ID alone.
     fn row(
         &mut self,
         id: RawBsonRef<'_>,
-        document: &RawDocument,
+        document: Option<&RawDocument>,
     ) -> Result<RowMetadata, ConnectorError> {
-        let mut columns = vec![id_column(id)];
-        if self.json_mode == BsonJsonMode::Plain {
-            for element in document {
-                let (name, value) = element.map_err(invalid_bson_error)?;
-                columns.extend(column(name.as_str(), value).filter(|_| name != "_id"));
+        let mut key = id_column(id);
+        key.dynamic = document.is_some();
+        let mut columns = vec![key];
+        for element in document.into_iter().flatten() {
+            let (name, value) = element.map_err(invalid_bson_error)?;
+            if name != "_id" {
+                columns.extend(column(name.as_str(), value, self.json_mode));
             }
         }
         if self.schemas.len() >= CACHED_SCHEMAS_MAX {

@@ -9,12 +9,15 @@ use std::{
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use hermod_connectors_kit::text::csv_records::{CsvRecordEncoder, row};
-use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowSchema, Text};
+use hermod_sdk::{Column, Message, Operation, OutputFormat, Payload, RowSchema, Text};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use tempfile::{SpooledTempFile, spooled_tempfile, spooled_tempfile_in};
 
-use super::config::{ObjectFormat, ObjectSinkSettings};
+use super::{
+    columns::ObjectColumns,
+    config::{ObjectFormat, ObjectSinkSettings},
+};
 use crate::objects::client::ObjectContentMarker;
 
 /// Size of the write buffer in front of an object's spool.
@@ -27,6 +30,10 @@ pub(super) enum ObjectEntry {
     /// A CSV row.
     Row(Payload),
     /// A JSON object whose fields become columns, with the row schema if known.
+    #[cfg_attr(
+        not(feature = "parquet"),
+        expect(dead_code, reason = "only Parquet has columns")
+    )]
     Fields(Bytes, Option<Arc<RowSchema>>),
 }
 
@@ -35,7 +42,8 @@ impl ObjectEntry {
     pub(super) fn encode(message: &Message, settings: &ObjectSinkSettings) -> Result<Self, String> {
         let format = settings.format;
         let is_delete = message.operation == Operation::Delete && message.payload.is_empty();
-        if format != ObjectFormat::Json && (is_delete || message.payload.is_absent()) {
+        let has_deletes = matches!(format, ObjectFormat::Json | ObjectFormat::Parquet);
+        if !has_deletes && (is_delete || message.payload.is_absent()) {
             return Err(
                 "the message has no payload to write; use `format: json` to include deletes"
                     .to_owned(),
@@ -53,15 +61,14 @@ impl ObjectEntry {
                 }
                 Self::Row(payload)
             }
+            #[cfg(feature = "parquet")]
             ObjectFormat::Parquet => {
-                let mut payload = message.payload.clone();
-                let object = payload.value().ok().and_then(Value::as_object);
-                if object.is_none_or(Map::is_empty) {
-                    let reason = "payload is not a JSON object with fields, so it has no columns";
-                    return Err(reason.to_owned());
-                }
                 let row_schema = message.row().map(|row| row.shape().clone());
-                Self::Fields(line(OutputFormat::Payload)?, row_schema)
+                Self::Fields(super::parquet::line(message)?, row_schema)
+            }
+            #[cfg(not(feature = "parquet"))]
+            ObjectFormat::Parquet => {
+                return Err("this build of Hermod does not include Parquet support".to_owned());
             }
         })
     }
@@ -71,7 +78,7 @@ impl ObjectEntry {
 enum ObjectLayout {
     Lines,
     Table(CsvRecordEncoder),
-    Columns(Option<Arc<RowSchema>>),
+    Columns(ObjectColumns),
 }
 
 /// An object that messages are being added to.
@@ -113,12 +120,12 @@ pub(super) struct FinishedObject {
     pub(super) is_stored: bool,
     /// The buffered lines.
     pub(super) text: SpooledTempFile,
-    /// The row schema, if the source provided one.
+    /// The columns that the source described.
     #[cfg_attr(
         not(feature = "parquet"),
         expect(dead_code, reason = "only Parquet has columns")
     )]
-    pub(super) row_schema: Option<Arc<RowSchema>>,
+    pub(super) columns: Vec<Column>,
 }
 
 /// Creates a spool that stays in memory up to a limit, then spills to an anonymous temporary file.
@@ -152,7 +159,9 @@ impl PendingObject {
                 ObjectEntry::Row(_) => {
                     ObjectLayout::Table(CsvRecordEncoder::new(settings.csv.clone(), None))
                 }
-                ObjectEntry::Fields(_, row_schema) => ObjectLayout::Columns(row_schema.clone()),
+                ObjectEntry::Fields(_, row_schema) => {
+                    ObjectLayout::Columns(ObjectColumns::new(row_schema.as_ref()))
+                }
             },
             is_empty: true,
             digest: Sha256::new(),
@@ -181,8 +190,7 @@ impl PendingObject {
                 object.is_some_and(|object| encoder.accepts(object))
             }
             (ObjectLayout::Columns(existing), ObjectEntry::Fields(_, row_schema)) => {
-                existing.as_ref().map(|row_schema| row_schema.id())
-                    == row_schema.as_ref().map(|row_schema| row_schema.id())
+                existing.accepts(row_schema.as_deref())
             }
             _ => true,
         }
@@ -194,6 +202,11 @@ impl PendingObject {
         sequence: u64,
         line: ObjectEntry,
     ) -> io::Result<Result<(), String>> {
+        if let (ObjectLayout::Columns(columns), ObjectEntry::Fields(_, Some(row_schema))) =
+            (&mut self.layout, &line)
+        {
+            columns.add(row_schema);
+        }
         let mut text = Vec::new();
         match (&mut self.layout, line) {
             (ObjectLayout::Table(encoder), ObjectEntry::Row(mut payload)) => {
@@ -265,9 +278,9 @@ impl PendingObject {
             is_stored: self.existing.as_ref() == Some(&marker),
             marker,
             text,
-            row_schema: match self.layout {
-                ObjectLayout::Columns(row_schema) => row_schema,
-                _ => None,
+            columns: match self.layout {
+                ObjectLayout::Columns(columns) => columns.into_columns(),
+                _ => Vec::new(),
             },
         })
     }

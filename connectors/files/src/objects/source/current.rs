@@ -22,7 +22,7 @@ const FETCH_BYTES: u64 = 8 << 20;
 enum ObjectRecordParser {
     Text(Box<StreamingRecordReader>),
     #[cfg(feature = "parquet")]
-    Parquet(super::parquet::ParquetRowReader),
+    Parquet(Box<super::parquet::ParquetRowReader>),
 }
 
 /// An object being read, and the progress through it.
@@ -62,9 +62,7 @@ impl CurrentObject {
     pub(super) fn new(entry: ListedObject, skip: u64, settings: &ObjectSourceSettings) -> Self {
         let parser = match settings.format {
             #[cfg(feature = "parquet")]
-            ObjectInputFormat::Parquet => {
-                ObjectRecordParser::Parquet(super::parquet::ParquetRowReader::default())
-            }
+            ObjectInputFormat::Parquet => ObjectRecordParser::Parquet(Box::default()),
             _ => ObjectRecordParser::Text(Box::new(StreamingRecordReader::new(
                 settings.text_options.clone(),
                 settings.sheet.clone(),
@@ -163,14 +161,11 @@ impl CurrentObject {
                     record.map(|record| self.build_message(record, decimal_comma))
                 }
                 #[cfg(feature = "parquet")]
-                ObjectRecordParser::Parquet(rows) => {
-                    let row = if is_complete {
-                        rows.next_row(&self.entry.key)?
-                    } else {
-                        None
-                    };
-                    row.map(|row| Message::new("", row))
+                ObjectRecordParser::Parquet(rows) if is_complete => {
+                    rows.next_row(&self.entry.key)?
                 }
+                #[cfg(feature = "parquet")]
+                ObjectRecordParser::Parquet(_) => None,
             };
             let Some(mut message) = message else {
                 self.is_exhausted = is_complete;

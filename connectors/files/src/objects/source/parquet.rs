@@ -1,23 +1,24 @@
 //! Reads the rows of a Parquet file.
 
+mod assembly;
 mod bounded;
+mod cursor;
+mod leaf;
 
 use std::{
     io::Write as _,
     panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
 };
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, Payload, parse_json, parse_number};
-use jiff::{Span, Timestamp, civil};
-use parquet::{
-    basic::{ConvertedType, LogicalType},
-    errors::{ParquetError, Result},
-    record::{Field, reader::RowIter},
-};
-use serde_json::{Map, Value};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, RowMetadata, RowSchema};
+use parquet::{errors::Result, file::reader::FileReader};
+use serde_json::Value;
 use tempfile::{SpooledData, SpooledTempFile, spooled_tempfile};
+
+use assembly::RowPart;
+use cursor::ColumnCursor;
 
 /// Maximum size of a file kept in memory. Larger files spill to disk (I9).
 const MEMORY_BYTES: usize = 64 << 20;
@@ -30,9 +31,14 @@ pub(super) struct ParquetRowReader {
 }
 
 struct OpenParquetFile {
-    rows: RowIter<'static>,
-    /// Columns whose strings contain JSON.
-    json_columns: Vec<String>,
+    reader: Box<dyn FileReader>,
+    row: RowPart,
+    row_schema: Arc<RowSchema>,
+    /// Index of the next row group to open.
+    next_group: usize,
+    /// The columns of the open row group, and the number of its rows that are left.
+    cursors: Vec<ColumnCursor>,
+    rows_left: i64,
 }
 
 impl Default for ParquetRowReader {
@@ -55,18 +61,14 @@ impl ParquetRowReader {
         })
     }
 
-    /// Returns the next row of a fully received file.
+    /// Returns the next row of a fully received file, as a message without an ID.
     pub(super) fn next_row(
         &mut self,
         name: &str,
-    ) -> std::result::Result<Option<Payload>, ConnectorError> {
+    ) -> std::result::Result<Option<Message>, ConnectorError> {
         // I13: the library panics on unsupported types and on some corrupt files.
         let cause = match catch_unwind(AssertUnwindSafe(|| self.read_row())) {
             Ok(Ok(row)) => return Ok(row),
-            Ok(Err(ParquetError::General(text))) if text.contains("BYTE_ARRAY as String") => {
-                // The library's message contains the value.
-                "a string is not valid UTF-8".to_owned()
-            }
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the file is corrupt, or uses an unsupported type or layout".to_owned(),
         };
@@ -75,27 +77,16 @@ impl ParquetRowReader {
         Err(ConnectorError::new(ErrorKind::Corrupt, message))
     }
 
-    fn read_row(&mut self) -> Result<Option<Payload>> {
+    fn read_row(&mut self) -> Result<Option<Message>> {
         if let Some(spool) = self.spool.take() {
             self.file = Some(OpenParquetFile::new(spool)?);
         }
         let Some(file) = &mut self.file else {
             return Ok(None);
         };
-        let Some(row) = file.rows.next().transpose()? else {
-            return Ok(None);
-        };
-        let mut object = json_object(row.into_columns());
-        for name in &file.json_columns {
-            if let Some(value) = object.get_mut(name)
-                && let Some(parsed) = value
-                    .as_str()
-                    .and_then(|text| parse_json(text.as_bytes()).ok())
-            {
-                *value = parsed;
-            }
-        }
-        Ok(Some(Value::Object(object).into()))
+        let row = file.read_row()?;
+        let types = RowMetadata::new(Arc::clone(&file.row_schema));
+        Ok(row.map(|row| Message::new("", row).with_row(types)))
     }
 }
 
@@ -105,83 +96,36 @@ impl OpenParquetFile {
             SpooledData::InMemory(bytes) => bounded::open(Bytes::from(bytes.into_inner()))?,
             SpooledData::OnDisk(file) => bounded::open(file)?,
         };
-        let mut columns = reader
-            .metadata()
-            .file_metadata()
-            .schema_descr()
-            .columns()
-            .iter();
-        if let Some(column) =
-            columns.find(|column| column.converted_type() == ConvertedType::INTERVAL)
-        {
-            let name = column.path().string();
-            return Err(ParquetError::General(format!(
-                "column `{name}` has unsupported type INTERVAL; cast it to a string or number \
-                 when writing the file"
-            )));
-        }
-        let schema = reader.metadata().file_metadata().schema();
-        let is_json = |field: &&parquet::schema::types::TypePtr| {
-            field.get_basic_info().logical_type_ref() == Some(&LogicalType::Json)
-        };
-        let json = schema.get_fields().iter().filter(is_json);
+        let row = RowPart::from_schema(reader.metadata().file_metadata().schema())?;
         Ok(Self {
-            json_columns: json.map(|field| field.name().to_owned()).collect(),
-            rows: RowIter::from_file_into(reader),
+            row_schema: RowSchema::new(row.column("").fields),
+            reader,
+            row,
+            next_group: 0,
+            cursors: Vec::new(),
+            rows_left: 0,
         })
     }
-}
 
-fn json_object(fields: Vec<(String, Field)>) -> Map<String, Value> {
-    fields
-        .into_iter()
-        .map(|(name, field)| (name, json_value(field)))
-        .collect()
-}
-
-fn json_value(field: Field) -> Value {
-    // Numbers that JSON cannot represent become strings.
-    let from_text = |text: String| parse_number(&text).map_or(Value::String(text), Value::Number);
-    match field {
-        Field::Null => Value::Null,
-        Field::Bool(flag) => flag.into(),
-        Field::Byte(from_text) => from_text.into(),
-        Field::Short(from_text) => from_text.into(),
-        Field::Int(from_text) => from_text.into(),
-        Field::Long(from_text) => from_text.into(),
-        Field::UByte(from_text) => from_text.into(),
-        Field::UShort(from_text) => from_text.into(),
-        Field::UInt(from_text) => from_text.into(),
-        Field::ULong(from_text) => from_text.into(),
-        Field::Float16(value) => from_text(value.to_f32().to_string()),
-        Field::Float(value) => from_text(value.to_string()),
-        Field::Double(value) => from_text(value.to_string()),
-        Field::Decimal(_) => from_text(field.to_string()),
-        Field::Str(text) => text.into(),
-        Field::Bytes(bytes) => BASE64_STANDARD.encode(bytes.data()).into(),
-        Field::Date(days) => Span::new()
-            .try_days(days)
-            .and_then(|span| civil::date(1970, 1, 1).checked_add(span))
-            .map_or_else(|_| days.into(), |day| day.to_string().into()),
-        Field::TimestampMillis(time) => json_timestamp(Timestamp::from_millisecond(time), time),
-        Field::TimestampMicros(time) => json_timestamp(Timestamp::from_microsecond(time), time),
-        Field::TimeMillis(_) | Field::TimeMicros(_) => field.to_string().into(),
-        Field::Group(row) => Value::Object(json_object(row.into_columns())),
-        Field::ListInternal(list) => list.elements().iter().cloned().map(json_value).collect(),
-        Field::MapInternal(map) => {
-            let entries = map.entries().iter().cloned();
-            let to_pair = |(name, field)| {
-                let name = match json_value(name) {
-                    Value::String(name) => name,
-                    name => name.to_string(),
-                };
-                (name, json_value(field))
-            };
-            Value::Object(entries.map(to_pair).collect())
+    fn read_row(&mut self) -> Result<Option<Value>> {
+        while self.rows_left <= 0 {
+            if self.next_group == self.reader.num_row_groups() {
+                return Ok(None);
+            }
+            self.cursors.clear();
+            let group = self.reader.get_row_group(self.next_group)?;
+            for (index, chunk) in group.metadata().columns().iter().enumerate() {
+                let reader = group.get_column_reader(index)?;
+                let cursor = ColumnCursor::new(reader, chunk.column_descr_ptr());
+                self.cursors.push(cursor);
+            }
+            self.rows_left = group.metadata().num_rows();
+            self.next_group += 1;
         }
+        self.rows_left -= 1;
+        self.row.read(&mut self.cursors).map(Some)
     }
 }
 
-fn json_timestamp(time: std::result::Result<Timestamp, jiff::Error>, number: i64) -> Value {
-    time.map_or_else(|_| number.into(), |time| time.to_string().into())
-}
+#[cfg(test)]
+mod tests;

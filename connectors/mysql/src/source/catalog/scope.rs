@@ -1,9 +1,17 @@
-//! The set of captured tables.
+//! The set of captured tables and columns.
 
+pub(crate) mod patterns;
+
+use hermod_connectors_sql::filter::{NamePattern, TableFilter, TablePattern};
+use hermod_sdk::{ConnectorError, ErrorKind};
 use sha2::{Digest as _, Sha256};
 
 use super::{MysqlCatalogTable, quote_identifier};
-use crate::source::codec::value::hex;
+use crate::{
+    client::quote_literal,
+    source::codec::{table_map::MappedColumn, value::hex},
+};
+use patterns::{CapturePatterns, PatternMatcher, requote, requote_all};
 
 /// The server's system databases.
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
@@ -11,11 +19,13 @@ const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "perf
 /// Number of hex digits in a name hash (48 bits).
 const HASH_DIGITS: usize = 12;
 
-/// A filter that selects the captured tables.
+/// A filter that selects the captured tables and columns.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MysqlTableFilter {
     /// Pairs of database and table, where `None` selects all tables in the database.
     names: Vec<(String, Option<String>)>,
+    patterns: CapturePatterns,
+    matcher: PatternMatcher,
     /// Whether the server compares names case-insensitively.
     ignore_case: bool,
 }
@@ -23,7 +33,8 @@ pub(crate) struct MysqlTableFilter {
 /// An invalid table name.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid table name `{0}`: use `database.table`, `database.*`, or `table` with `dbname` set"
+    "invalid table name `{0}`: use `database.table`, or `table` with `dbname` set; `*` matches \
+     any characters"
 )]
 pub(crate) struct InvalidTablePattern(String);
 
@@ -33,77 +44,137 @@ impl MysqlTableFilter {
         tables: &[String],
         database: Option<&str>,
     ) -> Result<Self, InvalidTablePattern> {
-        let parse_pattern = |text: &String| {
-            let invalid = || InvalidTablePattern(text.clone());
-            let (first, second) = split_qualified_name(text).ok_or_else(invalid)?;
-            let (database, table) = match (second, database) {
-                (Some(table), _) => (first, table),
-                (None, Some(database)) => (database.to_owned(), first),
-                (None, None) => return Err(invalid()),
-            };
-            Ok((database, (table != "*").then_some(table)))
-        };
-        let mut names = tables
-            .iter()
-            .map(parse_pattern)
-            .collect::<Result<Vec<_>, _>>()?;
-        if names.is_empty() {
-            names.extend(database.map(|database| (database.to_owned(), None)));
+        let mut filter = Self::default();
+        for text in tables {
+            let added = filter.add(text, database);
+            added.ok_or_else(|| InvalidTablePattern(text.clone()))?;
         }
-        Ok(Self {
-            names,
-            ignore_case: false,
-        })
+        if tables.is_empty() {
+            let names = database.map(|database| (database.to_owned(), None));
+            filter.names.extend(names);
+        }
+        Ok(filter)
     }
 
-    /// Sets whether names are compared case-insensitively.
-    pub(crate) fn with_ignore_case(mut self, ignore_case: bool) -> Self {
+    /// Adds an entry of `tables`. Returns `None` if it is invalid.
+    fn add(&mut self, text: &str, default_database: Option<&str>) -> Option<()> {
+        let (first, second) = split_qualified_name(text)?;
+        let is_qualified = second.is_some();
+        let (database, table) = match second {
+            Some(table) => (first, table),
+            None => (default_database?.to_owned(), first),
+        };
+        let mut pattern = requote(text);
+        if !is_qualified {
+            pattern = format!("{}.{pattern}", requote(&quote_identifier(&database)));
+        }
+        let is_plain = !database.contains('*') && (table == "*" || !table.contains('*'));
+        if is_plain || !TablePattern::parse(&pattern).ok()?.has_wildcard() {
+            self.names.push((database, (table != "*").then_some(table)));
+        } else {
+            self.patterns.tables.push(pattern);
+            self.matcher = self.patterns.matcher(self.ignore_case).ok()?;
+        }
+        Some(())
+    }
+
+    /// Applies `exclude_tables`, `columns` and `exclude_columns`, and sets whether table names are
+    /// compared case-insensitively.
+    pub(crate) fn restricted(
+        mut self,
+        [exclude_tables, columns, exclude_columns]: [&[String]; 3],
+        ignore_case: bool,
+    ) -> Result<Self, String> {
+        self.patterns.exclude_tables = requote_all(exclude_tables);
+        self.patterns.columns = requote_all(columns);
+        self.patterns.exclude_columns = requote_all(exclude_columns);
+        self.matcher = self.patterns.matcher(ignore_case)?;
         self.ignore_case = ignore_case;
-        self
+        Ok(self)
+    }
+
+    /// Returns whether the server stores database and table names in lowercase.
+    ///
+    /// Source: MySQL manual, "Identifier Case Sensitivity".
+    pub(crate) fn ignores_case(&self) -> bool {
+        self.ignore_case
+    }
+
+    pub(crate) fn patterns(&self) -> &CapturePatterns {
+        &self.patterns
+    }
+
+    /// Returns whether neither `tables` nor `dbname` restricts the tables.
+    fn is_whole_server(&self) -> bool {
+        self.names.is_empty() && self.patterns.tables.is_empty()
+    }
+
+    fn is_same_name(&self, a: &str, b: &str) -> bool {
+        a == b || self.ignore_case && a.to_lowercase() == b.to_lowercase()
     }
 
     pub(crate) fn contains(&self, database: &str, table: &str) -> bool {
-        if self.names.is_empty() {
-            return !SYSTEM_DATABASES.contains(&&*database.to_ascii_lowercase());
-        }
-        let names_equal =
-            |a: &str, b: &str| a == b || self.ignore_case && a.to_lowercase() == b.to_lowercase();
+        let is_listed = self.names.iter().any(|(selected, name)| {
+            self.is_same_name(selected, database)
+                && name
+                    .as_ref()
+                    .is_none_or(|name| self.is_same_name(name, table))
+        });
+        let is_matched = || {
+            !is_system_database(database)
+                && (self.is_whole_server() || self.matcher.includes(database, table))
+        };
+        (is_listed || is_matched()) && !self.matcher.excludes(database, table)
+    }
+
+    /// Returns whether the table is listed by name, rather than matched by a wildcard.
+    pub(crate) fn lists(&self, database: &str, table: &str) -> bool {
         self.names.iter().any(|(selected, name)| {
-            names_equal(selected, database)
-                && name.as_ref().is_none_or(|name| names_equal(name, table))
+            self.is_same_name(selected, database)
+                && name
+                    .as_ref()
+                    .is_some_and(|name| self.is_same_name(name, table))
         })
     }
 
-    /// Returns a filter that selects a single table.
-    pub(crate) fn only(&self, database: &str, table: &str) -> Self {
-        Self {
-            names: vec![(database.to_owned(), Some(table.to_owned()))],
-            ignore_case: self.ignore_case,
-        }
+    /// Returns whether a column that is not part of the key is captured.
+    pub(crate) fn contains_column(&self, database: &str, table: &str, column: &str) -> bool {
+        self.matcher.includes_column(database, table, column)
     }
 
-    /// Normalizes a name from a statement to the form that the server stores and uses in row
-    /// events.
-    ///
-    /// Source: MySQL manual, "Identifier Case Sensitivity". A case-insensitive server stores names
-    /// in lowercase.
-    pub(crate) fn normalize(&self, name: String) -> String {
-        if self.ignore_case {
-            name.to_lowercase()
-        } else {
-            name
-        }
+    /// Rejects a table whose key includes an excluded column, since its messages need that column.
+    pub(crate) fn check_key(
+        &self,
+        database: &str,
+        table: &str,
+        columns: &[MappedColumn],
+    ) -> Result<(), ConnectorError> {
+        let key = columns.iter().filter(|column| column.is_key);
+        let key: Vec<&str> = key.map(|column| column.name.as_str()).collect();
+        let checked = self.matcher.check_key(database, table, &key);
+        checked.map_err(|message| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message))
+    }
+
+    /// Returns a filter that selects a single table, with the same columns.
+    pub(crate) fn only(&self, database: &str, table: &str) -> Self {
+        let mut only = self.clone();
+        only.names = vec![(database.to_owned(), Some(table.to_owned()))];
+        only.patterns.tables.clear();
+        only.matcher.tables = TableFilter::default();
+        only
     }
 
     /// Returns a compact fingerprint of the filter, which a later filter can use to detect newly
-    /// added tables.
+    /// added tables. It does not cover the [`patterns`](Self::patterns).
     pub(crate) fn fingerprint(&self) -> String {
         let name = |(database, table): &(String, Option<String>)| {
             self.hash_name(Some(database), table.as_deref())
         };
         let mut names: Vec<String> = self.names.iter().map(name).collect();
         if names.is_empty() {
-            names.push(self.hash_name(None, None));
+            // An empty fingerprint means that the tables are unknown, and no database is named so.
+            let database = (!self.is_whole_server()).then_some("\0");
+            names.push(self.hash_name(database, None));
         }
         names.sort_unstable();
         names.dedup();
@@ -161,78 +232,82 @@ impl MysqlTableFilter {
 
     /// Returns whether the filter selects any table in a database.
     pub(crate) fn includes_database(&self, database: &str) -> bool {
-        let is_same = |selected: &str| {
-            selected == database
-                || self.ignore_case && selected.to_lowercase() == database.to_lowercase()
-        };
-        match &*self.names {
-            [] => !SYSTEM_DATABASES.contains(&&*database.to_ascii_lowercase()),
-            names => names.iter().any(|(selected, _)| is_same(selected)),
-        }
+        let mut names = self.names.iter();
+        names.any(|(selected, _)| self.is_same_name(selected, database))
+            || !is_system_database(database)
+                && (self.is_whole_server() || self.matcher.includes_database(database))
     }
 
-    /// Returns the selected databases and tables in the form used by GRANT statements.
-    fn grant_targets(&self) -> Vec<String> {
-        let target = |(database, table): &(String, Option<String>)| {
-            let table = table
-                .as_ref()
-                .map_or("*".to_owned(), |table| quote_identifier(table));
-            format!("{}.{table}", quote_identifier(database))
-        };
-        match &*self.names {
-            [] => vec!["*.*".to_owned()],
-            names => names.iter().map(target).collect(),
-        }
+    /// Returns the database of each wildcard pattern, or `None` if that has a wildcard too.
+    fn pattern_databases(&self) -> impl Iterator<Item = Option<&str>> {
+        let patterns = self.matcher.tables.included.iter();
+        patterns.map(|pattern| pattern.schema.as_ref().and_then(NamePattern::literal))
     }
 
-    /// Returns a message and a GRANT target for each pattern that matches no table. The server
-    /// lists only tables that the account has privileges on.
+    /// Returns a message and a GRANT target for each entry that matches no table. The server lists
+    /// only tables that the account has privileges on.
     pub(crate) fn unmatched(&self, tables: &[MysqlCatalogTable]) -> Vec<(String, String)> {
-        let single = |name: &(String, Option<String>)| Self {
-            names: vec![name.clone()],
-            ignore_case: self.ignore_case,
-        };
-        let mut filters: Vec<Self> = self.names.iter().map(single).collect();
-        if filters.is_empty() {
-            filters.push(self.clone());
+        let quote = |name: Option<&str>| name.map_or_else(|| "*".to_owned(), quote_identifier);
+        let mut entries: Vec<(String, String)> = Vec::new();
+        for (database, table) in &self.names {
+            let has_match = tables.iter().any(|found| {
+                self.is_same_name(database, &found.database)
+                    && table
+                        .as_ref()
+                        .is_none_or(|name| self.is_same_name(name, &found.name))
+            });
+            let target = format!("{}.{}", quote_identifier(database), quote(table.as_deref()));
+            entries.extend((!has_match).then(|| (target.clone(), target)));
         }
-        let has_match = |filter: &Self| {
+        for (text, database) in self.patterns.tables.iter().zip(self.pattern_databases()) {
+            let single = CapturePatterns {
+                tables: vec![text.clone()],
+                ..CapturePatterns::default()
+            };
+            let matcher = single.matcher(self.ignore_case).unwrap_or_default();
             let mut tables = tables.iter();
-            tables.any(|table| filter.contains(&table.database, &table.name))
-        };
-        let targets = filters
-            .iter()
-            .filter(|filter| !has_match(filter))
-            .flat_map(Self::grant_targets);
-        let text = |target: &String| {
-            format!(
-                "no table matches {target}: it does not exist, or the account has no privileges on it"
-            )
-        };
-        targets.map(|target| (text(&target), target)).collect()
-    }
-
-    /// Returns the databases of the selected tables, or an empty list if all are selected.
-    pub(crate) fn databases(&self) -> Vec<&str> {
-        let mut names: Vec<&str> = self.names.iter().map(|(database, _)| &**database).collect();
-        names.sort_unstable();
-        names.dedup();
-        names
-    }
-
-    /// Returns whether a statement may affect a selected table. `database` is the default for
-    /// unqualified names.
-    pub(crate) fn may_be_affected_by(&self, database: &str, text: &str) -> bool {
-        if self.names.is_empty() {
-            return true;
+            if !tables.any(|found| matcher.includes(&found.database, &found.name)) {
+                entries.push((format!("`{text}`"), format!("{}.*", quote(database))));
+            }
         }
-        let text = text.to_lowercase();
-        let is_named = |name: &str| contains_identifier(&text, &name.to_lowercase());
-        self.names.iter().any(|(selected, table)| {
-            (selected.eq_ignore_ascii_case(database) || is_named(selected))
-                && table.as_ref().is_none_or(|table| is_named(table))
-        })
+        if self.is_whole_server() && tables.is_empty() {
+            entries.push(("*.*".to_owned(), "*.*".to_owned()));
+        }
+        let reason = "it does not exist, or the account has no privileges on it";
+        let entries = entries.into_iter();
+        let entries =
+            entries.map(|(entry, target)| (format!("no table matches {entry}: {reason}"), target));
+        entries.collect()
     }
+
+    /// Returns a condition on `TABLE_SCHEMA` and `TABLE_NAME` that every selected table meets.
+    pub(crate) fn catalog_condition(&self) -> String {
+        if let [(database, Some(table))] = &self.names[..]
+            && self.patterns.tables.is_empty()
+        {
+            let (database, table) = (quote_literal(database), quote_literal(table));
+            return format!("TABLE_SCHEMA = {database} AND TABLE_NAME = {table}");
+        }
+        let listed = self.names.iter().map(|(database, _)| database.as_str());
+        let databases = listed.chain(self.pattern_databases().flatten());
+        let mut databases: Vec<String> = databases.map(quote_literal).collect();
+        databases.sort_unstable();
+        databases.dedup();
+        let mut conditions = Vec::new();
+        if !databases.is_empty() {
+            conditions.push(format!("TABLE_SCHEMA IN ({})", databases.join(", ")));
+        }
+        if self.is_whole_server() || self.pattern_databases().any(|name| name.is_none()) {
+            let system = SYSTEM_DATABASES.map(quote_literal).join(", ");
+            conditions.push(format!("TABLE_SCHEMA NOT IN ({system})"));
+        }
+        format!("({})", conditions.join(" OR "))
+    }
+}
+
+fn is_system_database(name: &str) -> bool {
+    let mut system = SYSTEM_DATABASES.iter();
+    system.any(|system| system.eq_ignore_ascii_case(name))
 }
 
 /// Returns whether `text` contains `name` as a whole identifier.
@@ -258,7 +333,7 @@ fn split_qualified_name(text: &str) -> Option<(String, Option<String>)> {
 
 /// Parses a quoted or unquoted identifier from the start of `text`, and returns it with the
 /// remainder.
-pub(crate) fn parse_identifier(text: &str) -> Option<(String, &str)> {
+fn parse_identifier(text: &str) -> Option<(String, &str)> {
     let Some(quoted) = text.strip_prefix('`') else {
         let is_terminator = |c: char| c.is_whitespace() || matches!(c, '.' | ';' | '`' | ',' | '(');
         let end = text.find(is_terminator).unwrap_or(text.len());
@@ -311,7 +386,8 @@ mod tests {
                 "{database}.{table}"
             );
         }
-        assert!(filter.with_ignore_case(true).contains("SHOP", "Orders"));
+        let filter = filter.restricted([&[], &[], &[]], true).unwrap();
+        assert!(filter.contains("SHOP", "Orders"));
         let unfiltered = scope(&[], None).unwrap();
         assert!(unfiltered.contains("shop", "orders") && !unfiltered.contains("MySQL", "user"));
         assert!(!scope(&[], Some("shop")).unwrap().contains("crm", "any"));
@@ -340,22 +416,30 @@ mod tests {
     }
 
     #[test]
-    fn statement_affects_tables_it_mentions() {
-        let filter = scope(&["shop.t", "crm.*"], None).unwrap();
-        for (database, text, is_affected) in [
-            ("shop", "INSERT INTO t VALUES (1)", true),
-            ("shop", "INSERT INTO u VALUES (1)", false),
-            ("other", "INSERT INTO t VALUES (1)", false),
-            ("other", "INSERT INTO `shop`.`t` VALUES (1)", true),
-            ("crm", "INSERT INTO u VALUES (1)", true),
-            ("other", "INSERT INTO crm2.u VALUES (1)", false),
+    fn patterns_select_tables_and_columns() {
+        let (excluded, columns) = (["*_old".to_owned()], ["`orders`.Secret*".to_owned()]);
+        let filter = scope(&["order*", "*.user", "`a*`"], Some("shop")).unwrap();
+        let filter = filter
+            .restricted([&excluded, &[], &columns], false)
+            .unwrap();
+        for (database, table, is_included) in [
+            ("shop", "order_items", true),
+            ("shop", "orders_old", false),
+            ("crm", "orders", false),
+            ("crm", "user", true),
+            ("mysql", "user", false),
+            ("shop", "a*", true),
+            ("shop", "ab", false),
         ] {
-            assert_eq!(
-                filter.may_be_affected_by(database, text),
-                is_affected,
-                "{database} {text}"
-            );
+            let name = format!("{database}.{table}");
+            assert_eq!(filter.contains(database, table), is_included, "{name}");
         }
+        let only = filter.only("shop", "orders");
+        assert!(!only.contains("shop", "order_items"));
+        assert!(!only.contains_column("shop", "orders", "secret_key"));
+        assert!(only.contains_column("shop", "orders", "total"));
+        let patterns_only = scope(&["shop.a*"], None).unwrap();
+        assert!(!filter.fingerprint_contains(&patterns_only.fingerprint(), "crm", "user"));
     }
 
     #[test]

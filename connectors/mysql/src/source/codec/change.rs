@@ -3,7 +3,7 @@
 use std::{io::Write as _, ops::Range};
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Operation, Payload, RowMetadata, Text};
+use hermod_sdk::{Message, Operation, Payload, RowMetadata, TableEvent, Text};
 
 use super::{
     binlog::{
@@ -13,10 +13,19 @@ use super::{
     },
     table::{JsonRowImage, JsonValueSpan, MysqlCapturedTable},
 };
+use crate::source::catalog::TableName;
 
 /// Maximum preallocation in bytes, so that small rows following a large one do not pin a large
 /// buffer.
 const MAX_PREALLOCATED_BYTES: usize = 64 << 10;
+
+/// Builds the message for an event that affects a whole table.
+pub(crate) fn table_event_message(id: String, table: &TableName, event: TableEvent) -> Message {
+    let mut message = Message::of_table(id, event);
+    message.database = table.0.as_str().into();
+    message.table = table.1.as_str().into();
+    message
+}
 
 /// Serializes the rows of one event into a single buffer that the resulting messages share.
 #[derive(Default)]

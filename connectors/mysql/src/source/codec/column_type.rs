@@ -44,7 +44,7 @@ pub(crate) enum MysqlCdcType {
 impl MysqlCdcType {
     /// Returns the server's name for the type, without attributes that do not affect values
     /// (display width, character set).
-    fn native_name(&self) -> String {
+    pub(crate) fn native_name(&self) -> String {
         let with_size = |name: &str, size: &u8| match size {
             0 => name.to_owned(),
             size => format!("{name}({size})"),
@@ -198,8 +198,9 @@ impl MysqlCdcType {
     }
 }
 
-/// Parses a label list such as `'a','it''s'`.
-fn parse_labels(text: &str) -> Vec<String> {
+/// Parses a label list such as `'a','it''s'`, with the escapes of the server's
+/// `append_unescaped`.
+pub(crate) fn parse_labels(text: &str) -> Vec<String> {
     let (mut labels, mut label, mut in_quotes) = (Vec::new(), String::new(), false);
     let mut chars = text.chars().peekable();
     while let Some(ch) = chars.next() {
@@ -210,6 +211,12 @@ fn parse_labels(text: &str) -> Vec<String> {
                 in_quotes = false;
             }
             '\'' => in_quotes = true,
+            '\\' if in_quotes => label.push(match chars.next() {
+                Some('0') => '\0',
+                Some('n') => '\n',
+                Some('r') => '\r',
+                escaped => escaped.unwrap_or(ch),
+            }),
             ch if in_quotes => label.push(ch),
             _ => {}
         }
@@ -240,6 +247,7 @@ mod tests {
             labels,
             MysqlCdcType::Set(vec!["a,b".into(), "it's".into(), String::new()])
         );
+        assert_eq!(parse_labels(r"'a\\b','c\nd'"), ["a\\b", "c\nd"]);
         assert_eq!(MysqlCdcType::parse("tuple"), None);
     }
 }

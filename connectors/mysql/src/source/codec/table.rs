@@ -6,7 +6,7 @@ use hermod_sdk::{Message, RowMetadata, RowSchema, Text};
 
 use super::{
     binlog::{BinlogParseError, bytes::BinlogCursor},
-    table_map::MappedColumn,
+    table_map::{MappedColumn, row_schema},
     value::{BinlogValueEncoding, write_json_string},
 };
 
@@ -15,7 +15,7 @@ pub(crate) struct MysqlCapturedTable {
     pub(crate) database: Text,
     pub(crate) name: Text,
     pub(crate) columns: Vec<JsonColumnWriter>,
-    /// Indexes of the key columns, in key order.
+    /// Indexes of the key columns in the row schema.
     pub(crate) key: Vec<usize>,
     pub(crate) row_schema: Arc<RowSchema>,
     /// Template for the table's messages.
@@ -27,6 +27,7 @@ pub(crate) struct JsonColumnWriter {
     /// The column name as a JSON field prefix: `,"name":`.
     prefix: Box<[u8]>,
     encoding: BinlogValueEncoding,
+    is_captured: bool,
 }
 
 /// Byte range of a column value in the output buffer, or `None` if the row omits the column.
@@ -45,19 +46,10 @@ pub(crate) struct JsonRowImage {
 
 impl MysqlCapturedTable {
     pub(crate) fn new(database: &str, name: &str, columns: Vec<MappedColumn>) -> Self {
-        let row_schema = RowSchema::new(
-            columns
-                .iter()
-                .map(|column| {
-                    column
-                        .kind
-                        .column(&*column.name, column.is_key, column.is_nullable)
-                })
-                .collect(),
-        );
-        let key = (0..columns.len())
-            .filter(|index| columns[*index].is_key)
-            .collect();
+        let row_schema = row_schema(&columns);
+        let key = row_schema.columns().iter().enumerate();
+        let key = key.filter_map(|(index, column)| column.key.then_some(index));
+        let key = key.collect();
         let columns = columns.into_iter().map(|column| {
             let mut prefix = vec![b','];
             write_json_string(&mut prefix, column.name.as_bytes());
@@ -65,6 +57,7 @@ impl MysqlCapturedTable {
             JsonColumnWriter {
                 prefix: prefix.into(),
                 encoding: column.encoding,
+                is_captured: column.is_captured,
             }
         });
         let (database, name) = (Text::from(database), Text::from(name));
@@ -93,28 +86,38 @@ impl MysqlCapturedTable {
         before: Option<&JsonRowImage>,
     ) -> Result<(), BinlogParseError> {
         image.begin(out.len());
-        let present_count: u32 = present.iter().map(|byte| byte.count_ones()).sum();
-        let nulls = reader.take((present_count as usize).div_ceil(8))?;
-        image.is_complete = present_count as usize == self.columns.len();
+        let present_count = count_present(present, self.columns.len());
+        let nulls = reader.take(present_count.div_ceil(8))?;
+        image.is_complete = present_count == self.columns.len();
         let mut present_index = 0;
         for (index, column) in self.columns.iter().enumerate() {
+            // The column's index in the row schema.
+            let field = image.spans.len();
             let is_present = image.is_complete || present[index / 8] >> (index % 8) & 1 == 1;
             if !is_present {
-                image.copy(
-                    out,
-                    &column.prefix,
-                    before.and_then(|before| before.spans[index].clone()),
-                );
+                if column.is_captured {
+                    let value = before.and_then(|before| before.spans[field].clone());
+                    image.copy(out, &column.prefix, value);
+                }
                 continue;
             }
             let is_null = nulls[present_index / 8] >> (present_index % 8) & 1 == 1;
             present_index += 1;
+            if !column.is_captured {
+                // Decoding a value is the only way to find its end.
+                let length = out.len();
+                if !is_null {
+                    column.encoding.write_binlog_value(out, reader)?;
+                }
+                out.truncate(length);
+                continue;
+            }
             out.extend_from_slice(&column.prefix);
             let start = out.len();
             if is_null {
                 out.extend_from_slice(b"null");
             } else if column.encoding.write_binlog_value(out, reader)? {
-                image.json_nulls.push(index as u16);
+                image.json_nulls.push(field as u16);
             }
             image.spans.push(Some(start..out.len()));
         }
@@ -122,7 +125,7 @@ impl MysqlCapturedTable {
         Ok(())
     }
 
-    /// Serializes a row from a SELECT of all columns.
+    /// Serializes a row from a SELECT of all columns, which must all be captured.
     pub(crate) fn write_text<'a>(
         &self,
         out: &mut Vec<u8>,
@@ -211,6 +214,16 @@ impl MysqlCapturedTable {
         out.push(b']');
         Some(start..out.len())
     }
+}
+
+/// Counts the columns in a bitmap. MySQL also sets the unused bits of its last byte.
+#[inline]
+fn count_present(present: &[u8], columns: usize) -> usize {
+    let bits = present.iter().enumerate().map(|(index, byte)| {
+        let used = columns.saturating_sub(8 * index).min(8);
+        (u32::from(*byte) & ((1 << used) - 1)).count_ones() as usize
+    });
+    bits.sum()
 }
 
 impl JsonRowImage {

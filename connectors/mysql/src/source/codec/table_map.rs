@@ -2,6 +2,10 @@
 
 mod column;
 
+use std::sync::Arc;
+
+use hermod_sdk::RowSchema;
+
 use super::{
     binlog::{BinlogParseError, bytes::BinlogCursor},
     column_type::MysqlCdcType,
@@ -17,8 +21,22 @@ pub(crate) struct MappedColumn {
     pub(crate) name: String,
     pub(crate) kind: MysqlCdcType,
     pub(crate) encoding: BinlogValueEncoding,
+    /// The name of its character set, or empty if it holds no text.
+    pub(crate) charset: String,
     pub(crate) is_nullable: bool,
     pub(crate) is_key: bool,
+    /// Whether messages include the column. The binlog has values for the others too.
+    pub(crate) is_captured: bool,
+}
+
+/// Returns the schema of the captured columns.
+pub(crate) fn row_schema(columns: &[MappedColumn]) -> Arc<RowSchema> {
+    let columns = columns.iter().filter(|column| column.is_captured);
+    let columns = columns.map(|column| {
+        let kind = &column.kind;
+        kind.column(&*column.name, column.is_key, column.is_nullable)
+    });
+    RowSchema::new(columns.collect())
 }
 
 /// Column type codes used in binlog events.
@@ -104,15 +122,20 @@ impl RawColumnType {
     }
 
     /// Returns whether the column has an entry in the list of character sets.
+    ///
+    /// Source: MySQL and MariaDB, `is_character_type`.
     fn is_text(self, has_geometries: bool) -> bool {
-        if self.code == type_code::GEOMETRY {
-            return has_geometries;
+        match self.code {
+            type_code::GEOMETRY => has_geometries,
+            type_code::VARCHAR
+            | type_code::COMPRESSED_BLOB
+            | type_code::COMPRESSED_VARCHAR
+            | type_code::VECTOR
+            | 249..=252
+            | type_code::VAR_STRING
+            | type_code::STRING => true,
+            _ => false,
         }
-        matches!(
-            self.code,
-            type_code::VARCHAR | type_code::COMPRESSED_BLOB | type_code::COMPRESSED_VARCHAR | 249
-                ..=252 | type_code::VAR_STRING | type_code::STRING | type_code::GEOMETRY
-        )
     }
 
     fn is_enum_or_set(self) -> bool {
@@ -278,7 +301,11 @@ impl TableMap {
         };
         let mut columns = Vec::with_capacity(count);
         for (index, (raw, name)) in types.iter().zip(metadata.names).enumerate() {
-            let (mut kind, mut encoding) = builder.next_column(*raw, &name)?;
+            let charset_info = builder.next_charset(*raw, &name)?;
+            let charset = charset_info.as_ref().map(|info| &*info.name);
+            let charset = charset.filter(|name| *name != "binary");
+            let charset = charset.unwrap_or_default().to_owned();
+            let (mut kind, mut encoding) = builder.next_column(*raw, &name, charset_info)?;
             if let (MysqlCdcType::Binary(16 | 4), Some(declared)) = (&kind, catalog_type(&name)) {
                 encoding = match declared {
                     MysqlCdcType::Uuid => BinlogValueEncoding::Uuid,
@@ -294,6 +321,8 @@ impl TableMap {
                 name,
                 kind,
                 encoding,
+                charset,
+                is_captured: true,
                 is_nullable: nullable[index / 8] >> (index % 8) & 1 == 1,
                 is_key: metadata.key.contains(&index),
             });

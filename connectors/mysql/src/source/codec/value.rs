@@ -5,6 +5,7 @@
 
 pub(crate) mod charset;
 mod json;
+mod multi_byte;
 mod number;
 mod temporal;
 mod text;

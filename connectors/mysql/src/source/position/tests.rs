@@ -88,3 +88,33 @@ fn generated_numbers_strictly_increase() {
     assert!(now > 1_700_000_000_000);
     assert_eq!(timestamp_after(now + 5000), now + 5001);
 }
+
+#[test]
+fn i12_messages_between_transactions_are_not_covered_until_emitted() {
+    let idle = position("binlog.000001", 90, (0, 0));
+    let pending = MysqlCdcPosition {
+        altered: vec![PendingSchemaChange {
+            id: "change".into(),
+            ..PendingSchemaChange::default()
+        }],
+        ..idle.clone()
+    };
+    let announcement = MysqlCdcPosition {
+        announces: "change".into(),
+        ..idle.clone()
+    };
+    assert!(!pending.covers(&announcement) && idle.covers(&announcement));
+    let repaired = MysqlCdcPosition {
+        repair: 7,
+        ..idle.clone()
+    };
+    assert!(!idle.covers(&repaired) && repaired.covers(&idle));
+}
+
+#[test]
+fn position_of_released_version_is_read_and_written_unchanged() {
+    let text = r#"{"server":"1","file":"binlog.000001","born":5,"at":90,"prepared":[7],"again":[{"database":"shop","table":"t","replaces":true}]}"#;
+    let position: MysqlCdcPosition = serde_json::from_str(text).unwrap();
+    assert!(position.again[0].requires_truncate());
+    assert_eq!(serde_json::to_string(&position).unwrap(), text);
+}

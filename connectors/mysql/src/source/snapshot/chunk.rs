@@ -3,10 +3,14 @@
 use std::{cmp::Ordering, time::Duration};
 
 use bytes::Bytes;
-use hermod_sdk::Message;
+use hermod_sdk::{ConnectorError, ErrorKind, Message};
+use serde_json::{Map, Value};
 use tokio::time::{Instant, sleep};
 
-use super::{READ_TIMEOUT, visibility, xa};
+use super::{
+    READ_TIMEOUT, visibility,
+    xa::{self, XaListing},
+};
 use crate::{
     client::{MysqlSession, MysqlTextRow, quote_literal},
     error::MysqlSessionError,
@@ -16,6 +20,7 @@ use crate::{
             binlog::BinlogParseError,
             change::{MessageIds, RowMessageBuilder},
             column_type::MysqlCdcType,
+            literal::key_text,
             table::MysqlCapturedTable,
             value::hex,
         },
@@ -49,6 +54,8 @@ pub(crate) struct ChunkKeyRange {
     pub(crate) after: Vec<String>,
     /// Empty for the rest of the table.
     pub(crate) up_to: Vec<String>,
+    /// If not empty, only the rows with these keys are read.
+    pub(crate) keys: Vec<Vec<String>>,
 }
 
 /// A binlog file and offset.
@@ -154,6 +161,29 @@ impl TableChunkReader {
         }
     }
 
+    /// Converts a key's payload values to the text of a result, in key order. Returns `None` if one
+    /// is missing or does not suit its column.
+    pub(crate) fn key_texts(&self, key: &Map<String, Value>) -> Option<Vec<Vec<u8>>> {
+        let columns = self.key_indexes.iter();
+        let columns = columns.map(|index| &self.definition.columns[*index]);
+        let texts = columns.map(|column| key_text(&column.kind, key.get(&column.name)?));
+        texts.collect()
+    }
+
+    /// Formats the result of [`key_texts`](Self::key_texts) as SQL literals.
+    pub(crate) fn literals(&self, key: &[Vec<u8>]) -> Vec<String> {
+        let parts = self.key_indexes.iter().zip(key);
+        parts
+            .map(|(column, text)| self.literal(*column, text))
+            .collect()
+    }
+
+    fn key_equality(&self, values: &[String]) -> String {
+        let pairs = self.definition.key.iter().zip(values);
+        let pairs = pairs.map(|(name, value)| format!("{} = {value}", quote_identifier(name)));
+        pairs.collect::<Vec<_>>().join(" AND ")
+    }
+
     /// Builds a key comparison such as `(a > 1 OR (a = 1 AND b > 2))`. Servers use an index for
     /// this form, but not for `(a, b) > (1, 2)`.
     fn key_comparison(&self, values: &[String], operator: &str, last_operator: &str) -> String {
@@ -182,6 +212,14 @@ impl TableChunkReader {
         if !range.up_to.is_empty() {
             conditions.push(self.key_comparison(&range.up_to, "<", "<="));
         }
+        if !range.keys.is_empty() {
+            let keys: Vec<String> = range
+                .keys
+                .iter()
+                .map(|key| self.key_equality(key))
+                .collect();
+            conditions.push(format!("({})", keys.join(" OR ")));
+        }
         if conditions.is_empty() {
             return String::new();
         }
@@ -196,7 +234,7 @@ impl TableChunkReader {
     ) -> Result<ChunkKeyRange, MysqlSessionError> {
         let mut range = ChunkKeyRange {
             after,
-            up_to: Vec::new(),
+            ..ChunkKeyRange::default()
         };
         let sql = format!(
             "SELECT {key} FROM {table}{condition} ORDER BY {key} LIMIT {skipped}, 1",
@@ -229,8 +267,9 @@ impl TableChunkReader {
         session: &mut MysqlSession,
         range: &ChunkKeyRange,
         id_prefix: &str,
+        listing: XaListing,
     ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
-        self.wait_for_commits(session).await?;
+        self.wait_for_commits(session, listing).await?;
         loop {
             match self.read(session, range, id_prefix).await {
                 Err(ChunkReadError::Query(failure)) if is_lock_conflict(&failure) => {
@@ -244,7 +283,11 @@ impl TableChunkReader {
     }
 
     /// Waits until all transactions currently in the binlog are visible to reads.
-    async fn wait_for_commits(&self, session: &mut MysqlSession) -> Result<(), MysqlSessionError> {
+    async fn wait_for_commits(
+        &self,
+        session: &mut MysqlSession,
+        listing: XaListing,
+    ) -> Result<(), MysqlSessionError> {
         let (table, deadline) = (self.definition.quoted_name(), || {
             Instant::now() + WARN_INTERVAL
         });
@@ -258,7 +301,7 @@ impl TableChunkReader {
                  committed; check semi-synchronous replicas"
             );
         }
-        let mut pending = xa::pending(session).await?;
+        let mut pending = xa::pending(session, listing).await?;
         while !xa::wait_for_end(session, &mut pending, deadline()).await? {
             tracing::warn!(
                 table,
@@ -317,6 +360,18 @@ pub(crate) enum ChunkReadError {
     Query(#[from] MysqlSessionError),
     #[error(transparent)]
     Decode(#[from] BinlogParseError),
+}
+
+impl From<ChunkReadError> for ConnectorError {
+    fn from(error: ChunkReadError) -> Self {
+        match error {
+            ChunkReadError::Query(failure) => failure.into(),
+            ChunkReadError::Decode(damage) => Self::new(
+                ErrorKind::Corrupt,
+                format!("cannot decode snapshot rows: {damage}"),
+            ),
+        }
+    }
 }
 
 /// Starts a consistent snapshot on MariaDB and returns the exact binlog position it corresponds to.

@@ -8,7 +8,8 @@ use tokio::time::{Instant, sleep};
 use super::{
     READ_TIMEOUT,
     chunk::{BinlogCoordinates, begin_snapshot, is_lock_conflict},
-    connect, visibility, xa,
+    connect, visibility,
+    xa::{self, XaListing},
 };
 use crate::{
     client::MysqlSession,
@@ -73,11 +74,12 @@ pub(crate) fn check_engine(table: &MysqlCatalogTable) -> Result<(), ConnectorErr
 pub(crate) async fn try_consistent_view(
     config: &MysqlCdcConfig,
     tables: &[MysqlCatalogTable],
+    listing: XaListing,
 ) -> Result<Option<(MysqlSession, BinlogCoordinates)>, ConnectorError> {
     let (mut session, mut monitor) = (connect(config).await?, connect(config).await?);
     let deadline = Instant::now() + ATTEMPT_TIMEOUT;
     while Instant::now() < deadline {
-        let commits_before = xa::commit_count(&mut monitor).await?;
+        let commits_before = xa::commit_count(&mut monitor, listing).await?;
         if commits_before.is_none() {
             break;
         }
@@ -87,7 +89,7 @@ pub(crate) async fn try_consistent_view(
             visibility::try_exact_snapshot(&mut session, &mut monitor, tables, deadline).await?
         };
         if let Some(coordinates) = coordinates
-            && xa::commit_count(&mut monitor).await? == commits_before
+            && xa::commit_count(&mut monitor, listing).await? == commits_before
         {
             return Ok(Some((session, coordinates)));
         }
@@ -99,19 +101,20 @@ pub(crate) async fn try_consistent_view(
 
 /// Emits all rows. Each row's position is `base` with the snapshot's row count advanced by one.
 ///
-/// Returns the number of completed tables. I11: the snapshot aborts when it blocks DDL, because
-/// every other statement on the table queues behind that DDL, and a slow sink could stall them
-/// indefinitely.
+/// Returns the row count of each completed table. I11: the snapshot aborts when it blocks DDL,
+/// because every other statement on the table queues behind that DDL, and a slow sink could stall
+/// them indefinitely.
 pub(crate) async fn emit_tables(
     config: &MysqlCdcConfig,
     mut session: MysqlSession,
     tables: &[MysqlCatalogTable],
     output: &mut BinlogOutput,
     base: &mut MysqlCdcPosition,
-) -> Result<usize, BinlogTaskExit> {
+) -> Result<Vec<u64>, BinlogTaskExit> {
     let id_prefix = base.copy.as_ref().map(|snapshot| snapshot.began.clone());
     session.run("SAVEPOINT unlocked").await?;
-    for (done, definition) in tables.iter().enumerate() {
+    let mut counts = Vec::new();
+    for definition in tables {
         let table = MysqlCapturedTable::new(
             &definition.database,
             &definition.name,
@@ -148,19 +151,20 @@ pub(crate) async fn emit_tables(
                     drop(session);
                     tracing::info!(table = definition.quoted_name(), "snapshot is blocking DDL; aborting and retrying later");
                     sent.await?;
-                    return Ok(done);
+                    return Ok(counts);
                 }
                 sent = &mut sent => sent?,
             }
         }
         emit_rows(&mut builder, &table, output, base);
+        counts.push(index);
         // Release the table's metadata lock but keep the snapshot, as
         // `mysqldump --single-transaction` does.
         session.run("ROLLBACK TO SAVEPOINT unlocked").await?;
     }
     drop(session);
     output.send(false).await?;
-    Ok(tables.len())
+    Ok(counts)
 }
 
 fn emit_rows(

@@ -202,7 +202,8 @@ struct ListedEvent {
 impl ListedEvent {
     /// Returns whether the event starts a transaction.
     fn starts_transaction(&self) -> bool {
-        matches!(&*self.kind, "Gtid" | "Anonymous_Gtid" | "Gtid_tagged")
+        // MySQL 8.4 lists a tagged GTID as `Gtid_tagged_log_event`.
+        matches!(&*self.kind, "Gtid" | "Anonymous_Gtid") || self.kind.starts_with("Gtid_tagged")
     }
 
     /// Returns whether the event may change one of the tables.

@@ -39,11 +39,34 @@ pub(crate) async fn list(
     }
 }
 
+/// Whether a read needs the server's list of prepared transactions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum XaListing {
+    /// A transaction may have been prepared before the stream covered the table.
+    Required,
+    /// The stream has seen every prepared transaction that changed the table, so a missing
+    /// privilege must not stop the source.
+    Optional,
+}
+
+impl XaListing {
+    /// Returns what a snapshot needs. An automatic one is of a table that is already captured.
+    pub(crate) fn for_snapshot(is_automatic: bool) -> Self {
+        if is_automatic {
+            Self::Optional
+        } else {
+            Self::Required
+        }
+    }
+}
+
 /// Lists the prepared transactions.
 pub(crate) async fn pending(
     session: &mut MysqlSession,
+    listing: XaListing,
 ) -> Result<Vec<MysqlTextRow>, MysqlSessionError> {
-    list(session).await?.ok_or_else(|| {
+    let fallback = (listing == XaListing::Optional).then(Vec::new);
+    list(session).await?.or(fallback).ok_or_else(|| {
         MysqlSessionError::Login(
             "applications use XA transactions on this server, and a snapshot must wait for \
              prepared ones to avoid missing rows; grant this user the privilege with \
@@ -62,7 +85,7 @@ pub(crate) async fn wait_for_end(
 ) -> Result<bool, MysqlSessionError> {
     while !waited_for.is_empty() && Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
-        let still_pending = pending(session).await?;
+        let still_pending = pending(session, XaListing::Required).await?;
         waited_for.retain(|row| still_pending.contains(row));
     }
     Ok(waited_for.is_empty())
@@ -72,8 +95,9 @@ pub(crate) async fn wait_for_end(
 /// counts mean that no XA transaction went unnoticed in between.
 pub(crate) async fn commit_count(
     session: &mut MysqlSession,
+    listing: XaListing,
 ) -> Result<Option<String>, MysqlSessionError> {
-    if !pending(session).await?.is_empty() {
+    if !pending(session, listing).await?.is_empty() {
         return Ok(None);
     }
     let count = session

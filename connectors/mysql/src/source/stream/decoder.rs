@@ -1,16 +1,20 @@
 //! Decodes binlog events into messages.
 
+mod announce;
+mod ddl;
 mod error;
 mod query;
+mod rollback;
+mod status;
 mod transaction;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, Operation, RowMetadata};
+use hermod_sdk::{ConnectorError, Operation, RowMetadata, SchemaChangePolicy, TableNotice};
 
 use crate::source::{
-    catalog::scope::MysqlTableFilter,
+    catalog::{TableName, scope::MysqlTableFilter},
     codec::{
         binlog::{
             BinlogParseError,
@@ -22,23 +26,44 @@ use crate::source::{
         change::{MessageIds, RowMessageBuilder},
         column_type::MysqlCdcType,
         table::MysqlCapturedTable,
-        table_map::TableMap,
+        table_map::{MappedColumn, TableMap},
         value::charset::MysqlCharsets,
     },
     output::BinlogOutput,
     position::{MysqlCdcPosition, MysqlSnapshotRequest, MysqlSnapshotWatermark},
-    snapshot::{window::SnapshotWindows, xa::InDoubtTransactions},
+    schema::tracker::SchemaTracker,
+    snapshot::{repair::RepairRequest, window::SnapshotWindows, xa::InDoubtTransactions},
 };
 use error::BinlogStreamError;
+use rollback::RevocableRows;
 use transaction::{BinlogTransaction, TransactionGtid, parse_prepared_xid};
 
 /// Catalog types of columns that the binlog records as plain binary, by table and column.
 pub(crate) type BinaryBackedColumns = HashMap<(String, String), HashMap<String, MysqlCdcType>>;
 
+/// How the decoder reacts to statements.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct DecoderSettings {
+    pub(crate) policy: SchemaChangePolicy,
+    pub(crate) is_mariadb: bool,
+    /// Whether a table may be snapshotted to follow a change. Otherwise it diverges.
+    pub(crate) snapshots_automatically: bool,
+    /// Whether schema change events carry the table's definition.
+    pub(crate) copies_definitions: bool,
+}
+
 pub(crate) struct BinlogDecoder {
     pub(crate) output: BinlogOutput,
     /// Deduplication windows of the snapshot chunks in flight.
     pub(crate) windows: SnapshotWindows,
+    /// Requests to read rows again, of which the first is in progress.
+    pub(crate) repairs: VecDeque<RepairRequest>,
+    /// The deduplication window of that request.
+    pub(crate) repair_windows: SnapshotWindows,
+    pub(crate) schemas: SchemaTracker,
+    /// Notices that have not been published yet.
+    pub(crate) notices: Vec<TableNotice>,
+    settings: DecoderSettings,
     scope: MysqlTableFilter,
     charsets: MysqlCharsets,
     catalog_types: BinaryBackedColumns,
@@ -63,10 +88,12 @@ pub(crate) struct BinlogDecoder {
     pub(crate) warning: Option<String>,
     /// Prepared transactions that may have been lost.
     in_doubt: Option<InDoubtTransactions>,
-    /// Whether to snapshot tables that are renamed into the captured set.
-    pub(crate) snapshots_new_tables: bool,
-    /// Whether a user requested a snapshot and no position outside a transaction has been emitted
-    /// since.
+    /// The rows of prepared transactions, by XID hash.
+    prepared_rows: HashMap<u32, Vec<RevocableRows>>,
+    /// Whether a captured table has had DDL that the catalog may not reflect yet.
+    pub(crate) has_seen_ddl: bool,
+    /// Whether the position has changed in a way that must be stored even if the binlog is idle,
+    /// such as by a snapshot request, and no position outside a transaction has been emitted since.
     pub(crate) has_unsaved_request: bool,
 }
 
@@ -83,12 +110,17 @@ impl BinlogDecoder {
         scope: MysqlTableFilter,
         charsets: MysqlCharsets,
         position: MysqlCdcPosition,
-        is_mariadb: bool,
+        settings: DecoderSettings,
     ) -> Self {
         let gtids = position.gtids.parse().ok();
         Self {
             output,
             windows: SnapshotWindows::default(),
+            repairs: VecDeque::new(),
+            repair_windows: SnapshotWindows::default(),
+            schemas: SchemaTracker::default(),
+            notices: Vec::new(),
+            settings,
             scope,
             charsets,
             catalog_types: BinaryBackedColumns::new(),
@@ -96,7 +128,7 @@ impl BinlogDecoder {
             builder: RowMessageBuilder::default(),
             gtids: gtids
                 .filter(|gtids: &GtidSet| !gtids.is_empty())
-                .unwrap_or_else(|| GtidSet::empty(is_mariadb)),
+                .unwrap_or_else(|| GtidSet::empty(settings.is_mariadb)),
             next_offset: position.at,
             has_checksum: false,
             transaction: None,
@@ -105,7 +137,8 @@ impl BinlogDecoder {
             last_event_seconds: 0,
             warning: None,
             in_doubt: None,
-            snapshots_new_tables: false,
+            prepared_rows: HashMap::new(),
+            has_seen_ddl: false,
             has_unsaved_request: false,
             position,
         }
@@ -132,8 +165,18 @@ impl BinlogDecoder {
         &mut self.position
     }
 
-    /// Queues a user-requested re-snapshot. The request is stored with the next position, even if
-    /// the binlog has not advanced.
+    /// Returns whether the output has reported the end of the last complete transaction.
+    pub(crate) fn is_position_reported(&self) -> bool {
+        self.output.is_at(&self.position)
+    }
+
+    /// Returns the XID hashes of the transactions that were emitted but are only prepared.
+    pub(crate) fn prepared(&self) -> &[u32] {
+        &self.position.prepared
+    }
+
+    /// Queues a snapshot. The request is stored with the next position, even if the binlog has not
+    /// advanced.
     pub(crate) fn request_snapshot(&mut self, request: MysqlSnapshotRequest) {
         self.position.queue_snapshot(request);
         self.has_unsaved_request = true;
@@ -234,6 +277,9 @@ impl BinlogDecoder {
 
     /// Skips a table's changes up to a position, because an emitted snapshot already includes them.
     pub(crate) fn skip_table_until(&mut self, watermark: MysqlSnapshotWatermark) {
+        let table = (watermark.database.clone(), watermark.table.clone());
+        // Sinks now have the schema of the snapshot.
+        self.schemas.entry(&table).schema = None;
         self.position.ahead = Some(watermark);
         // The set of emitted tables has changed. Table maps are logged again before each use.
         self.tables.clear();
@@ -258,11 +304,9 @@ impl BinlogDecoder {
             .filter(|watermark| !watermark.prepared.is_empty())
         {
             // The snapshot could not see uncommitted XA rows that were already in the binlog.
-            self.position.queue_snapshot(MysqlSnapshotRequest {
-                database: watermark.database,
-                table: watermark.table,
-                replaces: true,
-            });
+            let table = (watermark.database, watermark.table);
+            let request = MysqlSnapshotRequest::following(table, true);
+            self.position.queue_snapshot(request);
         }
     }
 
@@ -282,7 +326,8 @@ impl BinlogDecoder {
 
     fn handle(&mut self, event: &BinlogEvent) -> Result<(), BinlogStreamError> {
         self.last_event_seconds = event.seconds.max(self.last_event_seconds);
-        let mut start = self.next_offset;
+        let previous_end = self.next_offset;
+        let mut start = previous_end;
         if let Some(end) = event.end {
             // Offsets in event headers are 32 bits wide, but files can be larger.
             let high_bits = self.next_offset & !u64::from(u32::MAX);
@@ -313,6 +358,7 @@ impl BinlogDecoder {
                     self.position.born = 0;
                 }
                 self.next_offset = rotate.offset;
+                self.schemas.is_streaming = true;
                 self.tables.clear();
             }
             kind::FORMAT_DESCRIPTION => {
@@ -328,6 +374,9 @@ impl BinlogDecoder {
                 self.commit();
             }
             kind::INCIDENT => return Err(BinlogStreamError::Incident),
+            // After a failover, only heartbeats show that the server has skipped transactions. One
+            // that repeats an offset comes from the end of the binlog, not from inside of one.
+            kind::HEARTBEAT if event.end.is_some() && self.next_offset == previous_end => {}
             kind::HEARTBEAT | kind::HEARTBEAT_V2 => return Ok(()),
             other if RowsEvent::classify(other).is_some() => self.handle_rows(event, start)?,
             other if kind::IGNORED.contains(&other) || event.is_ignorable => {}
@@ -347,10 +396,10 @@ impl BinlogDecoder {
             return Ok(());
         }
         let table = if self.should_emit(&database, &name) {
-            let catalog_types = self.catalog_types.get(&(database.clone(), name.clone()));
-            let catalog_types = |column: &str| catalog_types?.get(column).cloned();
-            let columns = TableMap::read_columns(&event.body, &self.charsets, &catalog_types)?;
-            Some(MysqlCapturedTable::new(&database, &name, columns))
+            let table = (database, name);
+            let columns = self.read_columns(&table, &event.body)?;
+            self.apply_table_map(&table, &columns);
+            Some(MysqlCapturedTable::new(&table.0, &table.1, columns))
         } else {
             None
         };
@@ -358,6 +407,27 @@ impl BinlogDecoder {
         let body = Bytes::copy_from_slice(&event.body);
         self.tables.insert(id, TableMapCacheEntry { body, table });
         Ok(())
+    }
+
+    /// Reads the columns of a table map event, and marks those that are not captured.
+    fn read_columns(
+        &self,
+        table: &TableName,
+        body: &[u8],
+    ) -> Result<Vec<MappedColumn>, BinlogStreamError> {
+        let catalog_types = self.catalog_types.get(table);
+        let catalog_type = |column: &str| catalog_types?.get(column).cloned();
+        let mut columns = TableMap::read_columns(body, &self.charsets, &catalog_type)?;
+        let (database, name) = table;
+        let checked = self.scope.check_key(database, name, &columns);
+        checked.map_err(BinlogStreamError::Rejected)?;
+        for column in &mut columns {
+            // MariaDB implements a unique index on a long value with a column that no query sees.
+            let is_hidden = self.settings.is_mariadb && column.name.starts_with("DB_ROW_HASH_");
+            column.is_captured = column.is_key
+                || !is_hidden && self.scope.contains_column(database, name, &column.name);
+        }
+        Ok(columns)
     }
 
     /// Returns the transaction's start position if it still has to be reported: either nothing was
@@ -395,6 +465,16 @@ impl BinlogDecoder {
         if entry.table.is_none() {
             return Ok(());
         }
+        self.emit_rows(event, &rows, event_index)
+    }
+
+    /// Emits the rows of a captured table's event, which has this index in its transaction.
+    fn emit_rows(
+        &mut self,
+        event: &BinlogEvent,
+        rows: &RowsEvent<'_>,
+        event_index: u64,
+    ) -> Result<(), BinlogStreamError> {
         let mut transaction_start = self.unreported_position();
         let table = self.tables.get(&rows.table_id);
         let table = table.and_then(|entry| entry.table.as_ref());
@@ -412,17 +492,26 @@ impl BinlogDecoder {
             rows.images
         };
         let mut ids = MessageIds::new(&transaction.id_prefix, &mut transaction.index);
-        self.builder.push_event(table, &rows, images, &mut ids)?;
+        self.builder.push_event(table, rows, images, &mut ids)?;
         let time = transaction
             .time_ms
             .unwrap_or(i64::from(event.seconds) * 1000);
+        let is_withheld =
+            table.key.is_empty() && self.position.awaits_snapshot(&table.database, &table.name);
         let mut window = self.windows.get_mut(&table.database, &table.name);
+        let mut repair_window = self.repair_windows.get_mut(&table.database, &table.name);
         for (row_number, message) in (1..).zip(self.builder.finish(table, Some(time))) {
             // Changes skipped on resume are also newer than the snapshot.
             if let Some(window) = &mut window {
                 window.record_change(&message);
             }
-            if (event_index, row_number) <= self.resume_after {
+            if let Some(window) = &mut repair_window {
+                window.record_change(&message);
+            }
+            if let Some(revocable) = &mut transaction.revocable {
+                RevocableRows::record(revocable, table, &message);
+            }
+            if is_withheld || (event_index, row_number) <= self.resume_after {
                 continue;
             }
             let is_partial = |row: &RowMetadata| !row.unchanged().is_empty();
@@ -433,6 +522,7 @@ impl BinlogDecoder {
             self.output
                 .push(message, event_index, row_number, transaction_start.take());
             transaction.emitted += 1;
+            transaction.progress = (event_index, row_number);
         }
         Ok(())
     }

@@ -110,11 +110,7 @@ pub(crate) fn switch_server(position: &mut MysqlCdcPosition, server: String) {
     // from the start.
     (position.events, position.rows) = (0, 0);
     if let Some(watermark) = position.ahead.take() {
-        let request = MysqlSnapshotRequest {
-            database: watermark.database,
-            table: watermark.table,
-            replaces: true,
-        };
+        let request = MysqlSnapshotRequest::following((watermark.database, watermark.table), true);
         position.again.insert(0, request);
     }
 }

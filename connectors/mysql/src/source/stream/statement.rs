@@ -1,15 +1,68 @@
-//! Classifies the SQL statements in the binlog by their effect on rows.
+//! Classifies the SQL statements in the binlog by their effect on tables.
 //!
-//! Column definitions come from table map events, so DDL does not need to be parsed in full. It is
-//! enough to detect that a table was dropped or renamed.
+//! Schemas come from table map events and the catalog, so DDL is not parsed in full. The parser
+//! only extracts what neither of them shows, such as that a column was renamed rather than
+//! replaced. The server has already accepted every statement, so nothing is validated.
 
+mod alter;
+mod default;
 mod lexer;
 
-use crate::source::catalog::scope::parse_identifier;
-use lexer::{next_keyword, skip_trivia, words};
+use crate::source::{catalog::TableName, schema::alteration::TableAlteration};
+use lexer::{Token, Tokens, tokenize};
 
-/// A table reference in a statement: an optional database and the table name.
-pub(crate) type StatementTableRef = (Option<String>, String);
+/// The session in which a statement ran.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct StatementContext<'a> {
+    /// The default database for unqualified names.
+    pub(crate) database: &'a str,
+    pub(crate) sql_mode: u64,
+    pub(crate) is_mariadb: bool,
+    /// Whether the server stores database and table names in lowercase.
+    pub(crate) ignores_case: bool,
+}
+
+/// Source: MySQL, `sql/system_variables.h`; MariaDB, `sql/sql_class.h`.
+impl StatementContext<'_> {
+    fn has_ansi_quotes(self) -> bool {
+        self.sql_mode & (1 << 2) != 0
+    }
+
+    fn has_backslash_escapes(self) -> bool {
+        self.sql_mode & (1 << 20) == 0
+    }
+
+    /// Returns whether `STRICT_TRANS_TABLES` or `STRICT_ALL_TABLES` is set.
+    fn is_strict(self) -> bool {
+        self.sql_mode & (0b11 << 21) != 0
+    }
+
+    /// Returns whether MariaDB's `EMPTY_STRING_IS_NULL` is set.
+    fn is_empty_string_null(self) -> bool {
+        self.is_mariadb && self.sql_mode & (1 << 32) != 0
+    }
+
+    /// Returns a name in the form that the server stores and uses in row events.
+    fn normalize(self, name: &str) -> String {
+        if self.ignores_case {
+            name.to_lowercase()
+        } else {
+            name.to_owned()
+        }
+    }
+
+    /// Consumes `table` or `database.table`.
+    fn table(self, tokens: &mut Tokens<'_>) -> Option<TableName> {
+        let (mut database, mut table) = (self.database, tokens.identifier()?);
+        if tokens.eat_symbol('.') {
+            // A multi-table DELETE may name its target as `table.*`.
+            if let Some(name) = tokens.identifier() {
+                (database, table) = (table, name);
+            }
+        }
+        Some((self.normalize(database), self.normalize(table)))
+    }
+}
 
 /// The effect of a statement.
 #[derive(Debug, PartialEq, Eq)]
@@ -17,334 +70,222 @@ pub(crate) enum BinlogStatement {
     Begin,
     Commit,
     Rollback,
+    Savepoint,
+    /// Undoes row events that are already in the binlog. The server logs it instead of removing
+    /// them if the transaction has also changed a nontransactional table.
+    RollbackToSavepoint,
+    XaStart,
     /// Commits the prepared transaction with this XID, whose rows are already in the binlog.
     XaCommit(String),
     /// Rolls back the prepared transaction with this XID.
     XaRollback(String),
     /// Removes all rows from a table.
-    Truncate(StatementTableRef),
-    /// `CREATE OR REPLACE TABLE`, which drops the existing table and its rows.
-    Replace(StatementTableRef),
-    /// DML, which never appears as a statement in a row-based binlog.
-    Dml,
-    /// Changes a table definition.
-    Ddl,
-    /// Drops tables.
-    Drop(Vec<StatementTableRef>),
+    Truncate(TableName),
+    /// DML that was logged as a statement instead of as rows, with the tables that it may change.
+    Dml(Vec<TableName>),
+    /// Changes tables, in this order.
+    Ddl(Vec<TableChange>),
     DropDatabase(String),
-    /// Renames tables.
-    Rename(Vec<(StatementTableRef, StatementTableRef)>),
-    /// Adds or removes whole partitions or tablespaces, without row events.
-    Bulk,
     /// Irrelevant to CDC.
     Other,
 }
 
+/// What a DDL statement does to one table.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum TableChange {
+    Create {
+        table: TableName,
+        mode: CreateMode,
+        /// Whether a query fills the table without row events.
+        has_query: bool,
+    },
+    Alter(TableName, TableAlteration),
+    Rename {
+        from: TableName,
+        to: TableName,
+    },
+    /// The server logs `DROP TABLE IF EXISTS` even if the table does not exist.
+    Drop(TableName),
+}
+
+/// What `CREATE TABLE` does if the table exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CreateMode {
+    /// It fails, so the table is new.
+    New,
+    /// `IF NOT EXISTS`, which MySQL logs even if it does nothing.
+    IfMissing,
+    /// `OR REPLACE`, which drops the table and its rows.
+    Replace,
+}
+
 impl BinlogStatement {
-    pub(crate) fn parse(text: &[u8]) -> Self {
-        // Only the leading keywords and the names matter.
-        let text = String::from_utf8_lossy(text);
-        let text = skip_trivia(&text);
-        let (first, rest) = next_keyword(text);
-        match &*first {
-            "BEGIN" => Self::Begin,
-            "START" if next_keyword(rest).0 == "TRANSACTION" => Self::Begin,
-            "COMMIT" => Self::Commit,
-            // A rollback to a savepoint does not end the transaction.
-            "ROLLBACK" if next_keyword(rest).0 != "TO" => Self::Rollback,
-            "XA" => {
-                let (keyword, id) = next_keyword(rest);
-                match &*keyword {
-                    "START" | "BEGIN" => Self::Begin,
-                    "COMMIT" => Self::XaCommit(normalize_xid(id)),
-                    "ROLLBACK" => Self::XaRollback(normalize_xid(id)),
-                    _ => Self::Other,
-                }
-            }
-            "TRUNCATE" => {
-                let (second, tail) = next_keyword(rest);
-                let rest = if second == "TABLE" { tail } else { rest };
-                parse_table(rest).map_or(Self::Other, |(table, _)| Self::Truncate(table))
-            }
-            "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "LOAD" | "WITH" => Self::Dml,
-            "ALTER" if is_bulk(rest) => Self::Bulk,
-            "ALTER" => parse_alter_rename(rest).map_or(Self::Ddl, Self::Rename),
-            "RENAME" => parse_rename(rest).map_or(Self::Ddl, Self::Rename),
-            "DROP" => parse_drop(rest).unwrap_or(Self::Ddl),
-            "CREATE" => parse_create_or_replace(rest).map_or(Self::Ddl, Self::Replace),
-            _ => Self::Other,
+    pub(crate) fn parse(text: &[u8], context: StatementContext<'_>) -> Self {
+        // Every MySQL transaction starts with it.
+        if text == b"BEGIN" {
+            return Self::Begin;
         }
+        let tokens = tokenize(&String::from_utf8_lossy(text), context);
+        Self::from_tokens(Tokens(&tokens), context).unwrap_or(Self::Other)
+    }
+
+    fn from_tokens(mut tokens: Tokens<'_>, context: StatementContext<'_>) -> Option<Self> {
+        while tokens.eat("SET STATEMENT") {
+            tokens = tokens.after("FOR")?;
+        }
+        Some(match &*tokens.identifier()?.to_ascii_uppercase() {
+            "BEGIN" => Self::Begin,
+            "START" if tokens.has_any(&["TRANSACTION"]) => Self::Begin,
+            "COMMIT" => Self::Commit,
+            "ROLLBACK" if tokens.has_any(&["TO"]) => Self::RollbackToSavepoint,
+            "ROLLBACK" => Self::Rollback,
+            "SAVEPOINT" => Self::Savepoint,
+            "XA" => match &*tokens.identifier()?.to_ascii_uppercase() {
+                "START" | "BEGIN" => Self::XaStart,
+                "COMMIT" => Self::XaCommit(format_xid(tokens)),
+                "ROLLBACK" => Self::XaRollback(format_xid(tokens)),
+                _ => Self::Other,
+            },
+            "TRUNCATE" => {
+                tokens.eat("TABLE");
+                Self::Truncate(context.table(&mut tokens)?)
+            }
+            "INSERT" | "REPLACE" => {
+                while tokens.eat_any(&DML_MODIFIERS) {}
+                Self::Dml(vec![context.table(&mut tokens)?])
+            }
+            "LOAD" => Self::Dml(vec![context.table(&mut tokens.after("INTO TABLE")?)?]),
+            "UPDATE" | "DELETE" => Self::Dml(joined_tables(tokens, context)),
+            "WITH" => {
+                let statement = tokens.after("UPDATE").or_else(|| tokens.after("DELETE"))?;
+                Self::Dml(joined_tables(statement, context))
+            }
+            "ALTER" => Self::Ddl(alter::parse(tokens, context)?),
+            "CREATE" => Self::Ddl(vec![parse_create(tokens, context)?]),
+            "RENAME" => Self::Ddl(parse_rename(tokens, context)?),
+            "DROP" => parse_drop(tokens, context)?,
+            _ => Self::Other,
+        })
     }
 }
 
-/// Normalizes an XID to the format that `xa::format_xid` produces.
-fn normalize_xid(text: &str) -> String {
-    let text = text.trim().trim_end_matches(';').to_lowercase();
-    let id = text.trim_end_matches("one phase");
-    id.split_whitespace().collect()
+/// Keywords that may precede the first table of a DML statement.
+const DML_MODIFIERS: [&str; 8] = [
+    "LOW_PRIORITY",
+    "HIGH_PRIORITY",
+    "DELAYED",
+    "QUICK",
+    "IGNORE",
+    "INTO",
+    "HISTORY FROM",
+    "FROM",
+];
+
+/// Formats an XID as `xa::format_xid` does.
+fn format_xid(tokens: Tokens<'_>) -> String {
+    let mut id = String::new();
+    for token in tokens.0 {
+        match token {
+            Token::Word(word) if !word.eq_ignore_ascii_case("ONE") => id.push_str(word),
+            Token::Text(digits) => id.push_str(&format!("'{digits}'")),
+            Token::Symbol(',') => id.push(','),
+            _ => break,
+        }
+    }
+    id.to_lowercase()
 }
 
-/// Returns whether an `ALTER TABLE` moves rows without logging them: `DROP PARTITION`,
-/// `CONVERT TABLE`, `DISCARD TABLESPACE`.
-fn is_bulk(text: &str) -> bool {
-    let text = text.to_ascii_uppercase();
-    let words: Vec<&str> = text.split_whitespace().collect();
-    words.windows(2).any(|pair| {
-        matches!(
-            pair,
-            [
-                "DROP" | "TRUNCATE" | "EXCHANGE" | "CONVERT" | "DISCARD" | "IMPORT",
-                "PARTITION"
-            ] | ["CONVERT", "TABLE"]
-                | ["DISCARD" | "IMPORT", "TABLESPACE" | "TABLESPACE;"]
-        )
+/// Returns the tables that an UPDATE or DELETE joins, any of which it may change.
+fn joined_tables(mut tokens: Tokens<'_>, context: StatementContext<'_>) -> Vec<TableName> {
+    while tokens.eat_any(&DML_MODIFIERS) {}
+    let (mut tables, mut expects_table, mut depth) = (Vec::new(), true, 0_usize);
+    while let Some(token) = tokens.0.first() {
+        if depth == 0 && tokens.eat_any(&["SET", "WHERE", "ORDER BY", "LIMIT"]) {
+            break;
+        }
+        if tokens.eat_symbol(',') || tokens.eat_any(&["FROM", "USING", "JOIN", "STRAIGHT_JOIN"]) {
+            expects_table = true;
+        } else if expects_table && let Some(table) = context.table(&mut tokens) {
+            tables.push(table);
+            expects_table = false;
+        } else {
+            match token {
+                Token::Symbol('(') => depth += 1,
+                Token::Symbol(')') => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            tokens.0 = &tokens.0[1..];
+        }
+    }
+    tables
+}
+
+/// Parses the text after `CREATE`.
+fn parse_create(mut tokens: Tokens<'_>, context: StatementContext<'_>) -> Option<TableChange> {
+    let replaces = tokens.eat("OR REPLACE");
+    if !tokens.eat("TABLE") {
+        let is_unique = tokens.eat("UNIQUE");
+        let alteration = TableAlteration {
+            changes_indexes: is_unique || replaces,
+            ..TableAlteration::default()
+        };
+        if !tokens.eat("INDEX") {
+            return None;
+        }
+        let table = context.table(&mut tokens.after("ON")?)?;
+        return Some(TableChange::Alter(table, alteration));
+    }
+    let mode = match (replaces, tokens.eat("IF NOT EXISTS")) {
+        (true, _) => CreateMode::Replace,
+        (false, true) => CreateMode::IfMissing,
+        (false, false) => CreateMode::New,
+    };
+    Some(TableChange::Create {
+        table: context.table(&mut tokens)?,
+        mode,
+        // A row-based binlog has the resulting definition instead, followed by the rows.
+        has_query: tokens.has_nested("SELECT") || tokens.has_any(&["TABLE", "VALUES"]),
     })
 }
 
-/// Parses `table` or `database.table`, and returns it with the remainder.
-fn parse_table(text: &str) -> Option<(StatementTableRef, &str)> {
-    let (first, rest) = parse_identifier(skip_trivia(text))?;
-    match rest.strip_prefix('.') {
-        Some(rest) => {
-            let (second, rest) = parse_identifier(rest)?;
-            Some(((Some(first), second), rest))
-        }
-        None => Some(((None, first), rest)),
-    }
-}
-
-/// Skips `IF EXISTS`.
-fn skip_if_exists(text: &str) -> &str {
-    let (first, rest) = next_keyword(text);
-    if first == "IF" {
-        next_keyword(rest).1
-    } else {
-        text
-    }
-}
-
-/// Parses `OR REPLACE TABLE a …` after `CREATE`.
-fn parse_create_or_replace(text: &str) -> Option<StatementTableRef> {
-    let (mut keyword, mut rest) = next_keyword(text);
-    if keyword == "OR" {
-        (keyword, rest) = next_keyword(next_keyword(rest).1);
-    }
-    // Server-specific keywords may be wrapped in a versioned comment.
-    let head = text[..text.len() - rest.len()].to_ascii_uppercase();
-    let replaces = head.contains("REPLACE") && !head.contains("TEMPORARY");
-    (keyword == "TABLE" && replaces)
-        .then(|| parse_table(rest))?
-        .map(|(table, _)| table)
-}
-
 /// Parses the text after `DROP`.
-fn parse_drop(text: &str) -> Option<BinlogStatement> {
-    let (keyword, rest) = next_keyword(text);
-    // Temporary tables never appear in a row-based binlog. Servers log the keyword inside a
-    // versioned comment.
-    let is_temporary = || text[..text.len() - rest.len()].contains("TEMPORARY");
-    match &*keyword {
-        "DATABASE" | "SCHEMA" => Some(BinlogStatement::DropDatabase(
-            parse_identifier(skip_trivia(skip_if_exists(rest)))?.0,
-        )),
-        "TABLE" | "TABLES" if !is_temporary() => {
-            let mut tables = Vec::new();
-            let mut rest = skip_if_exists(rest);
-            while let Some((dropped, tail)) = parse_table(rest) {
-                tables.push(dropped);
-                match skip_trivia(tail).strip_prefix(',') {
-                    Some(remainder) => rest = remainder,
-                    None => break,
-                }
-            }
-            (!tables.is_empty()).then_some(BinlogStatement::Drop(tables))
+fn parse_drop(mut tokens: Tokens<'_>, context: StatementContext<'_>) -> Option<BinlogStatement> {
+    let object = tokens.identifier()?.to_ascii_uppercase();
+    tokens.eat("IF EXISTS");
+    let changes = match &*object {
+        "DATABASE" | "SCHEMA" => {
+            let name = context.normalize(tokens.identifier()?);
+            return Some(BinlogStatement::DropDatabase(name));
         }
-        _ => None,
-    }
+        "TABLE" | "TABLES" => {
+            let tables = tokens.split().into_iter();
+            let tables = tables.filter_map(|mut name| context.table(&mut name));
+            tables.map(TableChange::Drop).collect()
+        }
+        "INDEX" => {
+            let mut alteration = TableAlteration::default();
+            alter::drop_index(&mut alteration, tokens.identifier()?);
+            let table = context.table(&mut tokens.after("ON")?)?;
+            vec![TableChange::Alter(table, alteration)]
+        }
+        _ => return None,
+    };
+    Some(BinlogStatement::Ddl(changes))
 }
 
 /// Parses `TABLE a TO b, c TO d` after `RENAME`.
-fn parse_rename(text: &str) -> Option<Vec<(StatementTableRef, StatementTableRef)>> {
-    let (keyword, rest) = next_keyword(text);
-    if !matches!(&*keyword, "TABLE" | "TABLES") {
+fn parse_rename(mut tokens: Tokens<'_>, context: StatementContext<'_>) -> Option<Vec<TableChange>> {
+    if !tokens.eat_any(&["TABLE", "TABLES"]) {
         return None;
     }
-    let (mut rest, mut tables) = (skip_if_exists(rest), Vec::new());
-    loop {
-        let (from, tail) = parse_table(rest)?;
-        let (_, tail) = words(tail).find(|(word, _)| word.eq_ignore_ascii_case("TO"))?;
-        let (to, tail) = parse_table(tail)?;
-        tables.push((from, to));
-        match skip_trivia(tail).strip_prefix(',') {
-            Some(remainder) => rest = remainder,
-            None => return Some(tables),
-        }
-    }
-}
-
-/// Parses `TABLE a …, RENAME TO b` after `ALTER`.
-fn parse_alter_rename(text: &str) -> Option<Vec<(StatementTableRef, StatementTableRef)>> {
-    let (_, rest) = words(text).find(|(word, _)| word.eq_ignore_ascii_case("TABLE"))?;
-    let (from, rest) = parse_table(skip_if_exists(rest))?;
-    let mut target = None;
-    for (_, tail) in words(rest).filter(|(word, _)| word.eq_ignore_ascii_case("RENAME")) {
-        let (next, after) = next_keyword(tail);
-        target = match &*next {
-            "COLUMN" | "INDEX" | "KEY" | "CONSTRAINT" => continue,
-            "TO" | "AS" => parse_table(after),
-            _ => parse_table(skip_trivia(tail).trim_start_matches('=')),
-        };
-    }
-    let ((database, to), _) = target?;
-    // An unqualified name stays in the table's database.
-    let database = database.or_else(|| from.0.clone());
-    Some(vec![(from, (database, to))])
+    tokens.eat("IF EXISTS");
+    let renames = tokens.split().into_iter().map(|mut pair| {
+        let from = context.table(&mut pair)?;
+        let to = context.table(&mut pair.after("TO")?)?;
+        Some(TableChange::Rename { from, to })
+    });
+    renames.collect()
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn classifies_statements_after_comments_and_settings() {
-        let orders = |database: Option<&str>| {
-            BinlogStatement::Truncate((database.map(str::to_owned), "orders".to_owned()))
-        };
-        for (text, expected) in [
-            ("truncate orders", orders(None)),
-            ("TRUNCATE TABLE `shop`.`orders`", orders(Some("shop"))),
-            ("/* a */ -- b\n TRUNCATE/**/TABLE orders;", orders(None)),
-            (
-                "SET STATEMENT sql_mode=' for ', max_statement_time=1 FOR TRUNCATE orders",
-                orders(None),
-            ),
-            ("ALTER TABLE t DROP PARTITION p0", BinlogStatement::Bulk),
-            (
-                "alter table t convert partition p0 to table u",
-                BinlogStatement::Bulk,
-            ),
-            ("ALTER TABLE t DISCARD TABLESPACE", BinlogStatement::Bulk),
-            (
-                "ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4",
-                BinlogStatement::Ddl,
-            ),
-            ("BEGIN", BinlogStatement::Begin),
-            ("ROLLBACK TO `a`", BinlogStatement::Other),
-            ("XA START X'31',X'',1", BinlogStatement::Begin),
-            (
-                "XA ROLLBACK X'31',X'',1",
-                BinlogStatement::XaRollback("x'31',x'',1".to_owned()),
-            ),
-            (
-                "XA COMMIT X'31',X'',1 ONE PHASE",
-                BinlogStatement::XaCommit("x'31',x'',1".to_owned()),
-            ),
-        ] {
-            assert_eq!(BinlogStatement::parse(text.as_bytes()), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn detects_create_or_replace_table() {
-        for text in [
-            "create or replace table orders (id int primary key)",
-            "CREATE /*M!100103 OR REPLACE */ TABLE orders SELECT 1",
-            "CREATE OR REPLACE TABLE `orders` (\n  `id` int(11) DEFAULT NULL\n)",
-        ] {
-            let orders = BinlogStatement::Replace((None, "orders".to_owned()));
-            assert_eq!(BinlogStatement::parse(text.as_bytes()), orders, "{text}");
-        }
-        for text in [
-            "CREATE TABLE replace_me (id int)",
-            "CREATE OR REPLACE TEMPORARY TABLE t (id int)",
-            "CREATE OR REPLACE VIEW t AS SELECT 1",
-            "CREATE OR REPLACE SEQUENCE t",
-        ] {
-            assert_eq!(
-                BinlogStatement::parse(text.as_bytes()),
-                BinlogStatement::Ddl,
-                "{text}"
-            );
-        }
-    }
-
-    #[test]
-    fn detects_drops_and_renames() {
-        let unqualified = |name: &str| (None, name.to_owned());
-        let qualified = |database: &str, name: &str| (Some(database.to_owned()), name.to_owned());
-        for (text, expected) in [
-            (
-                "DROP TABLE IF EXISTS `t`,`shop`.`u` /* generated by server */",
-                BinlogStatement::Drop(vec![unqualified("t"), qualified("shop", "u")]),
-            ),
-            (
-                "DROP /*!40005 TEMPORARY */ TABLE IF EXISTS `t`",
-                BinlogStatement::Ddl,
-            ),
-            ("DROP TEMPORARY TABLE t", BinlogStatement::Ddl),
-            ("DROP VIEW t", BinlogStatement::Ddl),
-            (
-                "DROP DATABASE IF EXISTS `shop`",
-                BinlogStatement::DropDatabase("shop".to_owned()),
-            ),
-            (
-                "RENAME TABLE t TO old.t, `a TO b` WAIT 5 TO t",
-                BinlogStatement::Rename(vec![
-                    (unqualified("t"), qualified("old", "t")),
-                    (unqualified("a TO b"), unqualified("t")),
-                ]),
-            ),
-            ("RENAME USER a TO b", BinlogStatement::Ddl),
-            (
-                "ALTER ONLINE TABLE shop.t ADD c text DEFAULT 'x\\' RENAME z', RENAME COLUMN a TO b, RENAME AS u",
-                BinlogStatement::Rename(vec![(qualified("shop", "t"), qualified("shop", "u"))]),
-            ),
-            (
-                "ALTER TABLE t RENAME `u`",
-                BinlogStatement::Rename(vec![(unqualified("t"), unqualified("u"))]),
-            ),
-            (
-                "ALTER TABLE t RENAME INDEX a TO b /* RENAME x */",
-                BinlogStatement::Ddl,
-            ),
-        ] {
-            assert_eq!(BinlogStatement::parse(text.as_bytes()), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn column_changes_are_not_parsed() {
-        let text = "ALTER TABLE t CHANGE item_id taskable_id int, ADD kind int AFTER taskable_id";
-        assert_eq!(
-            BinlogStatement::parse(text.as_bytes()),
-            BinlogStatement::Ddl
-        );
-    }
-
-    #[test]
-    fn accepts_charset_introducers() {
-        let text = "ALTER TABLE t MODIFY a int COMMENT _UTF8MB4'it''s'";
-        assert_eq!(
-            BinlogStatement::parse(text.as_bytes()),
-            BinlogStatement::Ddl
-        );
-    }
-
-    #[test]
-    fn ignores_set_statement_before_flush() {
-        let text = "SET STATEMENT max_statement_time=60 FOR FLUSH TABLE";
-        assert_eq!(
-            BinlogStatement::parse(text.as_bytes()),
-            BinlogStatement::Other
-        );
-    }
-
-    #[test]
-    fn accepts_alter_database_without_name() {
-        let text = "ALTER DATABASE CHARACTER SET utf8mb4";
-        assert_eq!(
-            BinlogStatement::parse(text.as_bytes()),
-            BinlogStatement::Ddl
-        );
-    }
-}
+mod tests;

@@ -2,33 +2,48 @@
 //!
 //! It owns its connections, which keeps them alive while the source's reader is busy.
 
+mod repairs;
+mod report;
+mod schemas;
 mod snapshots;
 
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, SnapshotProgress, SourceGauge, SourceReport};
+use hermod_sdk::{ConnectorError, ErrorKind, SourceReport, TableNotice};
 use tokio::{
-    sync::{mpsc::UnboundedReceiver, watch},
+    sync::{
+        mpsc::{Sender, UnboundedReceiver},
+        watch,
+    },
     time::sleep_until,
 };
 
-use super::{decoder::BinlogDecoder, replica};
+use super::{
+    decoder::{BinlogDecoder, DecoderSettings},
+    replica,
+};
 use crate::{
     client::MysqlSession,
     config::MysqlConnectOptions,
     error::MysqlSessionError,
     source::{
-        catalog::{self, scope::MysqlTableFilter},
+        catalog::{self, TableName, scope::MysqlTableFilter},
         codec::value::charset::MysqlCharsets,
-        config::MysqlCdcConfig,
+        config::{MysqlCdcConfig, MysqlSnapshot},
         output::BinlogOutput,
         position::{
             MysqlCdcPosition, MysqlSnapshotProgress, MysqlSnapshotRequest, timestamp_after,
         },
-        snapshot::{ChunkedSnapshot, keyless::BinlogTaskExit, xa},
+        snapshot::{
+            ChunkedSnapshot,
+            keyless::BinlogTaskExit,
+            repair::{ActiveRepair, RepairRequest},
+            xa,
+        },
     },
 };
+use repairs::wait_for_repair;
 use snapshots::wait_for_chunk;
 
 /// Maximum time to wait for an event: three heartbeat intervals.
@@ -37,6 +52,12 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(3 * replica::HEARTBEAT_SECO
 const POSITION_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of events processed before checking for other work.
 const MAX_EVENT_BURST: usize = 4096;
+
+/// A user's command.
+pub(crate) enum BinlogTaskCommand {
+    Snapshot(MysqlSnapshotRequest),
+    Repair(RepairRequest),
+}
 
 pub(crate) struct BinlogTask {
     /// The connection options as resolved when the source was opened. Later connections resolve
@@ -52,9 +73,10 @@ pub(crate) struct BinlogTask {
     pub(crate) connections: usize,
     /// When the source was opened.
     pub(crate) opened_ms: u64,
-    /// Whether to snapshot tables that appear later.
-    pub(crate) snapshots_new_tables: bool,
     pub(crate) report: watch::Sender<SourceReport>,
+    pub(crate) notices: Sender<TableNotice>,
+    /// The row counts of the tables that were snapshotted before the stream started.
+    pub(crate) rows_copied: Vec<(TableName, u64)>,
     /// An initial warning to show to the user.
     pub(crate) warning: Option<String>,
 }
@@ -62,44 +84,66 @@ pub(crate) struct BinlogTask {
 /// State that the task keeps alongside the binlog stream.
 pub(crate) struct BinlogTaskState {
     snapshot: Option<ChunkedSnapshot>,
+    repair: Option<ActiveRepair>,
+    /// ID of the most recent repair.
+    last_repair: u64,
     /// Session for catalog queries.
     catalog_session: Option<MysqlSession>,
-    /// User requests to re-snapshot tables.
-    commands: UnboundedReceiver<MysqlSnapshotRequest>,
     /// No queued snapshot starts before this time.
     next_snapshot_at: Instant,
-    last_position: ReportedBinlogPosition,
-    last_report_at: Option<Instant>,
+    /// When to report a position that no message has carried.
+    next_position_at: Instant,
+    next_report_at: Instant,
+    /// Whether something may have happened since the last report.
+    is_report_stale: bool,
     started_ms: i64,
     total_rows: u64,
     total_tables: u64,
 }
 
 impl BinlogTaskState {
-    fn is_snapshot_due(&self, decoder: &BinlogDecoder) -> bool {
-        decoder.has_queued_snapshot() && self.next_snapshot_at <= Instant::now()
-    }
-}
-
-/// The last reported position.
-struct ReportedBinlogPosition {
-    reported_at: Instant,
-    file: String,
-    offset: u64,
-}
-
-impl ReportedBinlogPosition {
-    fn now(position: &MysqlCdcPosition) -> Self {
+    fn new(snapshot: Option<ChunkedSnapshot>) -> Self {
+        let now = Instant::now();
         Self {
-            reported_at: Instant::now(),
-            file: position.file.clone(),
-            offset: position.at,
+            total_rows: snapshot.as_ref().map_or(0, ChunkedSnapshot::rows_left),
+            total_tables: snapshot.as_ref().map_or(0, ChunkedSnapshot::tables_left),
+            snapshot,
+            repair: None,
+            last_repair: 0,
+            catalog_session: None,
+            next_snapshot_at: now,
+            next_position_at: now + POSITION_INTERVAL,
+            next_report_at: now,
+            is_report_stale: true,
+            started_ms: timestamp_after(0) as i64,
         }
     }
 
-    /// Compares the file as well, since two files can end at the same offset.
-    fn matches(&self, position: &MysqlCdcPosition) -> bool {
-        self.offset == position.at && self.file == position.file
+    fn is_snapshot_due(&self, decoder: &BinlogDecoder) -> bool {
+        decoder.has_queued_snapshot() && self.next_snapshot_at <= Instant::now()
+    }
+
+    /// Returns whether there may be something to do before the next event. Rows that were read can
+    /// be emitted only between two transactions, so no such point may be skipped.
+    fn has_other_work(&self, decoder: &BinlogDecoder) -> bool {
+        self.snapshot.is_some()
+            || decoder.output.is_full()
+            || self.is_snapshot_due(decoder)
+            || !decoder.repairs.is_empty()
+            || decoder.has_reached_reading()
+    }
+
+    /// Returns when there is work to do even if no event arrives.
+    fn next_deadline(&self, decoder: &BinlogDecoder) -> Option<Instant> {
+        let is_idle = !decoder.in_transaction();
+        let has_snapshot = is_idle && decoder.has_queued_snapshot() && self.snapshot.is_none();
+        let has_position = is_idle && !decoder.is_position_reported();
+        let deadlines = [
+            has_snapshot.then_some(self.next_snapshot_at),
+            has_position.then_some(self.next_position_at),
+            self.is_report_stale.then_some(self.next_report_at),
+        ];
+        deadlines.into_iter().flatten().min()
     }
 }
 
@@ -108,8 +152,42 @@ impl BinlogTask {
     pub(crate) async fn run(
         mut self,
         mut output: BinlogOutput,
-        commands: UnboundedReceiver<MysqlSnapshotRequest>,
+        mut commands: UnboundedReceiver<BinlogTaskCommand>,
     ) {
+        // Only once, because a session that keeps logging statements would restart the snapshot
+        // forever.
+        let mut may_recover = self.config.snapshot == MysqlSnapshot::WhenNeeded;
+        loop {
+            let result = match self.start_stream(&mut output).await {
+                Ok(stream) => {
+                    let mut decoder = self.decoder(output);
+                    let result = self
+                        .stream_events(stream, &mut decoder, &mut commands)
+                        .await;
+                    self.position = decoder.position();
+                    output = decoder.output;
+                    result
+                }
+                Err(exit) => Err(exit),
+            };
+            let Err(BinlogTaskExit::Failed(error)) = result else {
+                return;
+            };
+            if !error.is_gap() || !std::mem::take(&mut may_recover) {
+                return output.fail(error).await;
+            }
+            output.discard_incomplete();
+            if let Err(error) = self.skip_gap(&error).await {
+                return output.fail(error).await;
+            }
+        }
+    }
+
+    /// Snapshots the tables that must be read first, and requests the binlog.
+    async fn start_stream(
+        &mut self,
+        output: &mut BinlogOutput,
+    ) -> Result<MysqlSession, BinlogTaskExit> {
         // A table that was being read in a single pass is still first in the queue.
         let must_restart =
             |progress: &mut MysqlSnapshotProgress| progress.only.is_some() && !progress.keyless;
@@ -123,90 +201,109 @@ impl BinlogTask {
             .as_ref()
             .is_some_and(|progress| !progress.keyless)
         {
-            match self.snapshot_keyless_tables(&mut output).await {
-                Ok(()) => {}
-                Err(BinlogTaskExit::Closed) => return,
-                Err(BinlogTaskExit::Failed(error)) => return output.fail(error).await,
-            }
+            self.snapshot_keyless_tables(output).await?;
         }
         // The snapshot may have taken a long time, so resolve secrets again.
-        match self.config.connect_options() {
-            Ok(options) => self.connect_options = options,
-            Err(error) => return output.fail(error).await,
-        }
-        let stream =
-            match replica::start_stream(&self.connect_options, &mut self.position, self.server_id)
-                .await
-            {
-                Ok(stream) => stream,
-                Err(error) => return output.fail(error).await,
-            };
+        self.connect_options = self.config.connect_options()?;
+        Ok(
+            replica::start_stream(&self.connect_options, &mut self.position, self.server_id)
+                .await?,
+        )
+    }
+
+    fn decoder(&mut self, output: BinlogOutput) -> BinlogDecoder {
+        let settings = DecoderSettings {
+            policy: self.config.on_schema_change,
+            is_mariadb: self.is_mariadb,
+            snapshots_automatically: self.config.snapshot.is_automatic(),
+            copies_definitions: !self.config.copy.is_empty(),
+        };
         let (scope, charsets) = (self.scope.clone(), self.charsets.clone());
-        let mut decoder = BinlogDecoder::new(
-            output,
-            scope,
-            charsets,
-            self.position.clone(),
-            self.is_mariadb,
-        );
-        decoder.snapshots_new_tables = self.snapshots_new_tables;
+        let position = self.position.clone();
+        let mut decoder = BinlogDecoder::new(output, scope, charsets, position, settings);
         decoder.warning = self.warning.take();
-        if self.is_mariadb && !self.position.prepared.is_empty() {
-            match xa::find_in_doubt(&self.connect_options, &self.position.prepared).await {
-                Ok(in_doubt) => decoder.set_in_doubt(in_doubt),
-                Err(failure) => return decoder.output.fail(failure.into()).await,
-            }
+        for (table, rows) in self.rows_copied.drain(..) {
+            decoder.schemas.entry(&table).rows_copied = rows;
         }
-        if let Err(BinlogTaskExit::Failed(error)) =
-            self.stream_events(stream, &mut decoder, commands).await
-        {
-            decoder.output.fail(error).await;
-        }
+        decoder
+    }
+
+    /// Moves to the end of the binlog, and queues snapshots that replace all tables.
+    async fn skip_gap(&mut self, gap: &ConnectorError) -> Result<(), ConnectorError> {
+        let warning =
+            format!("{gap}; snapshotting all tables again, as `snapshot` is `when_needed`");
+        tracing::warn!("{warning}");
+        self.warning = Some(warning);
+        let mut session = self.connect().await?;
+        let latest = replica::latest_position(&mut session).await?;
+        let tables = catalog::list_tables(&mut session, &self.scope, &self.charsets).await?;
+        let previous = std::mem::take(&mut self.position);
+        let names = tables.iter().map(catalog::MysqlCatalogTable::table_name);
+        self.position = MysqlCdcPosition {
+            tables: previous.tables,
+            patterns: previous.patterns,
+            dropped: previous.dropped,
+            // Tables may have been dropped during the gap.
+            dropped_more: true,
+            diverged: previous.diverged,
+            // No earlier position covers this one, even if the binlog's file names were reset.
+            copies: timestamp_after(previous.copies),
+            again: names.map(MysqlSnapshotRequest::replacing_stale).collect(),
+            ..latest
+        };
+        Ok(())
     }
 
     async fn connect(&self) -> Result<MysqlSession, ConnectorError> {
         Ok(MysqlSession::connect(&self.config.connect_options()?).await?)
     }
 
+    /// Restores the state that the position does not hold.
+    async fn resume(&self, decoder: &mut BinlogDecoder) -> Result<BinlogTaskState, ConnectorError> {
+        self.read_schemas(decoder).await?;
+        decoder.resume_repairs();
+        if self.is_mariadb && !self.position.prepared.is_empty() {
+            let in_doubt =
+                xa::find_in_doubt(&self.connect_options, &self.position.prepared).await?;
+            decoder.set_in_doubt(in_doubt);
+        }
+        let snapshot = match self.position.copy.clone() {
+            Some(progress) => Some(self.resume_snapshot(progress, decoder).await?),
+            None => None,
+        };
+        Ok(BinlogTaskState::new(snapshot))
+    }
+
     async fn stream_events(
         &self,
         mut stream: MysqlSession,
         decoder: &mut BinlogDecoder,
-        commands: UnboundedReceiver<MysqlSnapshotRequest>,
+        commands: &mut UnboundedReceiver<BinlogTaskCommand>,
     ) -> Result<(), BinlogTaskExit> {
-        let mut state = BinlogTaskState {
-            snapshot: match self.position.copy.clone() {
-                Some(progress) => Some(self.resume_snapshot(progress, decoder).await?),
-                None => None,
-            },
-            catalog_session: None,
-            commands,
-            next_snapshot_at: Instant::now(),
-            last_position: ReportedBinlogPosition::now(&self.position),
-            last_report_at: None,
-            started_ms: timestamp_after(0) as i64,
-            total_rows: 0,
-            total_tables: 0,
-        };
-        if let Some(snapshot) = &state.snapshot {
-            (state.total_rows, state.total_tables) = (snapshot.rows_left(), snapshot.tables_left());
-        }
+        let mut state = self.resume(decoder).await?;
         loop {
             if !decoder.in_transaction() {
-                self.advance_snapshot(&mut state, decoder).await?;
+                self.between_transactions(&mut state, decoder).await?;
+            }
+            self.update_report(&mut state, decoder);
+            // Report a position even if uncaptured tables keep the stream busy.
+            if !stream.has_event()
+                || decoder.output.is_full()
+                || decoder.has_unsaved_request
+                || state.next_position_at <= Instant::now()
+            {
+                self.send(&mut state, decoder).await?;
             }
             let is_reading = state
                 .snapshot
                 .as_ref()
                 .is_some_and(ChunkedSnapshot::is_reading);
+            let deadline = state.next_deadline(decoder);
             tokio::select! {
                 event = stream.next_event(STREAM_TIMEOUT) => {
                     self.handle_event(event, &mut state, decoder).await?;
-                    // With a snapshot in progress, check after every event whether a chunk can be
-                    // emitted.
-                    let max_events = if state.snapshot.is_none() { MAX_EVENT_BURST } else { 0 };
-                    for _ in 0..max_events {
-                        if !stream.has_event() || decoder.output.is_full() || state.is_snapshot_due(decoder) {
+                    for _ in 0..MAX_EVENT_BURST {
+                        if !stream.has_event() || state.has_other_work(decoder) {
                             break;
                         }
                         let event = stream.next_event(STREAM_TIMEOUT).await;
@@ -216,20 +313,35 @@ impl BinlogTask {
                 is_unchanged = wait_for_chunk(&mut state.snapshot), if is_reading => if !is_unchanged? {
                     self.reload_snapshot(&mut state, decoder).await?;
                 },
-                () = sleep_until(state.next_snapshot_at.into()), if !decoder.in_transaction() && decoder.has_queued_snapshot() && state.snapshot.is_none() => {}
-                Some(request) = state.commands.recv() => decoder.request_snapshot(request),
+                result = wait_for_repair(&mut state.repair) => result?,
+                () = sleep_until(deadline.unwrap_or_else(Instant::now).into()), if deadline.is_some() => {}
+                Some(command) = commands.recv() => match command {
+                    BinlogTaskCommand::Snapshot(request) => decoder.request_snapshot(request),
+                    BinlogTaskCommand::Repair(request) => decoder.repairs.push_back(request),
+                },
             }
-            // Report a position even if uncaptured tables keep the stream busy.
-            let is_due = state.last_position.reported_at.elapsed() > POSITION_INTERVAL;
-            if !stream.has_event()
-                || decoder.output.is_full()
-                || is_due
-                || decoder.has_unsaved_request
-            {
-                self.send(&mut state, decoder).await?;
-            }
-            self.update_report(&mut state, decoder);
         }
+    }
+
+    /// Emits schemas, snapshot rows and repaired rows, in that order.
+    async fn between_transactions(
+        &self,
+        state: &mut BinlogTaskState,
+        decoder: &mut BinlogDecoder,
+    ) -> Result<(), BinlogTaskExit> {
+        loop {
+            self.announce_schemas(state, decoder).await?;
+            if decoder.windows.take_invalidated() {
+                self.reload_snapshot(state, decoder).await?;
+            }
+            self.advance_snapshot(state, decoder).await?;
+            // The end of a table's snapshot may require another announcement.
+            if decoder.undescribed_tables().is_empty() {
+                break;
+            }
+        }
+        self.advance_repair(state, decoder);
+        Ok(())
     }
 
     #[inline]
@@ -251,19 +363,9 @@ impl BinlogTask {
         if self.is_mariadb
             && let Some(table) = decoder.uncached_table(&event)
         {
-            let mut session = match state.catalog_session.take() {
-                Some(session) => session,
-                None => self.connect().await?,
-            };
-            // The server may have closed the idle connection.
-            let mut columns =
-                catalog::binary_backed_columns(&mut session, &table.0, &table.1).await;
-            if columns.is_err() {
-                session = self.connect().await?;
-                columns = catalog::binary_backed_columns(&mut session, &table.0, &table.1).await;
-            }
-            state.catalog_session = Some(session);
-            decoder.set_catalog_types(table, columns?);
+            let session = self.catalog_session(state).await?;
+            let columns = catalog::binary_backed_columns(session, &table.0, &table.1).await?;
+            decoder.set_catalog_types(table, columns);
         }
         decoder.decode(event)?;
         while decoder.decode_compressed()? {
@@ -279,6 +381,7 @@ impl BinlogTask {
                 .is_some_and(|snapshot| snapshot.mentions_pending_table(text))
         };
         if decoder.windows.take_invalidated() || ddl_statements.iter().any(affects_snapshot) {
+            self.wait_for_ddl(state, decoder).await?;
             self.reload_snapshot(state, decoder).await?;
         }
         Ok(())
@@ -289,79 +392,27 @@ impl BinlogTask {
         state: &mut BinlogTaskState,
         decoder: &mut BinlogDecoder,
     ) -> Result<(), BinlogTaskExit> {
-        let in_transaction = decoder.in_transaction();
-        if decoder.has_unsaved_request && !decoder.is_partly_emitted() {
-            // The binlog may stay idle for a long time, and the request must be persisted
-            // regardless.
+        // A table is shown as pending no later than its truncate arrives.
+        if !decoder.notices.is_empty() {
+            self.publish_report(state, decoder);
+        }
+        let (in_transaction, now) = (decoder.in_transaction(), Instant::now());
+        let is_due = state.next_position_at <= now;
+        if is_due {
+            state.next_position_at = now + POSITION_INTERVAL;
+        }
+        // The binlog may stay idle for a long time, and a request must be persisted regardless.
+        // The server purges old files, so the position also moves while captured tables are idle.
+        if decoder.has_unsaved_request && !decoder.is_partly_emitted()
+            || is_due && !in_transaction && !decoder.is_position_reported()
+        {
             decoder.has_unsaved_request = false;
             let position = decoder.position();
-            state.last_position = ReportedBinlogPosition::now(&position);
             decoder.output.send(false).await?;
             decoder.output.send_position(position).await?;
         } else if !decoder.output.is_empty() {
             decoder.output.send(in_transaction).await?;
-            state.last_position = ReportedBinlogPosition::now(decoder.position_mut());
-        } else if !in_transaction
-            && state.last_position.reported_at.elapsed() > POSITION_INTERVAL
-            && !state.last_position.matches(decoder.position_mut())
-        {
-            // The server purges old files, so keep the position moving even when the captured
-            // tables are idle.
-            let position = decoder.position();
-            state.last_position = ReportedBinlogPosition::now(&position);
-            decoder.output.send_position(position).await?;
         }
         Ok(())
-    }
-
-    /// Updates the status report, at most once per second.
-    fn update_report(&self, state: &mut BinlogTaskState, decoder: &BinlogDecoder) {
-        if state
-            .last_report_at
-            .is_some_and(|reported_at| reported_at.elapsed() < Duration::from_secs(1))
-        {
-            return;
-        }
-        state.last_report_at = Some(Instant::now());
-        let mut report = SourceReport::default();
-        report.phase = "streaming changes".into();
-        report.warning.clone_from(&decoder.warning);
-        let lag = (timestamp_after(0) / 1000) as i64 - i64::from(decoder.last_event_seconds);
-        if decoder.last_event_seconds > 0 {
-            report.gauges.push(SourceGauge::new(
-                "last_change_age_seconds",
-                lag.max(0) as f64,
-            ));
-        }
-        if let Some(snapshot) = &state.snapshot {
-            report.phase = "snapshotting and streaming changes".into();
-            let mut progress = SnapshotProgress::default();
-            progress.rows_done = snapshot.progress().rows;
-            progress.rows = state.total_rows.max(progress.rows_done);
-            progress.tables = state.total_tables;
-            progress.tables_done = state.total_tables.saturating_sub(snapshot.tables_left());
-            progress.began_ms = state.started_ms;
-            report.snapshot = Some(progress);
-        }
-        self.report.send_replace(report);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn same_offset_in_next_file_is_different_position() {
-        let position = |file: &str| MysqlCdcPosition {
-            file: file.into(),
-            at: 344,
-            ..MysqlCdcPosition::default()
-        };
-        let reported = ReportedBinlogPosition::now(&position("binlog.000001"));
-        assert!(
-            reported.matches(&position("binlog.000001"))
-                && !reported.matches(&position("binlog.000002"))
-        );
     }
 }

@@ -5,12 +5,15 @@ use std::collections::HashSet;
 use hermod_sdk::{ErrorKind, Operation, Position, ReadLimit, TableEvent, TableEventKind};
 use serde_json::json;
 
-use super::{CdcReader, LIMIT, MariaDb, create_database, factory, payload, summarize};
+use super::{
+    CdcReader, LIMIT, SourceServer, create_database, decoded_position, factory, numbers, payload,
+    summarize,
+};
 use crate::source::position::MysqlCdcPosition;
 
 #[tokio::test]
 async fn changes_arrive_in_order_and_transactions_end_with_position() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY, v varchar(9)); \
@@ -59,12 +62,13 @@ async fn changes_arrive_in_order_and_transactions_end_with_position() {
 
 #[tokio::test]
 async fn truncate_is_table_event_and_other_tables_are_filtered_out() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE other (id int PRIMARY KEY); \
          INSERT INTO other VALUES (1); TRUNCATE other; INSERT INTO t VALUES (1); \
-         SET STATEMENT max_statement_time=60 FOR TRUNCATE TABLE `t`; INSERT INTO t VALUES (2)"
+         {} TRUNCATE TABLE `t`; INSERT INTO t VALUES (2)",
+        server.dialect("SET STATEMENT max_statement_time=60 FOR", "")
     ));
     let tables = json!({"snapshot": "log", "tables": [format!("{db}.t")]});
     let mut reader = CdcReader::open(&factory(server, &db, &tables), None).await;
@@ -82,7 +86,7 @@ async fn truncate_is_table_event_and_other_tables_are_filtered_out() {
 /// Reads all messages of a long transaction in batches, reconnecting after each batch, and returns
 /// their IDs.
 async fn read_with_reconnects(
-    server: &MariaDb,
+    server: &SourceServer,
     db: &str,
     count: usize,
     batch_size: usize,
@@ -112,12 +116,14 @@ async fn read_with_reconnects(
 
 #[tokio::test]
 async fn interrupted_transaction_resumes_after_last_row() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY, v varchar(1000)); CREATE TABLE u LIKE t; \
-         BEGIN; INSERT INTO t SELECT seq, repeat('x', 900) FROM seq_1_to_50; \
-         INSERT INTO u SELECT seq, repeat('x', 900) FROM seq_1_to_50; COMMIT; INSERT INTO t VALUES (51, '')"
+         BEGIN; INSERT INTO t SELECT seq, repeat('x', 900) FROM {}; \
+         INSERT INTO u SELECT seq, repeat('x', 900) FROM {}; COMMIT; INSERT INTO t VALUES (51, '')",
+        numbers(50),
+        numbers(50)
     ));
     let uninterrupted = read_with_reconnects(server, &db, 101, 1000).await;
     assert_eq!(uninterrupted.iter().collect::<HashSet<_>>().len(), 101);
@@ -129,7 +135,7 @@ async fn interrupted_transaction_resumes_after_last_row() {
 
 #[tokio::test]
 async fn mid_transaction_position_is_start_offset_plus_row_count() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0); INSERT INTO t VALUES (1), (2), (3)"
@@ -158,7 +164,7 @@ async fn mid_transaction_position_is_start_offset_plus_row_count() {
 
 #[tokio::test]
 async fn ddl_applies_to_subsequent_rows() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY, item_id int); INSERT INTO t VALUES (1, 10); \
@@ -184,7 +190,7 @@ async fn ddl_applies_to_subsequent_rows() {
 
 #[tokio::test]
 async fn columns_omitted_from_row_image_are_unchanged_not_null() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t VALUES (1, 2, 3); \
@@ -201,11 +207,17 @@ async fn columns_omitted_from_row_image_are_unchanged_not_null() {
 
 #[tokio::test]
 async fn compressed_events_yield_all_rows() {
-    let server = MariaDb::start_with(&[
-        ("log-bin-compress", "ON"),
-        ("log-bin-compress-min-len", "10"),
-        ("binlog-checksum", "NONE"),
-    ]);
+    let server = SourceServer::start_either(
+        &[
+            ("log-bin-compress", "ON"),
+            ("log-bin-compress-min-len", "10"),
+            ("binlog-checksum", "NONE"),
+        ],
+        &[
+            ("binlog-transaction-compression", "ON"),
+            ("binlog-checksum", "NONE"),
+        ],
+    );
     server.sql(
         "CREATE TABLE t (id int PRIMARY KEY, v mediumtext); INSERT INTO t VALUES (1, repeat('abc', 100000)); \
          UPDATE t SET v = repeat('d', 300); DELETE FROM t; TRUNCATE /* a comment that is long enough */ t",
@@ -231,7 +243,7 @@ async fn compressed_events_yield_all_rows() {
 
 #[tokio::test]
 async fn warns_about_dropped_partitions() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id) \
@@ -255,7 +267,9 @@ async fn warns_about_dropped_partitions() {
 
 #[tokio::test]
 async fn every_kind_of_transaction_ends_with_position() {
-    let server = MariaDb::shared();
+    // With GTIDs, MySQL rejects a transaction that mixes storage engines.
+    let without_gtids = [("gtid-mode", "OFF"), ("enforce-gtid-consistency", "OFF")];
+    let server = &SourceServer::start_either(&[], &without_gtids);
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE m (id int PRIMARY KEY) ENGINE=MyISAM; \
@@ -274,15 +288,12 @@ async fn every_kind_of_transaction_ends_with_position() {
         [1, 2, 3, 4, 5, 8].map(|id| format!(r#"{{"id":{id}}}"#))
     );
     assert!(messages.iter().all(|message| message.position.is_some()));
-    let prepared = |reader: &CdcReader| {
-        let binlog_position: MysqlCdcPosition = reader.position.as_ref().unwrap().decode().unwrap();
-        binlog_position.prepared.len()
-    };
+    let prepared = |reader: &CdcReader| decoded_position(reader).prepared.len();
     assert_eq!(prepared(&reader), 0, "committed transactions are dropped");
     server.sql(&format!(
         "USE {db}; XA START 'c'; INSERT INTO t VALUES (9); XA END 'c'; XA PREPARE 'c'"
     ));
-    // A prepared transaction is delivered as if committed, so a later rollback cannot be undone.
+    // A prepared transaction is delivered as if committed, so a later rollback must be undone.
     assert_eq!(reader.read(1).await.len(), 1);
     assert_eq!(prepared(&reader), 1);
     let position = reader.position.clone();
@@ -290,12 +301,18 @@ async fn every_kind_of_transaction_ends_with_position() {
     server.sql("XA ROLLBACK 'c'");
     let factory = factory(server, &db, &json!({"snapshot": "log"}));
     let mut reader = CdcReader::open(&factory, position).await;
-    assert!(reader.read_until_error().await.is_gap());
+    // The keys did not survive the restart, and `log` does not allow a snapshot.
+    while decoded_position(&reader).diverged.is_empty() {
+        assert_eq!(reader.batch(LIMIT).await.unwrap(), []);
+    }
+    let (table, reason) = decoded_position(&reader).diverged.remove(0);
+    assert!(table.1 == "t" && reason.contains("rolled back"), "{reason}");
+    reader.close().await;
 }
 
 #[tokio::test]
 async fn interrupted_transaction_resumes_at_same_row_after_table_list_changes() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b LIKE a; CREATE TABLE c LIKE a; \
@@ -336,7 +353,7 @@ async fn interrupted_transaction_resumes_at_same_row_after_table_list_changes() 
 
 #[tokio::test]
 async fn insert_with_partial_row_image_stops_source() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY, v int DEFAULT 5); INSERT INTO t VALUES (1, 1); \
@@ -353,7 +370,7 @@ async fn insert_with_partial_row_image_stops_source() {
 
 #[tokio::test]
 async fn statement_based_change_stops_source() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); \

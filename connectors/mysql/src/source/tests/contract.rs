@@ -9,10 +9,10 @@ use hermod_sdk::{
 };
 use serde_json::json;
 
-use super::{CdcReader, MariaDb, WatchedFactory, create_database, factory};
+use super::{CdcReader, SourceServer, WatchedFactory, create_database, factory};
 
 struct MysqlSourceDriver {
-    server: MariaDb,
+    server: SourceServer,
     database: String,
     /// Keeps the canary running.
     watched: Option<WatchedFactory>,
@@ -24,7 +24,7 @@ impl SourceDriver for MysqlSourceDriver {
         self.database = create_database(&self.server);
         let name = &self.database;
         self.server.sql(&format!(
-            "CREATE TABLE {name}.t (id int AUTO_INCREMENT PRIMARY KEY, text text)"
+            "SET sql_log_bin = 0; CREATE TABLE {name}.t (id int AUTO_INCREMENT PRIMARY KEY, text text)"
         ));
         let watched = factory(&self.server, name, &json!({"snapshot": "log"}));
         Arc::clone(&self.watched.insert(watched).factory)
@@ -46,7 +46,7 @@ impl SourceDriver for MysqlSourceDriver {
 #[tokio::test(flavor = "multi_thread")]
 async fn satisfies_source_contract() {
     let mut driver = MysqlSourceDriver {
-        server: MariaDb::start_with(&[]),
+        server: SourceServer::start_with(&[]),
         database: String::new(),
         watched: None,
     };
@@ -55,7 +55,7 @@ async fn satisfies_source_contract() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_phase_immediately_after_open() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let name = create_database(server);
     server.sql(&format!("CREATE TABLE {name}.t (id int PRIMARY KEY)"));
     let reader = CdcReader::open(&factory(server, &name, &json!({})), None).await;

@@ -4,7 +4,6 @@
 //! `make sweep-mysql` runs more seeds. The seed determines a run, except for how the server and the
 //! writers interleave.
 
-mod replica;
 mod writer;
 
 use std::{
@@ -21,9 +20,11 @@ use hermod_testkit::{SweepRng, sweep_seeds};
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::{CdcReader, LIMIT, MariaDb, WatchedFactory, create_database, factory};
+use super::{
+    CdcReader, LIMIT, SourceServer, WatchedFactory, create_database, factory, is_settled, numbers,
+    replica::DatabaseReplica,
+};
 use crate::source::position::MysqlCdcPosition;
-use replica::DatabaseReplica;
 use writer::WorkloadWriter;
 
 /// Number of seeds in a regular test run.
@@ -68,7 +69,7 @@ fn phase(binlog_position: &MysqlCdcPosition) -> &'static str {
 }
 
 impl SweepRun {
-    fn factory(&self, server: &MariaDb, tables: &[&str]) -> WatchedFactory {
+    fn factory(&self, server: &SourceServer, tables: &[&str]) -> WatchedFactory {
         let tables: Vec<_> = tables
             .iter()
             .map(|table| format!("{}.{table}", self.database))
@@ -109,7 +110,7 @@ impl SweepRun {
     /// Reads a batch and stores it with its position, as the engine's log does. Returns `false` if
     /// the read failed.
     async fn step(&mut self, reader: &mut CdcReader, limit: ReadLimit) -> bool {
-        match reader.batch(limit).await {
+        match reader.batch_with_schemas(limit).await {
             Ok(messages) => {
                 self.replica.apply(&messages);
                 self.stored.clone_from(&reader.position);
@@ -131,7 +132,7 @@ impl SweepRun {
     }
 
     /// Reads for a while, then interrupts the reader.
-    async fn round(&mut self, server: &mut MariaDb, tables: &[&str]) {
+    async fn round(&mut self, server: &mut SourceServer, tables: &[&str]) {
         let factory = self.factory(server, tables);
         let mut reader = self.open(&factory).await;
         let interruption = match self.rng.roll(8) {
@@ -171,8 +172,15 @@ impl SweepRun {
                 reader.batch(limit).await.ok();
             }
             Interruption::Disconnect => {
-                server.sql("KILL USER hermod");
-                while self.step(&mut reader, limit).await {}
+                // The source may not have opened its binlog connection yet.
+                for index in 0_u32.. {
+                    if index.is_multiple_of(100) {
+                        server.disconnect("hermod");
+                    }
+                    if !self.step(&mut reader, limit).await {
+                        break;
+                    }
+                }
             }
             Interruption::KillServer => {
                 server.kill();
@@ -187,7 +195,7 @@ impl SweepRun {
     /// Stops the writers, reads the remaining changes, and compares the result with the tables.
     async fn finish(
         &mut self,
-        server: &MariaDb,
+        server: &SourceServer,
         tables: &[&str],
         stop_writers: impl Future<Output = ()>,
     ) {
@@ -214,11 +222,7 @@ impl SweepRun {
         ));
         loop {
             assert!(self.step(&mut reader, LIMIT).await, "seed {}", self.seed);
-            let binlog_position = self.decoded_position();
-            let is_caught_up = binlog_position.copy.is_none()
-                && binlog_position.again.is_empty()
-                && binlog_position.ahead.is_none();
-            if is_caught_up && self.replica.has("t", "-1") {
+            if is_settled(&self.decoded_position()) && self.replica.has("t", "-1") {
                 break;
             }
         }
@@ -236,16 +240,16 @@ impl SweepRun {
     }
 }
 
-async fn sweep(server: &mut MariaDb, seed: u64) -> BTreeMap<&'static str, u32> {
+async fn sweep(server: &mut SourceServer, seed: u64) -> BTreeMap<&'static str, u32> {
     let name = create_database(server);
     server.sql(&format!(
-        "USE {name}; CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL, pad text); \
-         CREATE TABLE u (a varchar(20), b int, n int NOT NULL, pad varchar(900), PRIMARY KEY (a, b)); \
+"USE {name}; CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL, pad text); \
+         CREATE TABLE u (a varchar(20), b int, n int NOT NULL, pad varchar(900), old int, x int DEFAULT 3, PRIMARY KEY (a, b)); \
          CREATE TABLE k (n int, pad varchar(40)); CREATE TABLE late LIKE t; \
-         INSERT INTO t SELECT seq, 0, repeat('x', 600 + seq % 90) FROM seq_1_to_2000; \
-         INSERT INTO u SELECT concat('a', seq % 9), seq, 0, repeat('y', 700) FROM seq_1_to_1500; \
-         INSERT INTO k SELECT seq, 'k' FROM seq_1_to_200; INSERT INTO late SELECT * FROM t WHERE id % 3 = 0; \
-         ANALYZE TABLE t, u, late"
+         INSERT INTO t SELECT seq, 0, repeat('x', 600 + seq % 90) FROM {}; \
+         INSERT INTO u (a, b, n, pad) SELECT concat('a', seq % 9), seq, 0, repeat('y', 700) FROM {}; \
+         INSERT INTO k SELECT seq, 'k' FROM {}; INSERT INTO late SELECT * FROM t WHERE id % 3 = 0; \
+         CREATE TABLE numbers (seq int PRIMARY KEY) SELECT seq FROM {}; ANALYZE TABLE t, u, late", numbers(2000), numbers(1500), numbers(200), numbers(2600)
     ));
     let mut sweep = SweepRun {
         seed,
@@ -289,7 +293,7 @@ async fn sweep(server: &mut MariaDb, seed: u64) -> BTreeMap<&'static str, u32> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_matches_tables_after_any_interruption() {
-    let mut server = MariaDb::start_with(&[]);
+    let mut server = SourceServer::start_with(&[]);
     server.sql("CREATE USER hermod; GRANT ALL ON *.* TO hermod");
     let mut phases: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);

@@ -3,18 +3,21 @@
 use hermod_sdk::ErrorKind;
 use serde_json::{Value, json};
 
-use super::{MariaDb, factory};
+use super::{SourceServer, factory};
 
-async fn probe(server: &MariaDb, overrides: Value) -> Result<(), hermod_sdk::ConnectorError> {
+async fn probe(server: &SourceServer, overrides: Value) -> Result<(), hermod_sdk::ConnectorError> {
     factory(server, "test", &overrides).probe().await
 }
 
 #[tokio::test]
 async fn logs_in_over_tcp_and_unix_socket() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
+    server.sql(server.dialect(
+        "INSTALL SONAME 'auth_ed25519'; CREATE USER 'new'@'%' IDENTIFIED VIA ed25519 USING PASSWORD('se:cret')",
+        "CREATE USER 'new'@'%' IDENTIFIED WITH caching_sha2_password BY 'se:cret'",
+    ));
     server.sql(
-        "INSTALL SONAME 'auth_ed25519'; CREATE USER 'new'@'%' IDENTIFIED VIA ed25519 USING PASSWORD('se:cret'); \
-         CREATE USER 'old'@'%' IDENTIFIED BY 'se:cret'; CREATE USER 'old'@'localhost' IDENTIFIED BY 'se:cret'; \
+        "CREATE USER 'old'@'%' IDENTIFIED BY 'se:cret'; CREATE USER 'old'@'localhost' IDENTIFIED BY 'se:cret'; \
          GRANT SUPER, SELECT, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO 'new'@'%', 'old'@'%', 'old'@'localhost'",
     );
     let credentials = |user: &str, password: &str| json!({"user": user, "password": password});
@@ -31,7 +34,11 @@ async fn logs_in_over_tcp_and_unix_socket() {
 
 #[tokio::test]
 async fn sslmode_require_rejects_server_without_tls() {
-    let error = probe(MariaDb::shared(), json!({"sslmode": "require"})).await;
+    let error = probe(
+        SourceServer::shared_mariadb(),
+        json!({"sslmode": "require"}),
+    )
+    .await;
     assert_eq!(error.unwrap_err().kind(), ErrorKind::ACTION_REQUIRED);
 }
 
@@ -51,7 +58,7 @@ async fn tls_encrypts_connection_and_verifies_server() {
         .status();
     assert!(chmod.unwrap().success());
     let (cert, key) = (certificate.display().to_string(), key.display().to_string());
-    let server = MariaDb::start_with(&[("ssl-cert", &cert), ("ssl-key", &key)]);
+    let server = SourceServer::start_with(&[("ssl-cert", &cert), ("ssl-key", &key)]);
     server.sql("CREATE USER 'tls'@'%' REQUIRE SSL; GRANT ALL ON *.* TO 'tls'@'%'");
     let tls_overrides = |mode: &str, host: &str| {
         json!({"connection_string": format!("mysql://tls@{host}:{}/", server.port()),

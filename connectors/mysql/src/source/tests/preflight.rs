@@ -3,11 +3,11 @@
 use hermod_sdk::{ErrorKind, ErrorPolicy, FindingSeverity};
 use serde_json::json;
 
-use super::{CdcReader, MariaDb, create_database, factory, payload};
+use super::{CdcReader, SourceServer, create_database, factory, payload};
 
 #[tokio::test]
 async fn check_reports_all_problems_with_their_fixes() {
-    let server = MariaDb::start_with(&[
+    let server = SourceServer::start_with(&[
         ("binlog-format", "MIXED"),
         ("binlog-row-image", "MINIMAL"),
         ("binlog-row-metadata", "MINIMAL"),
@@ -41,7 +41,7 @@ async fn check_reports_all_problems_with_their_fixes() {
 
 #[tokio::test]
 async fn open_fails_when_row_image_is_not_full() {
-    let server = MariaDb::start_with(&[("binlog-row-image", "NOBLOB")]);
+    let server = SourceServer::start_with(&[("binlog-row-image", "NOBLOB")]);
     let factory = factory(&server, "test", &json!({}));
     let error = CdcReader::try_open(&factory, None).await.err().unwrap();
     assert_eq!(error.remedy(), Some("SET GLOBAL binlog_row_image = 'FULL'"));
@@ -52,14 +52,15 @@ async fn open_fails_when_row_image_is_not_full() {
 
 #[tokio::test]
 async fn each_missing_privilege_has_grant_statement() {
-    let server = MariaDb::start_with(&[]);
+    let server = SourceServer::start_with(&[]);
     server.sql(
         "CREATE DATABASE a_b; CREATE TABLE a_b.t (id int PRIMARY KEY); CREATE TABLE a_b.keyless (id int); \
          CREATE TABLE a_b.closed (id int PRIMARY KEY, v int); CREATE TABLE test.keyless (id int); CREATE USER 'weak'@'%'; \
          GRANT SELECT ON test.* TO 'weak'@'%'; GRANT SELECT ON a_b.t TO 'weak'@'%'; \
-         GRANT SELECT ON a_b.keyless TO 'weak'@'%'; GRANT SELECT (id), INSERT ON a_b.closed TO 'weak'@'%'; \
-         GRANT REPLICATION SLAVE ADMIN ON *.* TO 'weak'@'%'",
+         GRANT SELECT ON a_b.keyless TO 'weak'@'%'; GRANT SELECT (id), INSERT ON a_b.closed TO 'weak'@'%'",
     );
+    let similar = server.dialect("REPLICATION SLAVE ADMIN", "REPLICATION_SLAVE_ADMIN");
+    server.sql(&format!("GRANT {similar} ON *.* TO 'weak'@'%'"));
     let overrides = json!({"user": "weak", "tables": ["a_b.*", "test.*"]});
     let factory = factory(&server, "test", &overrides);
     let fixes = async || {
@@ -87,11 +88,11 @@ async fn each_missing_privilege_has_grant_statement() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_each_table_that_account_cannot_see() {
-    let server = MariaDb::start_with(&[]);
+    let server = SourceServer::start_with(&[]);
     server.sql(
         "CREATE DATABASE shop; USE shop; CREATE TABLE seen (id int PRIMARY KEY); CREATE TABLE closed (id int PRIMARY KEY); \
          CREATE USER 'weak'@'%'; GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO 'weak'@'%'; \
-         GRANT SELECT ON shop.seen TO 'weak'@'%'",
+         GRANT SELECT ON shop.seen TO 'weak'@'%'; GRANT SELECT ON test.* TO 'weak'@'%'",
     );
     let tables = ["shop.seen", "shop.closed", "shop.absent", "other.*"];
     let factory = factory(&server, "test", &json!({"user": "weak", "tables": tables}));
@@ -123,7 +124,7 @@ async fn reports_each_table_that_account_cannot_see() {
 
 #[tokio::test]
 async fn discovery_lists_tables_with_columns_and_sampling_has_no_side_effects() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "CREATE TABLE {db}.parent (id int PRIMARY KEY); \
@@ -153,7 +154,7 @@ async fn discovery_lists_tables_with_columns_and_sampling_has_no_side_effects() 
 
 #[tokio::test]
 async fn purged_binlog_is_reported_as_gap_with_missing_range() {
-    let server = MariaDb::start_with(&[]);
+    let server = SourceServer::start_with(&[]);
     server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     let factory = factory(&server, "test", &json!({"snapshot": "log"}));
     let mut reader = CdcReader::open(&factory, None).await;
@@ -184,7 +185,7 @@ async fn purged_binlog_is_reported_as_gap_with_missing_range() {
 
 #[tokio::test]
 async fn reset_binlog_is_a_gap_despite_identical_file_names() {
-    let server = MariaDb::start_with(&[]);
+    let server = SourceServer::start_with(&[]);
     server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     let factory = factory(&server, "test", &json!({"snapshot": "log"}));
     let mut reader = CdcReader::open(&factory, None).await;
@@ -194,7 +195,8 @@ async fn reset_binlog_is_a_gap_despite_identical_file_names() {
     // A binlog file is identified by its creation time, which has a resolution of one second.
     let started = server.sql("SELECT UNIX_TIMESTAMP()");
     while server.sql("SELECT UNIX_TIMESTAMP()") == started {}
-    server.sql("RESET MASTER; CREATE TABLE u (id int PRIMARY KEY)");
+    server.reset_binlog();
+    server.sql("CREATE TABLE u (id int PRIMARY KEY)");
     server.sql(&"INSERT INTO t SELECT max(id) + 1 FROM t; ".repeat(9));
     let error = CdcReader::open(&factory, position)
         .await

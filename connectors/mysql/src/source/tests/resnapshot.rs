@@ -5,12 +5,10 @@ use std::collections::{BTreeMap, HashSet};
 use hermod_sdk::{ErrorKind, Message, Operation, SourceCommand, TableEvent};
 use serde_json::json;
 
-use super::{CdcReader, LIMIT, MariaDb, create_database, factory, payload, summarize};
-use crate::source::position::MysqlCdcPosition;
-
-fn decoded_position(reader: &CdcReader) -> MysqlCdcPosition {
-    reader.position.as_ref().unwrap().decode().unwrap()
-}
+use super::{
+    CdcReader, LIMIT, SourceServer, create_database, decoded_position, factory, is_settled,
+    numbers, payload, summarize,
+};
 
 /// Reads up to and including the message whose payload is `last`.
 async fn read_until(reader: &mut CdcReader, last: &str) -> Vec<Message> {
@@ -26,10 +24,7 @@ async fn read_snapshot(reader: &mut CdcReader) -> Vec<Message> {
     let (mut messages, mut started) = (Vec::new(), false);
     loop {
         messages.extend(reader.batch(LIMIT).await.unwrap());
-        let binlog_position = decoded_position(reader);
-        let is_snapshotting = binlog_position.copy.is_some()
-            || !binlog_position.again.is_empty()
-            || binlog_position.ahead.is_some();
+        let is_snapshotting = !is_settled(&decoded_position(reader));
         started |= is_snapshotting;
         if started && !is_snapshotting {
             return messages;
@@ -39,12 +34,12 @@ async fn read_snapshot(reader: &mut CdcReader) -> Vec<Message> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn resnapshot_replaces_existing_rows() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
-        "USE {db}; CREATE TABLE t (id int PRIMARY KEY, v int); CREATE TABLE other (id int PRIMARY KEY); \
-         CREATE TABLE keyless (v int); INSERT INTO t SELECT seq, 0 FROM seq_1_to_5000; \
-         INSERT INTO keyless SELECT seq FROM seq_1_to_300"
+"USE {db}; CREATE TABLE t (id int PRIMARY KEY, v int); CREATE TABLE other (id int PRIMARY KEY); \
+         CREATE TABLE keyless (v int); INSERT INTO t SELECT seq, 0 FROM {}; \
+         INSERT INTO keyless SELECT seq FROM {}", numbers(5000), numbers(300)
     ));
     let factory = factory(server, &db, &json!({"snapshot": "never"}));
     let mut reader = CdcReader::open(&factory, None).await;
@@ -86,7 +81,7 @@ async fn resnapshot_replaces_existing_rows() {
 #[tokio::test(flavor = "multi_thread")]
 async fn resnapshot_request_is_stored_while_binlog_is_idle() {
     // A dedicated server, so that no other test has prepared transactions on it.
-    let server = MariaDb::start_with(&[]);
+    let server = SourceServer::start_with(&[]);
     server.sql(
         "CREATE TABLE k (v int); INSERT INTO k VALUES (7); CREATE TABLE other (id int PRIMARY KEY)",
     );
@@ -114,10 +109,11 @@ async fn resnapshot_request_is_stored_while_binlog_is_idle() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn resnapshots_keyless_table_under_concurrent_writes() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
-        "USE {db}; CREATE TABLE k (v int); INSERT INTO k SELECT seq FROM seq_1_to_3000"
+        "USE {db}; CREATE TABLE k (v int); INSERT INTO k SELECT seq FROM {}",
+        numbers(3000)
     ));
     let factory = factory(server, &db, &json!({"snapshot": "never"}));
     let mut reader = CdcReader::open(&factory, None).await;
@@ -134,7 +130,7 @@ async fn resnapshots_keyless_table_under_concurrent_writes() {
     for round in 0..5 {
         // These changes are in the binlog before the snapshot, and in the snapshot too.
         server.sql(&format!(
-            "USE {db}; INSERT INTO k SELECT {round} * 10000 + seq FROM seq_5000_to_5400; DELETE FROM k WHERE v % 7 = {round}"
+"USE {db}; INSERT INTO k SELECT {round} * 10000 + 5000 + seq FROM {}; DELETE FROM k WHERE v % 7 = {round}", numbers(400)
         ));
         let command = SourceCommand::snapshot(Vec::new());
         reader.source.command(command).await.unwrap();
@@ -165,11 +161,11 @@ async fn resnapshots_keyless_table_under_concurrent_writes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn added_table_is_snapshotted_even_if_first_run_crashes() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
-        "USE {db}; CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); CREATE TABLE c (v int); \
-         INSERT INTO a VALUES (1); INSERT INTO b SELECT seq FROM seq_1_to_3000; INSERT INTO c VALUES (7), (8)"
+"USE {db}; CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); CREATE TABLE c (v int); \
+         INSERT INTO a VALUES (1); INSERT INTO b SELECT seq FROM {}; INSERT INTO c VALUES (7), (8)", numbers(3000)
     ));
     let factory_for = |tables: &[&str]| {
         let tables: Vec<_> = tables.iter().map(|table| format!("{db}.{table}")).collect();
@@ -213,7 +209,7 @@ async fn added_table_is_snapshotted_even_if_first_run_crashes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn table_added_mid_transaction_gets_all_its_rows() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (0)"
@@ -250,7 +246,7 @@ async fn table_added_mid_transaction_gets_all_its_rows() {
 
 /// Waits until the source's warning contains the given text. The status report refreshes at most
 /// once per second, and only on activity.
-async fn wait_for_warning(server: &MariaDb, db: &str, reader: &mut CdcReader, expected: &str) {
+async fn wait_for_warning(server: &SourceServer, db: &str, reader: &mut CdcReader, expected: &str) {
     loop {
         let warning = reader.source.report().warning.unwrap_or_default();
         if warning.contains(expected) {
@@ -263,7 +259,7 @@ async fn wait_for_warning(server: &MariaDb, db: &str, reader: &mut CdcReader, ex
 
 #[tokio::test(flavor = "multi_thread")]
 async fn warns_about_dropped_and_renamed_tables() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let (db, other_db) = (create_database(server), create_database(server));
     server.sql(&format!(
         "USE {db}; CREATE TABLE noise (v int); CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY); \
@@ -291,7 +287,7 @@ async fn warns_about_dropped_and_renamed_tables() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn create_or_replace_table_emits_truncate() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared_mariadb();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); CREATE TABLE u (id int)"
@@ -314,7 +310,7 @@ async fn create_or_replace_table_emits_truncate() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn table_names_follow_lower_case_table_names() {
-    let server = MariaDb::start_with(&[("lower-case-table-names", "1")]);
+    let server = SourceServer::start_mariadb(&[("lower-case-table-names", "1")]);
     let db = create_database(&server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)"
@@ -338,12 +334,13 @@ async fn table_names_follow_lower_case_table_names() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_restarts_when_key_changed_during_interruption() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
         "USE {db}; CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1); \
          CREATE TABLE t (id int PRIMARY KEY, other int NOT NULL); \
-         INSERT INTO t SELECT seq, 100000 - seq FROM seq_1_to_3000"
+         INSERT INTO t SELECT seq, 100000 - seq FROM {}",
+        numbers(3000)
     ));
     let factory = factory(server, &db, &json!({}));
     for change in [
@@ -373,12 +370,12 @@ async fn snapshot_restarts_when_key_changed_during_interruption() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tables_that_lose_their_key_mid_snapshot_miss_no_rows() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.sql(&format!(
-        "USE {db}; CREATE TABLE a (v int); INSERT INTO a VALUES (1); CREATE TABLE k (v int); INSERT INTO k VALUES (1); \
-         CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT seq FROM seq_1_to_3000; \
-         CREATE TABLE z (id int PRIMARY KEY); INSERT INTO z VALUES (1), (2)"
+"USE {db}; CREATE TABLE a (v int); INSERT INTO a VALUES (1); CREATE TABLE k (v int); INSERT INTO k VALUES (1); \
+         CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT seq FROM {}; \
+         CREATE TABLE z (id int PRIMARY KEY); INSERT INTO z VALUES (1), (2)", numbers(3000)
     ));
     let factory = factory(server, &db, &json!({}));
     let mut reader = CdcReader::open(&factory, None).await;
@@ -390,15 +387,19 @@ async fn tables_that_lose_their_key_mid_snapshot_miss_no_rows() {
     ));
     let mut reader = CdcReader::open(&factory, position).await;
     let messages = read_snapshot(&mut reader).await;
-    for (table, rows) in [("a", 0), ("k", 0), ("t", 3000), ("z", 2)] {
-        let mut table_messages = messages.iter().filter(|message| message.table == table);
+    // `k` was complete, but sinks must load it again under its new key.
+    for (table, rows) in [("a", 0), ("k", 1), ("t", 3000), ("z", 2)] {
+        let table_messages = messages.iter().filter(|message| message.table == table);
+        let first = table_messages.clone().next();
         assert_eq!(
-            table_messages
-                .next()
-                .is_some_and(|first| first.table_event().is_some()),
+            first.is_some_and(|first| first.table_event().is_some()),
             rows > 0
         );
-        let payloads: HashSet<_> = table_messages.map(payload).collect();
+        // Both the schema change and the single-pass snapshot may truncate the table.
+        let kept = table_messages
+            .rev()
+            .take_while(|message| message.table_event().is_none());
+        let payloads: HashSet<_> = kept.map(payload).collect();
         assert_eq!(payloads.len(), rows, "{table}");
     }
     reader.close().await;

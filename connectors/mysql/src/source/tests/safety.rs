@@ -15,15 +15,15 @@ use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::{
-    CdcReader, LIMIT, MariaDb, MySql, TestServer, application_session, create_database, factory,
-    numbers, payload,
+    CdcReader, LIMIT, MySql, SourceServer, TestServer, application_session, create_database,
+    factory, numbers, payload,
 };
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i11_snapshot_does_not_wait_for_open_transaction_on_mysql_8_4_and_mariadb() {
-    let servers: [&dyn TestServer; 2] = [MySql::shared(), MariaDb::shared()];
+    let servers: [&dyn TestServer; 2] = [MySql::shared(), SourceServer::shared_mariadb()];
     for server in servers {
         let db = create_database(server);
         server.run(&format!(
@@ -173,7 +173,9 @@ async fn snapshot_keyless_under_load(server: &dyn TestServer) {
 }
 
 /// Settings that make a commit wait until semi-synchronous replication is turned off.
-const SEMI_SYNC: [(&str, &str); 2] = [
+const SEMI_SYNC: [(&str, &str); 3] = [
+    // The default differs between versions.
+    ("gtid-mode", "OFF"),
     ("plugin-load-add", "semisync_source.so"),
     ("rpl-semi-sync-source-timeout", "3600000"),
 ];
@@ -201,7 +203,7 @@ async fn i11_mysql_8_4_snapshots_are_exact_without_locks_with_and_without_gtids(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i11_mariadb_snapshots_are_exact_without_locks() {
-    let server = MariaDb::start_with(&[
+    let server = SourceServer::start_mariadb(&[
         ("rpl-semi-sync-master-wait-point", "AFTER_SYNC"),
         ("rpl-semi-sync-master-timeout", "3600000"),
     ]);
@@ -216,7 +218,7 @@ async fn i11_mariadb_snapshots_are_exact_without_locks() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i11_stalled_snapshot_yields_to_ddl_and_restarts_table_on_mysql_8_4_and_mariadb() {
-    let servers: [&dyn TestServer; 2] = [MySql::shared(), MariaDb::shared()];
+    let servers: [&dyn TestServer; 2] = [MySql::shared(), SourceServer::shared_mariadb()];
     for server in servers {
         let db = create_database(server);
         server.run(&format!(
@@ -244,10 +246,11 @@ async fn i11_stalled_snapshot_yields_to_ddl_and_restarts_table_on_mysql_8_4_and_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i11_rejects_large_table_that_reading_would_lock() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.run(&format!(
-        "USE {db}; CREATE TABLE k (v char(200)) ENGINE = MyISAM; INSERT INTO k SELECT seq FROM seq_1_to_2000"
+        "USE {db}; CREATE TABLE k (v char(200)) ENGINE = MyISAM; INSERT INTO k SELECT seq FROM {}",
+        numbers(2000)
     ));
     let source = factory(server, &db, &json!({}));
     let error = CdcReader::open(&source, None)
@@ -287,7 +290,7 @@ async fn mysql_8_4_reports_missing_xa_privilege_and_waits_for_prepared_rows() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn secret_file_is_reread_for_each_connection() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.run(&format!(
         "CREATE TABLE {db}.t (id int PRIMARY KEY); CREATE USER {db} IDENTIFIED BY 'old'; \

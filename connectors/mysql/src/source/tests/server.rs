@@ -23,12 +23,18 @@ pub(super) trait TestServer: Sync {
 const ACCOUNT: &str = "SET sql_log_bin = 0; CREATE USER capture; \
     GRANT SELECT, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO capture";
 
-pub(super) struct MariaDb(hermod_testkit::MariaDbTestServer);
+fn is_mariadb_selected() -> bool {
+    let selected = std::env::var("HERMOD_TEST_MYSQL").unwrap_or_default();
+    matches!(&*selected, "" | "mariadb")
+}
 
-impl MariaDb {
+/// MariaDB, or the version of MySQL that `HERMOD_TEST_MYSQL` selects.
+pub(super) struct SourceServer(hermod_testkit::MariaDbTestServer);
+
+impl SourceServer {
     /// Returns the server shared by all tests that do not disrupt it.
     pub(super) fn shared() -> &'static Self {
-        static SERVER: LazyLock<MariaDb> = LazyLock::new(|| MariaDb::start_with(&[]));
+        static SERVER: LazyLock<SourceServer> = LazyLock::new(|| SourceServer::start_with(&[]));
         &SERVER
     }
 
@@ -36,14 +42,62 @@ impl MariaDb {
     /// dates.
     pub(super) fn lenient() -> &'static Self {
         const SETTINGS: &[(&str, &str)] = &[("default-time-zone", "+08:00"), ("sql-mode", "")];
-        static SERVER: LazyLock<MariaDb> = LazyLock::new(|| MariaDb::start_with(SETTINGS));
+        static SERVER: LazyLock<SourceServer> =
+            LazyLock::new(|| SourceServer::start_with(SETTINGS));
         &SERVER
     }
 
     pub(super) fn start_with(settings: &[(&str, &str)]) -> Self {
-        let server = hermod_testkit::MariaDbTestServer::start_with(settings);
-        server.sql(&format!("{ACCOUNT}; GRANT SLAVE MONITOR ON *.* TO capture"));
-        Self(server)
+        Self::with_account(hermod_testkit::MariaDbTestServer::start_with(settings))
+    }
+
+    /// Starts a server with the settings for its product.
+    pub(super) fn start_either(mariadb: &[(&str, &str)], mysql: &[(&str, &str)]) -> Self {
+        Self::start_with(if is_mariadb_selected() {
+            mariadb
+        } else {
+            mysql
+        })
+    }
+
+    /// Returns a shared MariaDB server, for features that MySQL lacks.
+    pub(super) fn shared_mariadb() -> &'static Self {
+        static SERVER: LazyLock<SourceServer> = LazyLock::new(|| SourceServer::start_mariadb(&[]));
+        if is_mariadb_selected() {
+            Self::shared()
+        } else {
+            &SERVER
+        }
+    }
+
+    pub(super) fn start_mariadb(settings: &[(&str, &str)]) -> Self {
+        Self::with_account(hermod_testkit::MariaDbTestServer::start_mariadb(settings))
+    }
+
+    fn with_account(server: hermod_testkit::MariaDbTestServer) -> Self {
+        let server = Self(server);
+        let privilege = server.dialect("SLAVE MONITOR", "XA_RECOVER_ADMIN");
+        server.sql(&format!("{ACCOUNT}; GRANT {privilege} ON *.* TO capture"));
+        server
+    }
+
+    /// Returns the SQL for this server's product.
+    pub(super) fn dialect<'a>(&self, mariadb: &'a str, mysql: &'a str) -> &'a str {
+        if self.is_mariadb() { mariadb } else { mysql }
+    }
+
+    /// Removes all binlog files, so that their names are used again.
+    pub(super) fn reset_binlog(&self) {
+        self.sql(self.dialect("RESET MASTER", "RESET BINARY LOGS AND GTIDS"));
+    }
+
+    /// Kills all connections of an account.
+    pub(super) fn disconnect(&self, user: &str) {
+        let sql = format!("SELECT ID FROM information_schema.PROCESSLIST WHERE USER = '{user}'");
+        for id in self.sql(&sql).lines() {
+            // The connection may have ended by itself.
+            hermod_testkit::DatabaseServer::run(&self.0, "test", &format!("KILL {id}")).ok();
+        }
     }
 
     /// Returns the path of the server's Unix socket.
@@ -52,7 +106,7 @@ impl MariaDb {
     }
 }
 
-impl Deref for MariaDb {
+impl Deref for SourceServer {
     type Target = hermod_testkit::MariaDbTestServer;
 
     fn deref(&self) -> &Self::Target {
@@ -60,13 +114,13 @@ impl Deref for MariaDb {
     }
 }
 
-impl DerefMut for MariaDb {
+impl DerefMut for SourceServer {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.0
     }
 }
 
-impl TestServer for MariaDb {
+impl TestServer for SourceServer {
     fn run(&self, sql: &str) -> String {
         self.sql(sql)
     }
@@ -80,18 +134,25 @@ impl TestServer for MariaDb {
     }
 }
 
-/// A real MySQL 8.4 server.
+/// MySQL 8.4, or 9.x if `HERMOD_TEST_MYSQL` selects it.
 pub(super) struct MySql(hermod_testkit::MySqlTestServer);
 
 impl MySql {
-    /// Returns the server shared by all tests that do not disrupt it. GTIDs are disabled.
+    /// Returns the server shared by all tests that do not disrupt it.
     pub(super) fn shared() -> &'static Self {
         static SERVER: LazyLock<MySql> = LazyLock::new(|| MySql::start_with(&[]));
         &SERVER
     }
 
     pub(super) fn start_with(settings: &[(&str, &str)]) -> Self {
-        let server = hermod_testkit::MySqlTestServer::start_with(settings);
+        Self::with_account(hermod_testkit::MySqlTestServer::start_with(settings))
+    }
+
+    pub(super) fn start_version_9() -> Self {
+        Self::with_account(hermod_testkit::MySqlTestServer::start_version("9", &[]))
+    }
+
+    fn with_account(server: hermod_testkit::MySqlTestServer) -> Self {
         server.sql(ACCOUNT);
         Self(server)
     }
@@ -111,7 +172,8 @@ impl TestServer for MySql {
     }
 }
 
-/// Returns a table expression with the numbers from 1 to `count` (at most 100,000) as `seq`, which works on both servers.
+/// Returns a table expression with the numbers from 1 to `count` (at most 100,000) as `seq`, which
+/// works on both servers.
 pub(super) fn numbers(count: u32) -> String {
     let digits: Vec<_> = (0..10).map(|digit| format!("SELECT {digit} d")).collect();
     let digits = digits.join(" UNION ALL ");

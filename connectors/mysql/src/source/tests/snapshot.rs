@@ -13,8 +13,8 @@ use hermod_sdk::{Message, Operation, ReadLimit};
 use serde_json::{Value, json};
 
 use super::{
-    CdcReader, LIMIT, MariaDb, MySql, TestServer, application_session, create_database, factory,
-    global_status, numbers, payload,
+    CdcReader, LIMIT, MySql, SourceServer, TestServer, application_session, create_database,
+    factory, global_status, numbers, payload,
 };
 
 /// A table as a sink would hold it, indexed by key.
@@ -171,19 +171,19 @@ async fn snapshot_under_load(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_under_load_delivers_every_row_in_order() {
-    let replica = snapshot_under_load(MariaDb::shared(), None, churn).await;
+    let replica = snapshot_under_load(SourceServer::shared(), None, churn).await;
     assert_eq!(replica.out_of_order, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn interrupted_snapshot_resumes_where_it_stopped() {
-    let replica = snapshot_under_load(MariaDb::shared(), Some(211), churn).await;
+    let replica = snapshot_under_load(SourceServer::shared(), Some(211), churn).await;
     assert_eq!(replica.out_of_order, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_supplies_columns_that_changes_omit() {
-    let replica = snapshot_under_load(MariaDb::shared(), None, churn_minimal_images).await;
+    let replica = snapshot_under_load(SourceServer::shared(), None, churn_minimal_images).await;
     assert_eq!(replica.out_of_order, Vec::<String>::new());
 }
 
@@ -195,7 +195,7 @@ async fn mysql_8_4_snapshot_delivers_every_row_in_order() {
 
 #[tokio::test]
 async fn keyless_tables_are_snapshotted_at_one_point_in_time_on_mysql_8_4_and_mariadb() {
-    check_keyless_snapshot(MariaDb::shared()).await;
+    check_keyless_snapshot(SourceServer::shared_mariadb()).await;
     check_keyless_snapshot(MySql::shared()).await;
 }
 
@@ -247,7 +247,7 @@ async fn check_keyless_snapshot(server: &dyn TestServer) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn queued_table_is_snapshotted_with_its_current_schema() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     for (change, row) in [
         ("ADD v int DEFAULT 5", r#"{"id":1,"v":5}"#),
         ("RENAME COLUMN id TO k", r#"{"k":1}"#),
@@ -256,8 +256,9 @@ async fn queued_table_is_snapshotted_with_its_current_schema() {
         let db = create_database(server);
         server.run(&format!(
             "USE {db}; CREATE TABLE a (id int PRIMARY KEY, pad varchar(200)); \
-             INSERT INTO a SELECT seq, repeat('x', 150) FROM seq_1_to_100000; ANALYZE TABLE a; \
-             CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b VALUES (1)"
+             INSERT INTO a SELECT seq, repeat('x', 150) FROM {}; ANALYZE TABLE a; \
+             CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b VALUES (1)",
+            numbers(100_000)
         ));
         let mut reader = CdcReader::open(&factory(server, &db, &json!({})), None).await;
         // The first table is larger than the read-ahead buffer, so the second has to wait.
@@ -278,7 +279,7 @@ async fn queued_table_is_snapshotted_with_its_current_schema() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn locked_table_is_snapshotted_after_unlock() {
-    let server = MariaDb::start_with(&[]);
+    let server = SourceServer::start_with(&[]);
     server.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE a (id int PRIMARY KEY)");
     let mut locker = application_session(&server).await;
     locker.run("LOCK TABLES t WRITE").await.unwrap();
@@ -302,12 +303,12 @@ async fn locked_table_is_snapshotted_after_unlock() {
 
 #[tokio::test]
 async fn composite_keys_of_any_type_split_table_into_chunks() {
-    let server = MariaDb::shared();
+    let server = SourceServer::shared();
     let db = create_database(server);
     server.run(&format!(
-        "USE {db}; CREATE TABLE t (a varchar(20), b binary(3), c datetime(3), v varchar(300), PRIMARY KEY (c, a, b)); \
+"USE {db}; CREATE TABLE t (a varchar(20), b binary(3), c datetime(3), v varchar(300), PRIMARY KEY (c, a, b)); \
          INSERT IGNORE INTO t SELECT concat('it''s \\\\ ', seq % 7), unhex(lpad(hex(seq % 50), 6, '0')), \
-         '2026-01-01' + INTERVAL seq % 90 SECOND, repeat('x', 300) FROM seq_1_to_30000; ANALYZE TABLE t"
+         '2026-01-01' + INTERVAL seq % 90 SECOND, repeat('x', 300) FROM {}; ANALYZE TABLE t", numbers(30_000)
     ));
     let count: usize = server
         .sql(&format!("SELECT count(*) FROM {db}.t"))
@@ -324,7 +325,7 @@ async fn composite_keys_of_any_type_split_table_into_chunks() {
 /// Starts snapshotting a table that has a prepared XA transaction, and commits the transaction once
 /// the predicate holds.
 async fn snapshot_with_prepared_xa(
-    server: &MariaDb,
+    server: &SourceServer,
     (table, change): (&str, &str),
     has_started: impl Fn(&CdcReader) -> bool,
     count: usize,
@@ -344,7 +345,7 @@ async fn snapshot_with_prepared_xa(
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_prepared_before_snapshot_are_not_lost() {
     // A dedicated server, so that no other test has prepared transactions on it.
-    let server = MariaDb::start_with(&[]);
+    let server = SourceServer::start_with(&[]);
     server.run("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0); CREATE TABLE k (v int)");
     let is_waiting = |_: &CdcReader| global_status(&server, "Com_xa_recover") > 2;
     let change = ("t", "UPDATE t SET v = 7; INSERT INTO t VALUES (2, 8)");

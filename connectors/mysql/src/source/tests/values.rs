@@ -4,11 +4,11 @@
 use hermod_sdk::{ColumnKind, Message};
 use serde_json::json;
 
-use super::{CdcReader, MariaDb, create_database, factory, payload};
+use super::{CdcReader, MySql, SourceServer, TestServer, create_database, factory, payload};
 
 /// Column type, SQL literal, and expected JSON. The expected value `200 ä` is a placeholder for a
 /// string of 200 `ä` characters.
-const VALUES: [(&str, &str, &str); 75] = [
+const VALUES: [(&str, &str, &str); 68] = [
     ("tinyint", "-128", "-128"),
     ("tinyint unsigned", "255", "255"),
     ("smallint", "-32768", "-32768"),
@@ -125,10 +125,18 @@ const VALUES: [(&str, &str, &str); 75] = [
     ("varchar(20) CHARACTER SET utf32", "'a中😀'", r#""a中😀""#),
     ("tinytext", "'tiny'", r#""tiny""#),
     ("longtext", "repeat('ä', 200)", "200 ä"),
-    ("json", "'{\"a\": [1, 2]}'", r#""{\"a\": [1, 2]}""#),
     ("binary(4)", "x'ff00'", r#""/wAAAA==""#),
     ("varbinary(4)", "x'ff00'", r#""/wA=""#),
     ("blob", "x'00ff'", r#""AP8=""#),
+    (
+        "point",
+        "point(1,2)",
+        r#""AAAAAAEBAAAAAAAAAAAA8D8AAAAAAAAAQA==""#,
+    ),
+];
+
+const MARIADB_VALUES: &[(&str, &str, &str)] = &[
+    ("json", "'{\"a\": [1, 2]}'", r#""{\"a\": [1, 2]}""#),
     ("varchar(300) COMPRESSED", "repeat('ä', 200)", "200 ä"),
     ("text COMPRESSED", "'short'", r#""short""#),
     ("blob COMPRESSED", "''", r#""""#),
@@ -143,15 +151,25 @@ const VALUES: [(&str, &str, &str); 75] = [
         r#""2001:db8::ff00:42:8329""#,
     ),
     ("inet4", "'192.0.2.0'", r#""192.0.2.0""#),
+];
+
+const MYSQL_VALUES: &[(&str, &str, &str)] = &[
     (
-        "point",
-        "point(1,2)",
-        r#""AAAAAAEBAAAAAAAAAAAA8D8AAAAAAAAAQA==""#,
+        "json",
+        r#"'{"a": [1, 2.5, null], "ä": {}}'"#,
+        r#"{"a":[1,2.5,null],"ä":{}}"#,
     ),
+    ("json", "'18446744073709551615'", "18446744073709551615"),
+    ("json", r#"'"text"'"#, r#""text""#),
+    ("varchar(20) CHARACTER SET gb18030", "'中😀'", r#""中😀""#),
 ];
 
 /// Reads the same rows once from the binlog and once from a snapshot.
-async fn read_binlog_and_snapshot(server: &MariaDb, db: &str, count: usize) -> [Vec<Message>; 2] {
+async fn read_binlog_and_snapshot(
+    server: &dyn TestServer,
+    db: &str,
+    count: usize,
+) -> [Vec<Message>; 2] {
     let mut reads = Vec::new();
     for snapshot in ["log", "initial"] {
         let factory = factory(server, db, &json!({"snapshot": snapshot}));
@@ -164,13 +182,19 @@ async fn read_binlog_and_snapshot(server: &MariaDb, db: &str, count: usize) -> [
 
 #[tokio::test]
 async fn every_type_is_identical_in_binlog_and_snapshot() {
-    let server = MariaDb::lenient();
+    let server = SourceServer::lenient();
     let db = create_database(server);
-    let columns = VALUES.iter().enumerate();
+    let specific = if server.is_mariadb() {
+        MARIADB_VALUES
+    } else {
+        MYSQL_VALUES
+    };
+    let cases = [&VALUES[..], specific].concat();
+    let columns = cases.iter().enumerate();
     let columns: Vec<_> = columns
         .map(|(index, (kind, ..))| format!("c{index} {kind}"))
         .collect();
-    let values: Vec<_> = VALUES.iter().map(|(_, value, _)| *value).collect();
+    let values: Vec<_> = cases.iter().map(|(_, value, _)| *value).collect();
     server.sql(&format!(
         "CREATE TABLE {db}.t (id int PRIMARY KEY, {}) ROW_FORMAT=DYNAMIC; \
          INSERT INTO {db}.t VALUES (1, {}); INSERT INTO {db}.t (id) VALUES (2)",
@@ -182,8 +206,8 @@ async fn every_type_is_identical_in_binlog_and_snapshot() {
     for (messages, origin) in [(&binlog, "log"), (&snapshot, "copy")] {
         let row: serde_json::Map<String, serde_json::Value> =
             serde_json::from_str(&payload(&messages[0])).unwrap();
-        assert_eq!(row.len(), VALUES.len() + 1);
-        for (index, (kind, value, expected)) in VALUES.iter().enumerate() {
+        assert_eq!(row.len(), cases.len() + 1);
+        for (index, (kind, value, expected)) in cases.iter().enumerate() {
             let expected = if *expected == "200 ä" {
                 &repeated
             } else {
@@ -213,7 +237,7 @@ async fn every_type_is_identical_in_binlog_and_snapshot() {
 
 #[tokio::test]
 async fn keys_are_strings_or_arrays_and_column_names_are_escaped() {
-    let server = MariaDb::lenient();
+    let server = SourceServer::lenient();
     let db = create_database(server);
     server.sql(&format!(
         "CREATE TABLE {db}.a (`a\"b` varchar(9) PRIMARY KEY, `ä` int as (1) virtual); \
@@ -239,8 +263,28 @@ async fn keys_are_strings_or_arrays_and_column_names_are_escaped() {
 }
 
 #[tokio::test]
+async fn i12_east_asian_text_is_identical_in_binlog_and_snapshot() {
+    let server = SourceServer::lenient();
+    let db = create_database(server);
+    let charsets = [
+        "sjis", "cp932", "ujis", "eucjpms", "gb2312", "gbk", "big5", "euckr",
+    ];
+    let columns = charsets.map(|name| format!("{name} text CHARACTER SET {name}"));
+    let text = "a〜～−‖¢£¬・―·•∼ｱ丂中한";
+    let values = charsets.map(|name| format!("CONVERT(_utf8mb4 '{text}' USING {name})"));
+    server.sql(&format!(
+        "CREATE TABLE {db}.t (id int PRIMARY KEY, {}); INSERT IGNORE INTO {db}.t VALUES (1, {})",
+        columns.join(", "),
+        values.join(", ")
+    ));
+    let [binlog, snapshot] = read_binlog_and_snapshot(server, &db, 1).await;
+    assert_eq!(payload(&binlog[0]), payload(&snapshot[0]));
+    assert!(payload(&binlog[0]).contains(r#""ujis":"a〜"#));
+}
+
+#[tokio::test]
 async fn zero_dates_are_values_not_null() {
-    let server = MariaDb::lenient();
+    let server = SourceServer::lenient();
     let db = create_database(server);
     server.sql(&format!(
         "CREATE TABLE {db}.t (id int PRIMARY KEY, d date NOT NULL); INSERT INTO {db}.t (id) VALUES (1)"
@@ -254,7 +298,7 @@ async fn zero_dates_are_values_not_null() {
 
 #[tokio::test]
 async fn unsigned_integers_keep_high_bit_in_rows_and_keys() {
-    let server = MariaDb::lenient();
+    let server = SourceServer::lenient();
     let db = create_database(server);
     server.sql(&format!(
         "CREATE TABLE {db}.t (id bigint unsigned PRIMARY KEY); INSERT INTO {db}.t VALUES (18446744073709551615)"
@@ -270,7 +314,7 @@ async fn unsigned_integers_keep_high_bit_in_rows_and_keys() {
 
 #[tokio::test]
 async fn timestamps_are_utc_regardless_of_server_time_zone() {
-    let server = MariaDb::lenient();
+    let server = SourceServer::lenient();
     let db = create_database(server);
     assert_eq!(server.sql("SELECT @@GLOBAL.time_zone"), "+08:00");
     server.sql(&format!(
@@ -279,6 +323,19 @@ async fn timestamps_are_utc_regardless_of_server_time_zone() {
     ));
     for messages in read_binlog_and_snapshot(server, &db, 1).await {
         let row = r#"{"id":1,"at":"2026-12-20T10:00:00Z","wall":"2026-12-20T18:00:00"}"#;
+        assert_eq!(payload(&messages[0]), row);
+    }
+}
+
+#[tokio::test]
+async fn columns_after_vector_keep_their_character_sets_on_mysql_9() {
+    let server = MySql::start_version_9();
+    server.run(
+        "CREATE TABLE t (id int PRIMARY KEY, v vector(1), a varchar(9), b varbinary(2), c varchar(9) CHARSET latin1); \
+         INSERT INTO t VALUES (1, string_to_vector('[1]'), 'ä', x'00ff', 'ö')",
+    );
+    for messages in read_binlog_and_snapshot(&server, "test", 1).await {
+        let row = r#"{"id":1,"v":"AACAPw==","a":"ä","b":"AP8=","c":"ö"}"#;
         assert_eq!(payload(&messages[0]), row);
     }
 }

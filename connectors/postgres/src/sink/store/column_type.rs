@@ -27,6 +27,23 @@ pub(crate) fn column_kind(name: &str, category: &str) -> ColumnKind {
     }
 }
 
+/// Returns a type's size and scale as [`Column`] defines them, given its internal and its full name.
+pub(crate) fn size_and_scale(
+    kind: ColumnKind,
+    name: &str,
+    native: &str,
+) -> (Option<u32>, Option<i32>) {
+    let modifier = native.split(['(', ')']).nth(1).unwrap_or_default();
+    let (size, scale) = modifier.split_once(',').unwrap_or((modifier, ""));
+    match (name, kind) {
+        ("int2", _) => (Some(16), None),
+        ("int4" | "float4", _) => (Some(32), None),
+        ("int8" | "float8", _) => (Some(64), None),
+        (_, ColumnKind::Other | ColumnKind::Interval) => (None, None),
+        _ => (size.parse().ok(), scale.parse().ok()),
+    }
+}
+
 /// Returns the target type for a source column: the same type, if this server has it.
 pub(crate) async fn target_type(
     client: &Client,
@@ -95,7 +112,8 @@ fn generic_type(column: &Column) -> String {
                 0..=16 => "smallint",
                 17..=32 => "integer",
                 33..=64 => "bigint",
-                _ => "numeric(20,0)",
+                65 => "numeric(20,0)",
+                _ => "numeric",
             }
             .to_owned()
         }

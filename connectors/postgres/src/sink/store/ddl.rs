@@ -1,10 +1,21 @@
 //! Creates and alters tables, and diagnoses missing privileges.
 
+use std::time::Duration;
+
 use hermod_connectors_sql::name::SqlTableName;
 use hermod_sdk::ConnectorError;
 use tokio_postgres::{Client, Error, error::SqlState};
 
-use crate::{error::connector_error, sink::target::CREATION_LOCK};
+use crate::{
+    error::{connector_error, ddl_error},
+    sink::target::CREATION_LOCK,
+};
+
+/// Returns the settings that let a transaction rewrite a large table, but not wait long for a lock.
+pub(crate) fn lift_timeout_sql(lock_timeout: Duration) -> String {
+    let milliseconds = lock_timeout.as_millis();
+    format!("SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = {milliseconds}")
+}
 
 /// Runs DDL under an advisory lock, because two sessions that create the same table concurrently
 /// would both fail.
@@ -13,12 +24,20 @@ pub(crate) async fn run_ddl(
     table: &SqlTableName,
     statements: &[String],
     is_yugabyte: bool,
+    lock_timeout: Duration,
 ) -> Result<(), ConnectorError> {
     let statements_sql = statements.join("; ");
     let sql = if is_yugabyte {
         statements_sql.clone()
     } else {
-        format!("BEGIN; SELECT pg_advisory_xact_lock({CREATION_LOCK}); {statements_sql}; COMMIT")
+        // Changes to an existing table lock only that table, since they may take long.
+        let is_creation = statements.iter().any(|sql| sql.starts_with("CREATE TABLE"));
+        let setup = if is_creation {
+            format!("SELECT pg_advisory_xact_lock({CREATION_LOCK})")
+        } else {
+            lift_timeout_sql(lock_timeout)
+        };
+        format!("BEGIN; {setup}; {statements_sql}; COMMIT")
     };
     let Err(error) = client.batch_execute(&sql).await else {
         return Ok(());
@@ -30,7 +49,7 @@ pub(crate) async fn run_ddl(
         .batch_execute("ROLLBACK")
         .await
         .map_err(connector_error)?;
-    let error = connector_error(error);
+    let error = ddl_error(error);
     let message = format!("cannot create or alter the table `{table}`: {error}");
     let error = error.reworded(message);
     if code != SqlState::INSUFFICIENT_PRIVILEGE {

@@ -7,7 +7,7 @@ use hermod_connectors_sql::{
         table::{ColumnWritability, SqlTargetTable},
     },
 };
-use hermod_sdk::{Column, ConnectorError, ErrorKind, nearest};
+use hermod_sdk::{Column, ConnectorError, ErrorKind, IndexDefinition, Text, nearest};
 use tokio_postgres::{Client, Row};
 
 use super::column_type;
@@ -19,10 +19,7 @@ const COLUMNS: &str = "\
     SELECT a.attname::text AS name, format_type(base.oid, base.modifier) AS native, \
     quote_ident(n.nspname) || '.' || quote_ident(t.typname) AS type_name, \
     COALESCE(e.typname, t.typname)::text AS kind, COALESCE(e.typcategory, t.typcategory)::text AS category, \
-    t.typcategory = 'A' AS is_list, t.typtype = 'c' AS is_composite, a.attnotnull AS is_required, \
-    information_schema._pg_char_max_length(base.oid, base.modifier) AS length, \
-    information_schema._pg_numeric_precision(base.oid, base.modifier) AS digits, \
-    information_schema._pg_numeric_scale(base.oid, base.modifier) AS places, \
+    t.typcategory = 'A' AS is_list, t.typtype = 'c' OR t.typdelim <> ',' AS is_composite, a.attnotnull AS is_required, \
     COALESCE(to_jsonb(a)->>'attidentity', '') AS identity, \
     COALESCE(to_jsonb(a)->>'attgenerated', '') <> '' AS is_generated, \
     a.atthasdef OR COALESCE(to_jsonb(a)->>'attidentity', '') <> '' OR d.typdefault IS NOT NULL AS has_default \
@@ -76,7 +73,8 @@ pub(crate) async fn describe(
     client: &Client,
     name: &SqlTableName,
 ) -> Result<Option<SqlTargetTable>, ConnectorError> {
-    let query = "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, row_security_active(c.oid) \
+    let query = "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, \
+                 row_security_active(c.oid) OR NOT has_any_column_privilege(c.oid, 'INSERT') \
                  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)";
     let table_row = client.query_opt(query, &[&name.quoted(quoted)]).await;
     let Some(table_row) = table_row.map_err(connector_error)? else {
@@ -111,11 +109,13 @@ pub(crate) async fn describe(
         table: name.table.clone(),
     };
     let mut table = SqlTargetTable::new(name, sql, columns.map_err(connector_error)?);
+    // A COPY that fails to start breaks the connection, and with it the writes to other tables.
     table.allows_bulk_load = !table_row.try_get::<_, bool>(4).map_err(connector_error)?;
     let mut has_key = false;
     for row in client.query(KEYS, &[&id]).await.map_err(connector_error)? {
         if row.get("is_key") && !has_key {
             has_key = true;
+            table.key_index = Some(row.get("name"));
             table = table.with_key(&row.get::<_, Vec<String>>("columns"));
         } else {
             table.unique_indexes.push(row.get("name"));
@@ -131,18 +131,32 @@ pub(crate) async fn describe(
     Ok(Some(table))
 }
 
+/// Lists a table's indexes on plain columns.
+pub(super) async fn indexes(
+    client: &Client,
+    table: &SqlTargetTable,
+) -> Result<Vec<IndexDefinition>, ConnectorError> {
+    let query = "SELECT c.relname::text, i.indisunique, array_agg(a.attname::text ORDER BY k.at) \
+                 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid \
+                 CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k (number, at) \
+                 JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number \
+                 WHERE i.indrelid = to_regclass($1) AND i.indpred IS NULL AND i.indexprs IS NULL GROUP BY 1, 2";
+    let rows = client.query(query, &[&table.sql]).await;
+    let index = |row: &Row| {
+        let columns = row.get::<_, Vec<String>>(2).into_iter().map(Text::from);
+        IndexDefinition::new(row.get::<_, String>(0), columns.collect(), row.get(1))
+    };
+    Ok(rows.map_err(connector_error)?.iter().map(index).collect())
+}
+
 fn parse_column(row: &Row) -> Result<sink::table::SqlTableColumn, tokio_postgres::Error> {
     let kind = column_type::column_kind(row.try_get("kind")?, row.try_get("category")?);
     let mut definition = Column::new(row.try_get::<_, String>("name")?, kind);
     definition.list = row.try_get("is_list")?;
     definition.nullable = !row.try_get::<_, bool>("is_required")?;
-    let length: Option<i32> = row.try_get("length")?;
-    let digits: Option<i32> = row.try_get("digits")?;
-    definition.size = length.or(digits).and_then(|size| u32::try_from(size).ok());
-    if kind == hermod_sdk::ColumnKind::Decimal {
-        definition.scale = row.try_get("places")?;
-    }
     definition.native = row.try_get::<_, String>("native")?.into();
+    (definition.size, definition.scale) =
+        column_type::size_and_scale(kind, row.try_get("kind")?, &definition.native);
     let mut column = sink::table::SqlTableColumn::new(definition, row.try_get("type_name")?);
     column.is_nested = column.spec.list || row.try_get("is_composite")?;
     column.has_default = row.try_get("has_default")?;

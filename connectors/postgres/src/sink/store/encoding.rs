@@ -1,6 +1,6 @@
 //! Encodes values in PostgreSQL's text input format.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, ops::Range};
 
 use bytes::Bytes;
 use hermod_connectors_sql::sink::{
@@ -19,10 +19,10 @@ use crate::{
     },
 };
 
-/// Returns the rows of a write step in COPY text format.
-pub(crate) fn copy_rows(step: &SqlWriteStep<'_>) -> Result<Bytes, String> {
-    let mut text = Vec::with_capacity(step.rows.len() * 64);
-    for row in &step.rows {
+/// Returns some of a write step's rows in COPY text format.
+pub(crate) fn copy_rows(step: &SqlWriteStep<'_>, rows: Range<usize>) -> Result<Bytes, String> {
+    let mut text = Vec::with_capacity(rows.len() * 256);
+    for row in step.rows.iter().take(rows.end).skip(rows.start) {
         for (position, index) in step.columns.iter().enumerate() {
             if position > 0 {
                 text.push(b'\t');
@@ -54,7 +54,7 @@ pub(crate) fn column_array(step: &SqlWriteStep<'_>, index: usize) -> Result<Stri
 }
 
 /// Encodes a cell in the input format of its column's type; `None` is NULL.
-fn encode_cell<'a>(
+pub(super) fn encode_cell<'a>(
     cell: SqlRowCell<'a>,
     table: &SqlTargetTable,
     index: usize,
@@ -72,6 +72,18 @@ fn encode_cell<'a>(
         }
         let literal = array::array_literal(&items, element_encoding(kind));
         let literal = literal.map_err(|error| format!("{error} (column `{name}`)"))?;
+        if column.type_name == "pg_catalog._box" {
+            // The only built-in type whose elements are separated by semicolons.
+            let parts = literal.split('"').enumerate();
+            let parts = parts.map(|(index, part)| part.replace(',', [";", ","][index % 2]));
+            return Ok(Some(parts.collect::<Vec<_>>().join("\"").into()));
+        }
+        return Ok(Some(literal.into()));
+    }
+    // An array that JSON cannot express is a string in the server's format.
+    if let (true, SqlRowCell::Document(text)) = (column.spec.list, cell)
+        && let Ok(literal) = serde_json::from_str::<String>(text)
+    {
         return Ok(Some(literal.into()));
     }
     let is_time = matches!(

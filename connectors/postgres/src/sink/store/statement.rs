@@ -7,11 +7,12 @@ use hermod_connectors_sql::sink::{
     coalesce::{SqlStatementKind, SqlWriteStep},
     history::{self, HistorySqlDialect},
     table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
+    value::SqlRowCell,
 };
 use hermod_sdk::ColumnKind;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 
-use super::encoding::column_array;
+use super::{encoding::column_array, keyless::delete_matching_sql};
 use crate::name::quoted;
 
 /// A statement with its parameters.
@@ -20,6 +21,8 @@ pub(crate) struct PgBoundStatement<'a> {
     pub(crate) values: Vec<PgTextParam>,
     /// The table that rows are written to, and the index of each parameter's column.
     pub(crate) target: Option<(&'a SqlTargetTable, &'a [usize])>,
+    /// The number of rows that the statement must affect.
+    pub(crate) rows_min: u64,
 }
 
 /// A parameter in text format.
@@ -64,7 +67,35 @@ pub(crate) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement<'static>
         sql: format!("TRUNCATE {}{restart_clause}", tables.join(", ")),
         values: Vec::new(),
         target: None,
+        rows_min: 0,
     }
+}
+
+/// Returns the statements that keep copied sequences ahead of the values that a step writes.
+pub(crate) fn advance_sequences(step: &SqlWriteStep<'_>) -> Vec<PgBoundStatement<'static>> {
+    const ADVANCE: &str = "SELECT setval(s, $3::text::bigint) FROM (SELECT pg_get_serial_sequence($1, $2)::regclass AS s) q \
+                           WHERE s IS NOT NULL AND COALESCE(pg_sequence_last_value(s), 0) < $3::text::bigint";
+    let advance = |index: &usize| {
+        let column =
+            Some(&step.table.columns[*index]).filter(|column| column.has_copied_sequence)?;
+        let values = step.rows.iter().filter_map(|row| match row[*index] {
+            SqlRowCell::Json(text) => text.parse::<i64>().ok(),
+            _ => None,
+        });
+        let highest = values.max()?.to_string();
+        let values = [
+            step.table.sql.clone(),
+            column.spec.name.to_string(),
+            highest,
+        ];
+        Some(PgBoundStatement {
+            sql: ADVANCE.to_owned(),
+            values: values.map(PgTextParam).into(),
+            target: None,
+            rows_min: 0,
+        })
+    };
+    step.columns.iter().filter_map(advance).collect()
 }
 
 /// Returns the statements for a step that has rows.
@@ -86,6 +117,13 @@ pub(crate) fn step_statements<'a>(
         SqlStatementKind::Delete => vec![format!(
             "DELETE FROM {table} t USING {from} WHERE {join_condition}"
         )],
+        SqlStatementKind::DeleteMatching {
+            soft_delete_column,
+            marks,
+        } => {
+            vec![delete_matching_sql(step, &from, soft_delete_column, marks)]
+        }
+        SqlStatementKind::Fill => vec![fill_sql(step, &from)],
         SqlStatementKind::Insert => vec![insert],
         SqlStatementKind::Upsert => {
             let set = join_columns(step, ", ", is_updatable, |_, name, _| {
@@ -113,6 +151,29 @@ pub(crate) fn step_statements<'a>(
         SqlStatementKind::Update if set.is_empty() => Vec::new(),
         SqlStatementKind::Update => vec![update],
     };
+    bind(step, sql)
+}
+
+fn fill_sql(step: &SqlWriteStep<'_>, from: &str) -> String {
+    let set = join_columns(
+        step,
+        ", ",
+        |_| true,
+        |index, name, _| format!("{name} = {}", value(step, index)),
+    );
+    let filter = step.fill_filter(|name| format!("t.{}", quoted(name)));
+    format!("UPDATE {} t SET {set} FROM {from}{filter}", step.table.sql)
+}
+
+/// Binds a step's columns to each of its statements.
+fn bind<'a>(
+    step: &'a SqlWriteStep<'_>,
+    sql: Vec<String>,
+) -> Result<Vec<PgBoundStatement<'a>>, String> {
+    let rows_min = match step.action {
+        SqlStatementKind::DeleteMatching { .. } => step.rows.len() as u64,
+        _ => 0,
+    };
     sql.into_iter()
         .map(|sql| {
             let values = step
@@ -125,6 +186,7 @@ pub(crate) fn step_statements<'a>(
                 sql,
                 values,
                 target,
+                rows_min,
             })
         })
         .collect()

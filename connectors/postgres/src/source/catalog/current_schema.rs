@@ -13,6 +13,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CurrentTableNames {
     pub(crate) qualified_name: String,
+    is_partitioned: bool,
     columns: Vec<CurrentColumnName>,
 }
 
@@ -42,24 +43,32 @@ impl CurrentTableNames {
                  JOIN pg_am m ON m.oid = o.opcmethod AND m.amname = 'btree' \
                  JOIN pg_amop p ON p.amopfamily = o.opcfamily AND p.amopstrategy = 5 AND p.amoplefttype = below.id \
                  AND p.amoprighttype = below.id JOIN pg_operator x ON x.oid = p.amopopr \
-                 JOIN pg_namespace s ON s.oid = x.oprnamespace AND s.nspname <> 'pg_catalog' WHERE below.base = 0) \
+                 JOIN pg_namespace s ON s.oid = x.oprnamespace AND s.nspname <> 'pg_catalog' WHERE below.base = 0), c.relkind = 'p' \
                  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid \
                  WHERE c.oid = {table} AND a.attnum > 0 AND NOT a.attisdropped"
             ))
             .await?;
         let mut current = None;
         for row in rows {
-            let Some((qualified_name, column)) = parse_column(row) else {
+            let Some((qualified_name, is_partitioned, column)) = parse_column(row) else {
                 continue;
             };
             let columns = Vec::new();
             let current = current.get_or_insert(Self {
                 qualified_name,
+                is_partitioned,
                 columns,
             });
             current.columns.push(column);
         }
         Ok(current)
+    }
+
+    /// Returns the table for a FROM clause. Inheritance children are left out, because their rows are
+    /// published under their own names.
+    pub(crate) fn own_rows(&self) -> String {
+        let only = if self.is_partitioned { "" } else { "ONLY " };
+        format!("{only}{}", self.qualified_name)
     }
 
     /// Returns whether a column may have been renamed: its attribute number is unknown, and the
@@ -90,15 +99,22 @@ fn matches_name(quoted: &str, encoding: &PgColumnEncoding) -> bool {
     quoted == encoding.name || quoted == name(&encoding.name)
 }
 
-fn parse_column(row: PgTextRow) -> Option<(String, CurrentColumnName)> {
-    let [qualified_name, number, type_id, name, operator_schema] = row.try_into().ok()?;
+fn parse_column(row: PgTextRow) -> Option<(String, bool, CurrentColumnName)> {
+    let [
+        qualified_name,
+        number,
+        type_id,
+        name,
+        operator_schema,
+        is_partitioned,
+    ] = row.try_into().ok()?;
     let column = CurrentColumnName {
         number: number?.parse().ok()?,
         type_id: type_id?.parse().ok()?,
         name: name?,
         operator_schema,
     };
-    Some((qualified_name?, column))
+    Some((qualified_name?, is_partitioned? == "t", column))
 }
 
 impl CurrentColumnName {

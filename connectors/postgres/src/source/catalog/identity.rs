@@ -44,8 +44,6 @@ impl IdentityProblem {
 /// The result of checking tables before they are published.
 pub(crate) struct IdentityAssessment {
     pub(crate) problems: Vec<IdentityProblem>,
-    /// Whether a new publication needs `publish_generated_columns`, because a replica identity has a generated column.
-    pub(crate) needs_generated: bool,
 }
 
 /// Checks tables that are about to be added to a publication, which need not exist yet.
@@ -65,7 +63,6 @@ pub(crate) async fn assess(
         .filter_map(|leaf| leaf.problem(publication, false));
     Ok(IdentityAssessment {
         problems: problems.collect(),
-        needs_generated: leaves.iter().any(LeafTable::needs_generated),
     })
 }
 

@@ -1,10 +1,10 @@
 //! The tables to snapshot: the published tables and the leaf tables that hold their rows.
 
-use std::{collections::HashSet, sync::Arc};
+use std::sync::Arc;
 
 use hermod_sdk::{ConnectorError, ErrorKind, Text};
 
-use super::PgCatalog;
+use super::{PgCatalog, generated};
 use crate::{
     quote::{literal, name, table},
     source::{
@@ -66,7 +66,11 @@ pub(crate) async fn snapshot_units(
              WHERE p.pubname = {publication} ORDER BY l.oid::bigint"
         ))
         .await?;
-    Ok(rows.into_iter().filter_map(parse_unit).collect())
+    let filter = &catalog.scope.tables;
+    let units = rows.into_iter().filter_map(parse_unit);
+    Ok(units
+        .filter(|unit| !filter.excludes(&unit.published.schema, &unit.published.name))
+        .collect())
 }
 
 fn parse_unit(row: PgTextRow) -> Option<PgSnapshotUnit> {
@@ -119,7 +123,7 @@ pub(crate) async fn find_by_oid(
 }
 
 /// Looks up the columns and row filter that the stream applies to a table. Without a publication,
-/// all columns are selected; for a table outside the publication, none are.
+/// the columns are those that a new one would have; a table outside the publication has none.
 pub(crate) async fn load_projection(
     catalog: &mut PgCatalog,
     published: &PublishedTable,
@@ -134,13 +138,12 @@ pub(crate) async fn load_projection(
     let version = catalog.version().await?;
     let (column_filter, filter) = match publication {
         Some(publication) => publication_filters(catalog, published, publication, version).await?,
-        None => ("a.attgenerated = ''".to_owned(), None),
+        None => (capturable_columns(version), None),
     };
     let is_identity = match identity {
         b'f' => "true",
         b'n' => "false",
-        b'i' => "coalesce(a.attnum = ANY (i.indkey) AND i.indisreplident, false)",
-        _ => "coalesce(a.attnum = ANY (i.indkey) AND i.indisprimary, false)",
+        _ => "coalesce(a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]), false)",
     };
     let index = if *identity == b'i' {
         "i.indisreplident"
@@ -164,13 +167,11 @@ pub(crate) async fn load_projection(
         })
     };
     let stream_columns: Vec<PgStreamColumn> = rows.into_iter().filter_map(parse_column).collect();
-    let columns: Vec<_> = stream_columns
-        .iter()
-        .map(|parse_column| name(&parse_column.name))
-        .collect();
     let table = catalog
         .build_table(*id, schema, table, *identity, &stream_columns)
-        .await?;
+        .await?
+        .without_excluded();
+    let columns: Vec<_> = table.columns.iter().map(|it| name(&it.name)).collect();
     Ok(PublishedProjection {
         table: Arc::new(table),
         columns: columns.join(", "),
@@ -178,7 +179,21 @@ pub(crate) async fn load_projection(
     })
 }
 
-/// Returns the SQL conditions for a table's published columns and published rows.
+/// Returns the SQL condition for the columns `a` that a server of this version can publish.
+pub(crate) fn publishable_columns(version: u32) -> &'static str {
+    match version {
+        ..18 => "a.attgenerated = ''",
+        _ => "a.attgenerated <> 'v'",
+    }
+}
+
+/// Returns the SQL condition for the columns `a` that can be published or computed.
+pub(crate) fn capturable_columns(version: u32) -> String {
+    let is_publishable = publishable_columns(version);
+    format!("({is_publishable} OR {})", generated::IS_COMPUTABLE)
+}
+
+/// Returns the SQL conditions for a table's captured columns and published rows.
 ///
 /// The server enumerates all tables for each query of `pg_publication_tables`, which is slow with
 /// thousands of them, so this runs only one.
@@ -204,27 +219,23 @@ async fn publication_filters(
     let Some(Ok([names, filter])) = rows.into_iter().next().map(<[_; 2]>::try_from) else {
         return Ok(("false".to_owned(), None));
     };
-    let mut column_filter = match version {
-        ..18 => "a.attgenerated = ''",
-        _ => "true",
-    }
-    .to_owned();
+    let mut column_filter = publishable_columns(version).to_owned();
     if let Some(names) = names {
         column_filter = format!(
             "{column_filter} AND a.attname = ANY ({}::name[])",
             literal(&names)
         );
     }
-    Ok((column_filter, filter))
+    let is_computed = generated::is_computed(publication, version);
+    Ok((format!("({column_filter} OR {is_computed})"), filter))
 }
 
-/// Resolves the tables for an incremental snapshot: the named ones, or all if none are named. Fails
-/// if one has no key.
-pub(crate) async fn resolve_for_resnapshot(
+/// Resolves the names of captured tables. Without names, returns all of them.
+pub(crate) async fn resolve_captured(
     catalog: &mut PgCatalog,
     publication: &str,
     tables: &[Text],
-) -> Result<Vec<u32>, ConnectorError> {
+) -> Result<Vec<PublishedTable>, ConnectorError> {
     let mut units: Vec<_> = snapshot_units(catalog, publication).await?;
     // The partitions of a table are not necessarily adjacent.
     units.sort_by_key(|unit| unit.published.id);
@@ -248,33 +259,5 @@ pub(crate) async fn resolve_for_resnapshot(
     if tables.is_empty() {
         selected = units.into_iter().map(|unit| unit.published).collect();
     }
-    let ids: Vec<_> = selected.iter().map(|published| published.id).collect();
-    let keyless = without_key(catalog, &ids).await?;
-    for published in &selected {
-        if keyless.contains(&published.id) {
-            let PublishedTable { schema, name, .. } = published;
-            let message =
-                format!("`{schema}.{name}` has no key, which an incremental snapshot requires");
-            let hint = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table(schema, name));
-            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_remedy(hint));
-        }
-    }
-    Ok(ids)
-}
-
-/// Returns those of the given tables that have neither a primary key nor a replica identity index.
-pub(crate) async fn without_key(
-    catalog: &mut PgCatalog,
-    tables: &[u32],
-) -> Result<HashSet<u32>, ConnectorError> {
-    let ids: Vec<_> = tables.iter().map(u32::to_string).collect();
-    let rows = catalog
-        .query(&format!(
-            "SELECT c.oid FROM pg_class c WHERE c.oid = ANY ('{{{}}}'::oid[]) AND NOT EXISTS \
-             (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND (i.indisprimary OR c.relreplident = 'i' AND i.indisreplident))",
-            ids.join(",")
-        ))
-        .await?;
-    let ids = rows.into_iter().flatten().flatten();
-    Ok(ids.filter_map(|id| id.parse().ok()).collect())
+    Ok(selected)
 }

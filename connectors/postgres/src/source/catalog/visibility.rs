@@ -28,6 +28,17 @@ impl InvisibleXids {
         })
     }
 
+    /// Returns the oldest invisible transaction. Everything that was written later, even by a
+    /// subtransaction, has this ID or a higher one.
+    pub(crate) fn horizon(&self) -> u32 {
+        self.in_progress.first().copied().unwrap_or(self.xmax)
+    }
+
+    /// Returns whether a visible transaction is no older than `horizon`.
+    pub(crate) fn is_since(&self, id: u32, horizon: u32) -> bool {
+        id.wrapping_sub(horizon) < self.xmax.wrapping_sub(horizon)
+    }
+
     /// Returns whether a transaction is invisible. IDs wrap around, so they are compared modulo
     /// 2^32.
     pub(crate) fn contains(&self, id: u32) -> bool {

@@ -37,20 +37,12 @@ impl PgCopyRow {
     /// Builds a row of `count` columns from fetched values. Missing columns are marked as
     /// unchanged.
     pub(crate) fn from_values(count: usize, values: &[(usize, Option<String>)]) -> Self {
-        let mut row = Self::default();
-        for column in 0..count {
-            row.count += 1;
-            match values.iter().find(|(index, _)| *index == column) {
-                Some((_, Some(text))) => {
-                    row.bytes.push(b't');
-                    row.bytes.extend((text.len() as u32).to_be_bytes());
-                    row.bytes.extend(text.as_bytes());
-                }
-                Some((_, None)) => row.bytes.push(b'n'),
-                None => row.bytes.push(b'u'),
-            }
-        }
-        row
+        let value = |column| match values.iter().find(|(index, _)| *index == column) {
+            Some((_, Some(text))) => TupleValue::Text(text.as_bytes()),
+            Some((_, None)) => TupleValue::Null,
+            None => TupleValue::Unchanged,
+        };
+        Self::from_tuple_values((0..count).map(value))
     }
 
     fn push(&mut self, field: &[u8]) {
@@ -86,23 +78,31 @@ impl PgCopyRow {
 
     /// Marks columns as unchanged, as the stream does for unchanged TOAST values.
     pub(crate) fn without(&self, is_omitted: impl Fn(usize) -> bool) -> Self {
-        let mut bytes = Vec::with_capacity(self.bytes.len());
-        for (index, datum) in self.tuple().values().enumerate() {
-            match datum {
-                _ if is_omitted(index) => bytes.push(b'u'),
+        let values = self.tuple().values().enumerate();
+        Self::from_tuple_values(values.map(|(index, value)| {
+            if is_omitted(index) {
+                TupleValue::Unchanged
+            } else {
+                value
+            }
+        }))
+    }
+
+    pub(crate) fn from_tuple_values<'a>(values: impl IntoIterator<Item = TupleValue<'a>>) -> Self {
+        let mut row = Self::default();
+        for value in values {
+            row.count += 1;
+            match value {
                 TupleValue::Text(text) => {
-                    bytes.push(b't');
-                    bytes.extend_from_slice(&(text.len() as u32).to_be_bytes());
-                    bytes.extend_from_slice(text);
+                    row.bytes.push(b't');
+                    row.bytes.extend((text.len() as u32).to_be_bytes());
+                    row.bytes.extend_from_slice(text);
                 }
-                TupleValue::Null => bytes.push(b'n'),
-                TupleValue::Unchanged => bytes.push(b'u'),
+                TupleValue::Null => row.bytes.push(b'n'),
+                TupleValue::Unchanged => row.bytes.push(b'u'),
             }
         }
-        Self {
-            bytes,
-            count: self.count,
-        }
+        row
     }
 
     pub(crate) fn tuple(&self) -> TupleData<'_> {

@@ -61,6 +61,9 @@ impl RowMessageEncoder {
         let mut previous_values = previous_row.map(|row| row.values());
         for (index, (encoding, mut datum)) in table.columns.iter().zip(new.values()).enumerate() {
             let previous = previous_values.as_mut().and_then(Iterator::next);
+            let Some(field) = encoding.field else {
+                continue;
+            };
             if datum == TupleValue::Unchanged {
                 let previous = previous.filter(|_| is_full_row || encoding.is_identity);
                 let fetched_value = fetched.iter().find(|(column, _)| *column == index);
@@ -72,7 +75,7 @@ impl RowMessageEncoder {
                 };
             }
             if datum == TupleValue::Unchanged {
-                self.unchanged.push(index as u16);
+                self.unchanged.push(field);
                 continue;
             }
             if !is_first {
@@ -83,7 +86,7 @@ impl RowMessageEncoder {
             match datum {
                 TupleValue::Text(text) => {
                     if value_json::write(&mut self.out, encoding.format, text) {
-                        self.json_nulls.push(index as u16);
+                        self.json_nulls.push(field);
                     }
                 }
                 TupleValue::Null | TupleValue::Unchanged => self.out.put_slice(b"null"),
@@ -126,7 +129,7 @@ impl RowMessageEncoder {
         self.out.put_u8(b'{');
         let mut is_first = true;
         for (encoding, datum) in table.columns.iter().zip(tuple.values()) {
-            if !is_full_row && !encoding.is_identity {
+            if encoding.field.is_none() || !is_full_row && !encoding.is_identity {
                 continue;
             }
             if !is_first {
@@ -281,16 +284,27 @@ pub(crate) fn omitted_columns(
         return Vec::new();
     }
     let columns = table.columns.iter().zip(new.values()).enumerate();
-    let omitted = columns
-        .filter(|(_, (encoding, datum))| *datum == TupleValue::Unchanged && !encoding.is_identity);
+    let omitted = columns.filter(|(_, (encoding, datum))| {
+        *datum == TupleValue::Unchanged && !encoding.is_identity && encoding.field.is_some()
+    });
     omitted.map(|(index, _)| index).collect()
 }
 
-/// Returns a row's key values with their column indexes, for a lookup.
-pub(crate) fn key_values(table: &PgTableSchema, tuple: TupleData<'_>) -> Vec<(usize, String)> {
-    let text = |index: &usize| match tuple.values().nth(*index) {
-        Some(TupleValue::Text(text)) => Some((*index, String::from_utf8_lossy(text).into_owned())),
-        _ => None,
+/// Returns a row's key values with their column indexes, for a lookup. The old row supplies the
+/// unchanged TOAST values among them.
+pub(crate) fn key_values(
+    table: &PgTableSchema,
+    tuple: TupleData<'_>,
+    old: Option<OldTuple<'_>>,
+) -> Vec<(usize, String)> {
+    let old = old.map(|(OldTuple::Key(old) | OldTuple::Row(old))| old);
+    let text = |index: &usize| {
+        let value = tuple.values().nth(*index);
+        let value = value.filter(|value| *value != TupleValue::Unchanged);
+        match value.or_else(|| old?.values().nth(*index))? {
+            TupleValue::Text(text) => Some((*index, String::from_utf8_lossy(text).into_owned())),
+            _ => None,
+        }
     };
     table.key.iter().filter_map(text).collect()
 }

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use hermod_sdk::{Column, Message, MessageMetadata, RowMetadata, RowSchema, Text};
+use serde_json::Value;
 
 use super::{
     column_type::{PgTypeMap, resolve_type},
+    pgoutput::{PgoutputParseError, RelationBody},
     value_json::{self, PgValueFormat},
 };
 
@@ -19,6 +21,36 @@ pub(crate) struct PgStreamColumn {
     pub(crate) is_identity: bool,
 }
 
+/// A table as described by the stream.
+#[derive(Clone, Debug)]
+pub(crate) struct StreamedRelation {
+    pub(crate) id: u32,
+    pub(crate) schema: String,
+    pub(crate) name: String,
+    /// `pg_class.relreplident`.
+    pub(crate) identity: u8,
+    pub(crate) columns: Vec<PgStreamColumn>,
+}
+
+impl StreamedRelation {
+    pub(crate) fn parse(body: &RelationBody<'_>) -> Result<Self, PgoutputParseError> {
+        let attributes = body.attributes()?.into_iter();
+        let columns = attributes.map(|attribute| PgStreamColumn {
+            name: attribute.name.to_owned(),
+            type_id: attribute.type_id,
+            modifier: attribute.modifier,
+            is_identity: attribute.is_identity,
+        });
+        Ok(Self {
+            id: body.id,
+            schema: body.schema.to_owned(),
+            name: body.name.to_owned(),
+            identity: body.identity,
+            columns: columns.collect(),
+        })
+    }
+}
+
 /// A column as currently described by the catalog.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PgCatalogColumn {
@@ -26,7 +58,7 @@ pub(crate) struct PgCatalogColumn {
     /// The attribute number, which survives a rename.
     pub(crate) number: Option<u16>,
     pub(crate) is_required: bool,
-    /// Whether it is part of the primary key.
+    /// Whether it is part of the primary key, or of the unique index that takes its place.
     pub(crate) is_key: bool,
     /// Whether that key is deferrable.
     pub(crate) is_deferrable: bool,
@@ -82,6 +114,8 @@ pub(crate) struct PgTableSchema {
     pub(crate) key: Vec<usize>,
     /// Whether two rows may temporarily share a key within a transaction.
     pub(crate) has_deferrable_key: bool,
+    /// Whether the table is published, but its changes are not captured.
+    pub(crate) is_ignored: bool,
     pub(crate) row_schema: Arc<RowSchema>,
     /// The metadata shared by all messages that carry a complete row.
     pub(crate) metadata: MessageMetadata,
@@ -94,10 +128,24 @@ pub(crate) struct PgColumnEncoding {
     /// The attribute number, if the name was found in the catalog.
     pub(crate) number: Option<u16>,
     pub(crate) type_id: u32,
+    pub(crate) modifier: i32,
+    /// Its index in the row schema; `None` if the column is excluded.
+    pub(crate) field: Option<u16>,
     /// The JSON-encoded name, followed by a colon.
     pub(crate) json_prefix: Box<[u8]>,
     pub(crate) format: PgValueFormat,
     pub(crate) is_identity: bool,
+}
+
+impl PgColumnEncoding {
+    /// Converts a value to the form it has in a payload. Returns `None` for a JSON `null`, which
+    /// could not be told from NULL.
+    pub(crate) fn json_value(&self, text: &str) -> Option<Value> {
+        let mut json = bytes::BytesMut::new();
+        value_json::write(&mut json, self.format, text.as_bytes());
+        let value: Value = serde_json::from_slice(&json).ok()?;
+        (!value.is_null()).then_some(value)
+    }
 }
 
 /// A table's OID and qualified name.
@@ -123,17 +171,18 @@ impl PgTableSchema {
                 .iter()
                 .find(|candidate| candidate.name == stream_column.name)
         };
-        let is_primary = |stream_column: &PgStreamColumn| {
-            catalog_column(stream_column).is_some_and(|catalog_column| catalog_column.is_key)
-        };
-        // With REPLICA IDENTITY FULL the server flags every column, so the flags do not indicate
-        // the key. With an index as the identity, a delete carries only that index's columns.
-        let has_primary = identity != b'i' && stream_columns.iter().any(is_primary);
+        // The flags are as old as the rows, unlike the catalog. With REPLICA IDENTITY FULL, however,
+        // the server flags every column.
+        let has_flags = identity != b'f' && stream_columns.iter().any(|it| it.is_identity);
+        // I12: a part of a key would merge rows.
+        let mut catalog_key = catalog_columns.iter().filter(|it| it.is_key);
+        let has_catalog_key = !has_flags
+            && catalog_key.all(|key| stream_columns.iter().any(|it| it.name == key.name));
         let is_key = |stream_column: &PgStreamColumn| {
-            if has_primary {
-                is_primary(stream_column)
+            if has_catalog_key {
+                catalog_column(stream_column).is_some_and(|it| it.is_key)
             } else {
-                stream_column.is_identity && identity != b'f'
+                has_flags && stream_column.is_identity
             }
         };
         let mut columns = Vec::with_capacity(stream_columns.len());
@@ -143,28 +192,28 @@ impl PgTableSchema {
             let mut column = Column::new(&*stream_column.name, value_type.kind);
             column.list = value_type.format.delimiter.is_some();
             column.key = is_key(stream_column);
-            column.nullable = !column.key
-                && !catalog_column(stream_column)
-                    .is_some_and(|catalog_column| catalog_column.is_required);
+            let in_catalog = catalog_column(stream_column);
+            column.nullable = !column.key && !in_catalog.is_some_and(|it| it.is_required);
             column.size = value_type.size;
             column.scale = value_type.scale;
             column.native = type_names
                 .get(index)
                 .map(|name| Text::from(&**name))
                 .unwrap_or_default();
-            columns.push(column);
             let mut json_prefix = bytes::BytesMut::new();
             value_json::write_text(&mut json_prefix, stream_column.name.as_bytes());
             json_prefix.extend_from_slice(b":");
             encodings.push(PgColumnEncoding {
                 name: stream_column.name.clone(),
-                number: catalog_column(stream_column)
-                    .and_then(|catalog_column| catalog_column.number),
+                number: in_catalog.and_then(|it| it.number),
                 type_id: stream_column.type_id,
+                modifier: stream_column.modifier,
+                field: Some(index as u16),
                 json_prefix: json_prefix.to_vec().into(),
                 format: value_type.format,
-                is_identity: stream_column.is_identity,
+                is_identity: stream_column.is_identity || column.key,
             });
+            columns.push(column);
         }
         let key = columns.iter().enumerate().filter(|(_, column)| column.key);
         let key = key.map(|(index, _)| index).collect();
@@ -176,16 +225,57 @@ impl PgTableSchema {
             name: ident.name.into(),
             columns: encodings,
             key,
-            has_deferrable_key: has_primary
-                && catalog_columns
-                    .iter()
-                    .any(|catalog_column| catalog_column.is_deferrable),
-            metadata: Message::new("", "")
-                .with_row(RowMetadata::new(Arc::clone(&row_schema)))
-                .metadata,
+            has_deferrable_key: has_catalog_key
+                && catalog_columns.iter().any(|it| it.is_deferrable),
+            is_ignored: false,
+            metadata: row_metadata(&row_schema),
             row_schema,
         }
     }
+
+    /// Leaves the columns that are not selected out of the messages. Key columns always stay.
+    pub(crate) fn select_columns(&mut self, is_selected: impl Fn(&str) -> bool) {
+        let mut selected = Vec::new();
+        for (encoding, column) in self.columns.iter_mut().zip(self.row_schema.columns()) {
+            encoding.field = None;
+            if column.key || is_selected(&encoding.name) {
+                encoding.field = Some(selected.len() as u16);
+                selected.push(column.clone());
+            }
+        }
+        self.row_schema = RowSchema::new(selected);
+        self.metadata = row_metadata(&self.row_schema);
+    }
+
+    /// Returns the schema of tuples that hold only the selected columns.
+    pub(crate) fn without_excluded(mut self) -> Self {
+        let key = self.key.iter().filter_map(|it| self.columns[*it].field);
+        self.key = key.map(usize::from).collect();
+        self.columns.retain(|encoding| encoding.field.is_some());
+        self
+    }
+
+    /// Marks the table as not captured, so that none of its values is ever looked up.
+    pub(crate) fn ignore(&mut self) {
+        (self.is_ignored, self.has_deferrable_key) = (true, false);
+        for encoding in &mut self.columns {
+            encoding.field = None;
+        }
+    }
+
+    /// Returns the columns that appear in messages.
+    pub(crate) fn captured(&self) -> impl Iterator<Item = &PgColumnEncoding> {
+        self.columns.iter().filter(|it| it.field.is_some())
+    }
+
+    pub(crate) fn column(&self, name: &str) -> Option<&PgColumnEncoding> {
+        self.captured().find(|encoding| encoding.name == name)
+    }
+}
+
+fn row_metadata(row_schema: &Arc<RowSchema>) -> MessageMetadata {
+    let row = RowMetadata::new(Arc::clone(row_schema));
+    Message::new("", "").with_row(row).metadata
 }
 
 #[cfg(test)]

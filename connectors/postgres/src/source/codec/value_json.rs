@@ -185,11 +185,12 @@ fn write_bytes(out: &mut BytesMut, text: &[u8]) {
 }
 
 /// Writes an array as nested JSON arrays. An array whose lower bound is not 1 would lose its
-/// bounds, so it is written as a string in the server's format.
+/// bounds, so it is written as a string in the server's format. So is an array of JSON values that
+/// would be ambiguous.
 ///
 /// Source: PostgreSQL manual, "Array Input and Output Syntax".
 fn write_array(out: &mut BytesMut, encoding: PgJsonEncoding, delimiter: u8, text: &[u8]) {
-    if text.first() != Some(&b'{') {
+    if text.first() != Some(&b'{') || encoding == PgJsonEncoding::Json && is_ambiguous(text) {
         write_text(out, text);
         return;
     }
@@ -228,6 +229,14 @@ fn write_array(out: &mut BytesMut, encoding: PgJsonEncoding, delimiter: u8, text
         }
         index += 1;
     }
+}
+
+/// Returns whether an array of JSON values has a `null`, which would look like SQL NULL, or several
+/// dimensions, which would look like values that are arrays.
+fn is_ambiguous(array: &[u8]) -> bool {
+    // A quotation mark within an element follows a backslash.
+    let mut nulls = memchr::memmem::find_iter(array, b"\"null\"");
+    array.starts_with(b"{{") || nulls.any(|at| matches!(array[..at], [.., b'{' | b',']))
 }
 
 #[cfg(test)]
@@ -362,5 +371,16 @@ mod tests {
             json_array(PgJsonEncoding::Number, "[0:1]={1,2}"),
             r#""[0:1]={1,2}""#
         );
+    }
+
+    #[test]
+    fn i12_json_array_keeps_its_nulls_and_dimensions() {
+        for (text, expected) in [
+            (r#"{1,NULL,"\"null\""}"#, r#"[1,null,"null"]"#),
+            (r#"{1,"null"}"#, r#""{1,\"null\"}""#),
+            ("{{1},{2}}", r#""{{1},{2}}""#),
+        ] {
+            assert_eq!(json_array(PgJsonEncoding::Json, text), expected);
+        }
     }
 }

@@ -21,6 +21,24 @@ pub(crate) fn add(pending: &mut PendingSnapshotTables, tables: &PendingSnapshotT
     }
 }
 
+/// Returns an encoded list with one more table.
+pub(crate) fn with(text: &str, table: u32) -> Text {
+    let mut tables = decode(text);
+    tables.entry(table).or_default();
+    encode(&tables)
+}
+
+/// Returns an encoded list without a table.
+pub(crate) fn without(text: &str, table: u32) -> Text {
+    let mut tables = decode(text);
+    tables.remove(&table);
+    encode(&tables)
+}
+
+pub(crate) fn contains(text: &str, table: u32) -> bool {
+    decode(text).contains_key(&table)
+}
+
 pub(crate) fn encode(tables: &PendingSnapshotTables) -> Text {
     let encode_group = |truncates: bool| {
         let group = tables

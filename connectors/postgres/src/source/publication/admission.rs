@@ -2,18 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use hermod_sdk::ConnectorError;
+use hermod_sdk::{ConnectorError, Text};
 
 use super::{
-    PgCatalogTable, PublicationSpec, comment, comment_statement, compare_and_alter,
-    metadata::PublicationMetadata, resolve_tables, wait_for_vacuum,
+    PgCatalogTable, PublicationSpec, comment, comment_statement, compare_and_alter, find_tables,
+    metadata::PublicationMetadata, wait_for_vacuum,
 };
 use crate::{
-    quote::{PgTableName, name},
+    quote::{name, table},
     source::catalog::{
         PgCatalog,
         identity::{self, IdentityProblem},
-        tables,
     },
 };
 
@@ -82,9 +81,9 @@ pub(crate) async fn admit(
     if problems.is_empty() {
         return Ok(problems);
     }
-    let is_explicit = |text: &&String| text.parse().is_ok_and(|it: PgTableName| it.table != "*");
+    let is_explicit = |text: &&String| !text.contains('*');
     let explicit_names: Vec<_> = spec.tables.iter().filter(is_explicit).cloned().collect();
-    let named = resolve_tables(catalog, &explicit_names).await?;
+    let (named, _) = find_tables(catalog, &explicit_names).await?;
     let is_newly_named = |problem: &IdentityProblem| {
         !metadata.excluded.contains(&problem.member)
             && named.iter().any(|it| it.id == problem.member)
@@ -97,32 +96,82 @@ pub(crate) async fn admit(
     Ok(problems)
 }
 
-/// Records which published tables need a backfill. A backfill requires a key, so a keyless table
-/// stays marked as excluded, although it is published, until it gets a key or all tables are
-/// re-snapshotted.
-pub(crate) async fn record_backfills(
+/// I13: removes the tables from `missing` that only their owner could publish, unless this is the
+/// first start. Returns their names.
+pub(crate) async fn skip_not_owned(
     catalog: &mut PgCatalog,
     spec: &PublicationSpec<'_>,
-    metadata: &mut PublicationMetadata,
-    (retained, added): (&[PgCatalogTable], &[PgCatalogTable]),
-) -> Result<(), ConnectorError> {
-    let incomplete = retained
-        .iter()
-        .filter(|table| metadata.excluded.contains(&table.id));
-    let ids: Vec<_> = incomplete.chain(added).map(|table| table.id).collect();
-    let keyless = tables::without_key(catalog, &ids).await?;
-    for id in ids {
-        if spec.resume_lsn.is_some() && keyless.contains(&id) {
-            metadata.exclude_table(id);
-        } else {
-            metadata.add_table(id);
-        }
+    missing: &mut Vec<PgCatalogTable>,
+) -> Result<Vec<String>, ConnectorError> {
+    if spec.resume_lsn.is_none() || missing.is_empty() {
+        return Ok(Vec::new());
     }
-    Ok(())
+    let ids: Vec<_> = missing.iter().map(|it| it.id.to_string()).collect();
+    let sql = format!(
+        "SELECT oid FROM pg_class WHERE oid = ANY ('{{{}}}'::oid[]) AND NOT pg_has_role(relowner, 'USAGE')",
+        ids.join(",")
+    );
+    let rows = catalog.query(&sql).await?.into_iter().flatten().flatten();
+    let ids: Vec<u32> = rows.filter_map(|id| id.parse().ok()).collect();
+    let skipped = missing.iter().filter(|it| ids.contains(&it.id));
+    let names = skipped.map(|it| table(&it.schema, &it.name)).collect();
+    missing.retain(|it| !ids.contains(&it.id));
+    Ok(names)
 }
 
-/// Describes the configured tables that are not captured, or only partially.
-pub(crate) fn warning(problems: &[IdentityProblem], incomplete: &[String]) -> Option<String> {
+/// I12: records the tables under whose names the targets may hold stale rows: those of a
+/// predecessor, or their own from before they were removed from the publication.
+pub(crate) fn exclude_replacements(
+    metadata: &mut PublicationMetadata,
+    retained: &[PgCatalogTable],
+    missing: &[PgCatalogTable],
+) {
+    for entry in retained {
+        if metadata.is_successor(&table(&entry.schema, &entry.name), entry.id) {
+            metadata.exclude_table(entry.id);
+        }
+    }
+    for entry in missing {
+        if metadata.has_name(&table(&entry.schema, &entry.name)) {
+            metadata.exclude_table(entry.id);
+        }
+    }
+}
+
+/// Returns the name of each table that was not admitted, with the reason.
+pub(crate) fn reasons(
+    tables: &[PgCatalogTable],
+    problems: &[IdentityProblem],
+) -> Vec<(Text, &'static str)> {
+    let describe = |entry: &PgCatalogTable| {
+        let reason = if problems.iter().any(|problem| problem.member == entry.id) {
+            "its changes are not captured until it has a usable replica identity"
+        } else {
+            "its changes are not captured, because only its owner can publish it"
+        };
+        (format!("{}.{}", entry.schema, entry.name).into(), reason)
+    };
+    tables.iter().map(describe).collect()
+}
+
+/// Records which published tables need a backfill: the added ones, and those that were not captured
+/// for a while.
+pub(crate) fn record_backfills(
+    metadata: &mut PublicationMetadata,
+    retained: &[PgCatalogTable],
+    added: &[PgCatalogTable],
+) {
+    let incomplete = retained
+        .iter()
+        .filter(|it| metadata.excluded.contains(&it.id));
+    let ids: Vec<_> = incomplete.chain(added).map(|it| it.id).collect();
+    for id in ids {
+        metadata.add_table(id);
+    }
+}
+
+/// Describes the configured tables that are not captured.
+pub(crate) fn warning(problems: &[IdentityProblem], not_owned: &[String]) -> Option<String> {
     let mut parts = Vec::new();
     if !problems.is_empty() {
         let mut tables: Vec<_> = problems
@@ -134,11 +183,10 @@ pub(crate) fn warning(problems: &[IdentityProblem], incomplete: &[String]) -> Op
         let (tables, problems) = (tables.join(", "), identity::describe(problems));
         parts.push(format!("not captured: {tables}. {problems}"));
     }
-    if !incomplete.is_empty() {
+    if !not_owned.is_empty() {
         parts.push(format!(
-            "the copy of {} may differ from the source: changes are captured, but earlier rows cannot be backfilled without a \
-             key. Add a primary key and restart the workflow, or drop the slot and restart it with `snapshot: when_needed`",
-            incomplete.join(", ")
+            "not captured: {}. Only a table's owner can publish it; grant the owner's role to the user and restart the workflow",
+            not_owned.join(", ")
         ));
     }
     (!parts.is_empty()).then(|| parts.join("; "))

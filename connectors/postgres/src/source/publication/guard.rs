@@ -1,8 +1,8 @@
 //! I11: checks the publication while the source runs, because new partitions join it automatically
-//! and tables can lose their keys. Also detects replaced tables, and partitions that are attached
-//! or detached along with their rows.
+//! and tables can lose their keys. Also detects new and replaced tables, and reads the schemas for
+//! the decoder.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use hermod_sdk::ConnectorError;
 use tokio::{
@@ -11,13 +11,21 @@ use tokio::{
 };
 
 use super::{PublicationSpec, PublicationState};
+use crate::quote::{literal, table};
 use crate::source::{
     catalog::{
         PgCatalog,
+        definition::{self, PgDefinitions},
         identity::{self, IdentityProblem},
-        layout::{self, PublicationLayout},
+        layout::PublicationLayout,
     },
     publication,
+    schema::{
+        SchemaTracker,
+        channel::{CatalogObservation, LayoutChannel},
+        status::TableStatuses,
+    },
+    snapshot::window::PREFIX,
 };
 
 /// Minimum interval between checks. With very many tables, the interval is a multiple of the time
@@ -26,27 +34,27 @@ const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL_FACTOR: u32 = 5;
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// Maximum number of tables listed in a warning.
-const LISTED_TABLES_MAX: usize = 10;
+pub(crate) const LISTED_TABLES_MAX: usize = 10;
+/// Minimum interval between checks that the decoder asks for.
+const REQUEST_DELAY: Duration = Duration::from_millis(200);
+/// Interval between reads of the defaults, which change with every value a sequence assigns.
+const DEFAULTS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Results of the checks.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GuardStatus {
     /// Whether the set of captured tables has changed, so that the source must be reopened.
     pub(crate) must_reopen: bool,
-    /// Problems that Hermod cannot repair: tables that it may not remove, unlogged partitions and
-    /// dropped tables.
+    /// Problems that Hermod cannot repair: tables that it may not remove, and excluded key columns.
     pub(crate) warning: Option<String>,
     /// The error of the last check, if it failed.
     check_error: Option<String>,
-    /// Tables whose copies may differ from the source until their next snapshot, with the latest reason.
-    pub(crate) diverged: BTreeMap<u32, String>,
 }
 
 impl GuardStatus {
     pub(crate) fn warnings(&self) -> impl Iterator<Item = &str> {
-        let diverged = self.diverged.values().take(LISTED_TABLES_MAX);
         let guard_warnings = self.check_error.iter().chain(&self.warning);
-        guard_warnings.chain(diverged).map(String::as_str)
+        guard_warnings.map(String::as_str)
     }
 }
 
@@ -59,37 +67,48 @@ pub(crate) struct PublicationGuard {
     /// Configured tables that are excluded until their replica identity is fixed.
     excluded: Vec<u32>,
     pub(crate) status: Sender<GuardStatus>,
-    /// Whether reopening the source publishes the tables that the configured names then resolve to.
-    follows_names: bool,
-    /// The tables as of the last check.
-    layout: PublicationLayout,
-    /// The captured tables by name, as of startup.
-    names: BTreeMap<String, u32>,
+    /// The configured names and patterns, and the tables that they selected at startup.
+    tables: Vec<String>,
+    selected: HashSet<u32>,
+    channel: Arc<LayoutChannel>,
+    statuses: Arc<TableStatuses>,
+    /// The tables' quoted names and OIDs, as last recorded in the publication.
+    names: Vec<(String, u32)>,
+    /// The defaults as of their last read, and when to read them again.
+    defaults: PgDefinitions,
+    defaults_due: Instant,
 }
 
 impl PublicationGuard {
-    pub(crate) async fn new(
-        mut catalog: PgCatalog,
+    pub(crate) fn new(
+        catalog: PgCatalog,
         spec: &PublicationSpec<'_>,
         state: &PublicationState,
-    ) -> Result<Self, ConnectorError> {
-        let layout = PublicationLayout::read(&mut catalog, spec.publication).await?;
-        Ok(Self {
+        schemas: &SchemaTracker,
+    ) -> Self {
+        Self {
             catalog,
             publication: spec.publication.to_owned(),
             is_managed: state.is_managed,
             excluded: state.excluded.clone(),
             status: Sender::default(),
-            follows_names: state.is_managed && !spec.tables.is_empty(),
-            names: layout.published().collect(),
-            layout,
-        })
+            tables: spec.tables.to_vec(),
+            selected: state.selected.iter().copied().collect(),
+            channel: Arc::clone(&schemas.channel),
+            statuses: Arc::clone(&schemas.statuses),
+            names: Vec::new(),
+            defaults: PgDefinitions::new(),
+            defaults_due: Instant::now(),
+        }
     }
 
     pub(crate) async fn run(mut self) {
         let mut interval = CHECK_INTERVAL_MIN;
         loop {
-            sleep(interval).await;
+            tokio::select! {
+                () = sleep(interval) => {}
+                () = self.channel.requested() => sleep(REQUEST_DELAY).await,
+            }
             let started_at = Instant::now();
             let result = self.check().await;
             interval = (started_at.elapsed() * CHECK_INTERVAL_FACTOR)
@@ -130,14 +149,21 @@ impl PublicationGuard {
             return Ok(());
         }
         let mut warnings = Vec::from_iter(published_warning(&self.publication, &problems));
-        self.check_layout().await?;
-        warnings.extend(self.layout.unlogged().take(LISTED_TABLES_MAX));
-        warnings.extend(
-            self.check_names()
-                .await?
-                .into_iter()
-                .take(LISTED_TABLES_MAX),
-        );
+        let layout = PublicationLayout::read(&mut self.catalog, &self.publication, None).await?;
+        let (selected, _) = publication::selected_ids(&mut self.catalog, &self.tables).await?;
+        if self.is_managed && selected.iter().any(|id| !self.selected.contains(id)) {
+            self.status.send_modify(|status| status.must_reopen = true);
+            return Ok(());
+        }
+        let scope = &self.catalog.scope;
+        let errors = layout
+            .tables
+            .values()
+            .filter_map(|it| it.check_key(scope).err());
+        let keys = errors.map(|error| format!("{error}; until then it is captured"));
+        warnings.extend(keys.take(LISTED_TABLES_MAX));
+        self.record_names(&layout).await?;
+        self.publish_layout(layout).await?;
         let warning = (!warnings.is_empty()).then(|| warnings.join("; "));
         if warning != self.status.borrow().warning {
             if let Some(warning) = &warning {
@@ -159,48 +185,58 @@ impl PublicationGuard {
         Ok(())
     }
 
-    async fn check_layout(&mut self) -> Result<(), ConnectorError> {
-        let layout = PublicationLayout::read(&mut self.catalog, &self.publication).await?;
-        for change in layout.changes_since(&self.layout) {
-            if change.needs_publishing && self.follows_names {
-                self.status.send_modify(|status| status.must_reopen = true);
-                continue;
-            }
-            let hint = if change.needs_publishing {
-                "add it to the publication, and request a snapshot"
-            } else {
-                "to bring the target up to date, make sure that it has the same columns and \
-                 key, and request a snapshot"
-            };
-            let description = change.text;
-            let warning = format!("{description}, which produces no change events; {hint}");
-            tracing::warn!("{warning}");
-            self.status.send_modify(|status| {
-                status.diverged.insert(change.table, warning);
-            });
+    /// Hands a layout to the decoder, if it has news.
+    async fn publish_layout(&mut self, layout: PublicationLayout) -> Result<(), ConnectorError> {
+        self.statuses.set_estimates(&layout.estimates);
+        let definitions = self.read_definitions(&layout).await?;
+        if let Some(marker) = self.channel.offer(CatalogObservation {
+            layout,
+            definitions,
+        }) {
+            let marker = literal(&marker);
+            let sql = format!("SELECT pg_logical_emit_message(true, '{PREFIX}', {marker})");
+            let result = self.catalog.query(&sql).await;
+            result.inspect_err(|_| self.channel.withdraw())?;
         }
-        self.layout = layout;
         Ok(())
     }
 
-    /// Returns warnings for the captured tables that were replaced, dropped or renamed.
-    async fn check_names(&mut self) -> Result<Vec<String>, ConnectorError> {
-        let mut warnings = Vec::new();
-        for (name, successor) in layout::reassigned(&mut self.catalog, &self.names).await? {
-            match successor {
-                Some(_) if self.follows_names => {
-                    self.status.send_modify(|status| status.must_reopen = true);
-                }
-                Some(_) => warnings.push(format!(
-                    "{name} was replaced by another table; make sure that the new table is in \
-                     the publication, and request a snapshot"
-                )),
-                None => warnings.push(format!(
-                    "{name} was dropped or renamed; its rows stay in the sinks"
-                )),
+    async fn read_definitions(
+        &mut self,
+        layout: &PublicationLayout,
+    ) -> Result<PgDefinitions, ConnectorError> {
+        if self.catalog.scope.copy.is_empty() {
+            return Ok(PgDefinitions::new());
+        }
+        let tables: Vec<_> = layout.tables.keys().copied().collect();
+        if Instant::now() >= self.defaults_due {
+            self.defaults_due = Instant::now() + DEFAULTS_INTERVAL;
+            self.defaults = definition::read_defaults(&mut self.catalog, &tables).await?;
+        }
+        let mut definitions = definition::read_indexes(&mut self.catalog, &tables).await?;
+        for (id, definition) in &mut definitions {
+            if let Some(defaults) = self.defaults.get(id) {
+                definition.set_defaults_of(defaults);
             }
         }
-        Ok(warnings)
+        Ok(definitions)
+    }
+
+    /// I12: records the new names of renamed tables, so that a table that takes one of them later is
+    /// known to replace rows in the targets.
+    async fn record_names(&mut self, layout: &PublicationLayout) -> Result<(), ConnectorError> {
+        let tables = layout.tables.values();
+        let names: Vec<_> = tables
+            .map(|it| (table(&it.schema, &it.name), it.id))
+            .collect();
+        if self.is_managed
+            && !self.tables.is_empty()
+            && names != self.names
+            && publication::record_names(&mut self.catalog, &self.publication, &names).await?
+        {
+            self.names = names;
+        }
+        Ok(())
     }
 }
 

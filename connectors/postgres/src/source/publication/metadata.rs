@@ -12,6 +12,7 @@ const BACKFILL_LABEL: &str = "to be read";
 const BACKFILLED_BY_LABEL: &str = "read by";
 const EXCLUDED_LABEL: &str = "left out";
 const NAMES_LABEL: &str = "names";
+const BASELINE_LABEL: &str = "schemas";
 
 /// Maximum number of remembered names that no longer belong to a published table.
 const FORMER_NAMES_MAX: usize = 1_000;
@@ -29,6 +30,8 @@ pub(crate) struct PublicationMetadata {
     pub(crate) excluded: Vec<u32>,
     /// OID of the table last published under each name, keyed by the name's checksum.
     pub(crate) names: BTreeMap<u32, u32>,
+    /// The slot that was created last, and the encoded schema baseline from just before that.
+    pub(crate) baseline: Option<(String, String)>,
 }
 
 /// A table that was added after CDC started.
@@ -47,6 +50,7 @@ impl PublicationMetadata {
             let Some((label, words)) = part.split_once(": ") else {
                 continue;
             };
+            let pair = words.split_once(' ');
             let words = words.split(' ');
             match label {
                 SLOTS_LABEL => metadata.slots = words.map(str::to_owned).collect(),
@@ -58,6 +62,9 @@ impl PublicationMetadata {
                     metadata.excluded = words.filter_map(|word| word.parse().ok()).collect();
                 }
                 NAMES_LABEL => metadata.names = words.filter_map(parse_name_entry).collect(),
+                BASELINE_LABEL => {
+                    metadata.baseline = pair.map(|(slot, text)| (slot.to_owned(), text.to_owned()));
+                }
                 _ => {}
             }
         }
@@ -86,6 +93,11 @@ impl PublicationMetadata {
         );
         let names = self.names.iter().map(|(name, id)| format!("{name:x}={id}"));
         add(NAMES_LABEL, names.collect());
+        let baseline = self
+            .baseline
+            .iter()
+            .map(|(slot, text)| format!("{slot} {text}"));
+        add(BASELINE_LABEL, baseline.collect());
         text
     }
 
@@ -93,6 +105,11 @@ impl PublicationMetadata {
     pub(crate) fn is_successor(&self, name: &str, table: u32) -> bool {
         let previous = self.names.get(&crc32fast::hash(name.as_bytes()));
         previous.is_some_and(|previous| *previous != table)
+    }
+
+    /// Returns whether a table was ever published under this name.
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        self.names.contains_key(&crc32fast::hash(name.as_bytes()))
     }
 
     /// Records the names of all currently published tables.

@@ -31,6 +31,9 @@ pub(super) async fn describe(
             "`{text}` matches no table: the schema `{schema}` does not exist or has no logged tables"
         ));
     }
+    if text.contains('*') {
+        return Ok(format!("`{text}` matches no logged table"));
+    }
     let relations = candidates(catalog, schema, &name.table).await?;
     let is_named = |relation: &&Relation| relation.schema == schema && relation.name == name.table;
     Ok(match relations.iter().find(is_named).map(|it| &*it.kind) {

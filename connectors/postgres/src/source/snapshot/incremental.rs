@@ -8,13 +8,16 @@ use std::{sync::Arc, time::Duration};
 use hermod_sdk::{ConnectorError, ErrorKind, Text};
 use tokio::{
     sync::{
-        mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+        mpsc::{Receiver, UnboundedReceiver, UnboundedSender, unbounded_channel},
         watch,
     },
     time::sleep,
 };
 
-use super::window::{PREFIX, PgWatermarkKind, watermark_content};
+use super::{
+    repair::RowRepair,
+    window::{PREFIX, PgWatermarkKind, watermark_content},
+};
 use crate::{
     quote::{literal, table},
     source::{
@@ -46,20 +49,38 @@ const CHUNK_BYTES_MAX: usize = 4 * CHUNK_BYTES_TARGET;
 
 /// Delay before retrying a chunk.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
+/// Delay before retrying a chunk that was ahead of the stream.
+const CATCH_UP_DELAY: Duration = Duration::from_millis(250);
 
 /// A request to read a chunk.
 #[derive(Clone, Debug)]
 pub(crate) struct PgChunkRequest {
     pub(crate) number: u64,
     pub(crate) state: PostgresResnapshotState,
-    /// Whether an earlier read of this chunk was invalidated by the stream.
-    pub(crate) is_retry: bool,
+    /// The published table. It differs from the state's if only one partition is read.
+    pub(crate) table: u32,
+    /// Restricts the chunk to these rows.
+    pub(crate) repair: Option<Arc<RowRepair>>,
+    pub(crate) attempt: ChunkAttempt,
+}
+
+/// What became of the previous read of a chunk.
+#[derive(Clone, Debug)]
+pub(crate) enum ChunkAttempt {
+    First,
+    /// The stream invalidated it.
+    Invalidated,
+    /// The table had a schema that the stream has yet to reach.
+    Early,
+    /// It failed with this error.
+    Failed(String),
 }
 
 /// Channels for requesting incremental snapshots and reporting their errors.
 pub(crate) struct ResnapshotChannels {
     /// Tables to re-snapshot.
     pub(crate) tables: UnboundedReceiver<PendingSnapshotTables>,
+    pub(crate) repairs: Receiver<RowRepair>,
     /// The error that is blocking the snapshot, if any.
     pub(crate) last_error: watch::Sender<Option<String>>,
 }
@@ -73,12 +94,14 @@ pub(crate) struct PgSnapshotChunk {
     pub(crate) invisible: InvisibleXids,
     /// Key of the last row; empty at the end of the table.
     pub(crate) last_key: Vec<Text>,
+    /// The keys of a repair that no row has.
+    pub(crate) missing: Vec<PgCopyRow>,
 }
 
 /// The reader's progress on a request. A retried request is reported again.
 enum PgChunkEvent {
     /// The table's schema, if it can be read. Sent before the low watermark.
-    Started(u64, Option<Arc<PgTableSchema>>),
+    Started(u64, Option<PublishedProjection>),
     /// The chunk. Sent before the high watermark.
     Read(Box<PgSnapshotChunk>),
 }
@@ -88,6 +111,7 @@ pub(crate) struct PgChunkReaderHandle {
     pub(crate) run_id: String,
     /// Tables that users have requested to re-snapshot.
     pub(crate) commands: UnboundedReceiver<PendingSnapshotTables>,
+    pub(crate) repairs: Receiver<RowRepair>,
     pub(crate) requests: UnboundedSender<PgChunkRequest>,
     /// Bounded in practice: each request yields a few events, and only one request is active at a
     /// time.
@@ -102,8 +126,13 @@ impl PgChunkReaderHandle {
         self.current_chunk
     }
 
+    /// Returns the statement that writes the high watermark of the current chunk.
+    pub(crate) fn high_watermark(&self) -> String {
+        watermark_statement(&self.run_id, self.current_chunk, PgWatermarkKind::High)
+    }
+
     /// Returns the table of the chunk being read.
-    pub(crate) async fn table(&mut self) -> Option<Arc<PgTableSchema>> {
+    pub(crate) async fn table(&mut self) -> Option<PublishedProjection> {
         loop {
             if let PgChunkEvent::Started(number, table) = self.events.recv().await?
                 && number == self.current_chunk
@@ -154,6 +183,7 @@ pub(crate) fn chunk_reader(
     let handle = PgChunkReaderHandle {
         run_id: run_id.clone(),
         commands: requests.tables,
+        repairs: requests.repairs,
         requests: requests_tx,
         events,
         current_chunk: 0,
@@ -177,25 +207,35 @@ impl PgChunkReader {
     pub(crate) async fn run(mut self) {
         let mut session: Option<PgWireConnection> = None;
         while let Some(request) = self.requests.recv().await {
-            if request.is_retry {
-                self.chunk_rows = (self.chunk_rows / 2).max(1);
+            match &request.attempt {
+                ChunkAttempt::First => {}
+                ChunkAttempt::Invalidated => self.chunk_rows = (self.chunk_rows / 2).max(1),
+                ChunkAttempt::Early => sleep(CATCH_UP_DELAY).await,
+                ChunkAttempt::Failed(error) => self.back_off(request.table, error).await,
             }
-            while let Err(error) = self.read(&mut session, &request).await {
-                let (table, error) = (request.state.table, error.report());
-                let warning = format!(
-                    "incremental snapshot of table {table} failed and is retried every few seconds: {error}"
-                );
-                self.last_error.send_replace(Some(warning));
-                tracing::warn!(
-                    table,
-                    error,
-                    "cannot read an incremental snapshot chunk; retrying"
-                );
-                sleep(RETRY_DELAY).await;
+            // A newer request replaces this one, which may no longer fit its table.
+            while self.requests.is_empty() {
+                match self.read(&mut session, &request).await {
+                    Ok(()) => break,
+                    Err(error) => self.back_off(request.table, &error.report()).await,
+                }
             }
             let had_error = |last_error: &mut Option<String>| last_error.take().is_some();
             self.last_error.send_if_modified(had_error);
         }
+    }
+
+    async fn back_off(&mut self, table: u32, error: &str) {
+        let warning = format!(
+            "incremental snapshot of table {table} failed and is retried every few seconds: {error}"
+        );
+        self.last_error.send_replace(Some(warning));
+        tracing::warn!(
+            table,
+            error,
+            "cannot read an incremental snapshot chunk; retrying"
+        );
+        sleep(RETRY_DELAY).await;
     }
 
     async fn read(
@@ -207,7 +247,7 @@ impl PgChunkReader {
             Some(connection) => connection,
             None => self.endpoint.connect(PgSessionMode::Sql).await?,
         };
-        let (id, publication) = (request.state.table, Some(&*self.publication));
+        let (id, publication) = (request.table, Some(&*self.publication));
         let published = find_by_oid(&mut self.catalog, id).await?;
         let table = match &published {
             Some(published) => {
@@ -215,18 +255,29 @@ impl PgChunkReader {
             }
             None => None,
         };
-        // Chunking requires a key. Requests for keyless tables are rejected earlier.
-        let table = table.filter(|projection| !projection.table.key.is_empty());
-        let table_schema = table
-            .as_ref()
-            .map(|projection| Arc::clone(&projection.table));
+        let is_whole = request.repair.is_none() && request.state.table == id;
+        let has_rows = find_by_oid(&mut self.catalog, request.state.table)
+            .await?
+            .is_some();
+        let table = table.filter(|projection| {
+            let table = &projection.table;
+            has_rows
+                && !table.columns.is_empty()
+                && (is_whole || !table.key.is_empty())
+                && request.repair.as_ref().is_none_or(|it| it.fits(table))
+        });
         // The decoder outlives this call: both tasks stop together.
         self.events
-            .send(PgChunkEvent::Started(request.number, table_schema))
+            .send(PgChunkEvent::Started(request.number, table.clone()))
             .ok();
         self.write_watermark(&mut connection, request.number, PgWatermarkKind::Low)
             .await?;
         if let Some(projection) = &table {
+            if projection.table.key.is_empty() {
+                // The decoder reads a table without a key, and writes the high watermark.
+                *session = Some(connection);
+                return Ok(());
+            }
             let chunk = self
                 .read_chunk(&mut connection, request, projection)
                 .await?;
@@ -244,8 +295,7 @@ impl PgChunkReader {
         number: u64,
         kind: PgWatermarkKind,
     ) -> Result<(), PgWireError> {
-        let text = literal(&watermark_content(&self.run_id, number, kind));
-        let sql = format!("SELECT pg_logical_emit_message(true, '{PREFIX}', {text})");
+        let sql = watermark_statement(&self.run_id, number, kind);
         connection.query(&sql).await.map(|_| ())
     }
 
@@ -273,13 +323,7 @@ impl PgChunkReader {
             let message = "PostgreSQL returned an invalid transaction snapshot";
             ConnectorError::new(ErrorKind::Internal, message)
         })?;
-        let current = CurrentTableNames::load(&mut self.catalog, table_schema.id).await?;
-        let statement = current
-            .and_then(|current| statement(projection, &current, &request.state.after, limit));
-        let statement = statement.ok_or_else(|| {
-            let message = "the table was altered while it was being read";
-            ConnectorError::new(ErrorKind::Unavailable, message)
-        })?;
+        let (statement, missing) = self.prepare(connection, request, projection).await?;
         if projection.filter.is_some() {
             connection.read_timeout = LONG_READ_TIMEOUT;
         }
@@ -324,8 +368,66 @@ impl PgChunkReader {
             rows: copy_rows,
             invisible,
             last_key,
+            missing,
         })
     }
+
+    /// Returns the statement that reads a chunk, and the keys of a repair that no row has.
+    async fn prepare(
+        &mut self,
+        connection: &mut PgWireConnection,
+        request: &PgChunkRequest,
+        projection: &PublishedProjection,
+    ) -> Result<(String, Vec<PgCopyRow>), ConnectorError> {
+        let altered = || {
+            let message = "the table was altered while it was being read";
+            ConnectorError::new(ErrorKind::Unavailable, message)
+        };
+        let current = CurrentTableNames::load(&mut self.catalog, request.table).await?;
+        let current = current.ok_or_else(altered)?;
+        let mut from = current.own_rows();
+        if request.state.table != request.table {
+            let partition = CurrentTableNames::load(&mut self.catalog, request.state.table).await?;
+            from = partition.ok_or_else(altered)?.own_rows();
+        }
+        let filter = projection.filter.iter();
+        let mut conditions: Vec<_> = filter.map(|it| format!("({it})")).collect();
+        let mut missing = Vec::new();
+        if let Some(repair) = &request.repair {
+            // Deletes precede all rows, since a target may regard their keys as equal.
+            if repair.has_deletes && request.state.after.is_empty() {
+                let keys = repair.conditions(&current, true).ok_or_else(altered)?;
+                let filter = conditions.first().map_or("true", String::as_str);
+                let exists =
+                    |key: &String| format!("EXISTS (SELECT FROM {from} WHERE {key} AND {filter})");
+                let checks: Vec<_> = keys.iter().map(exists).collect();
+                let sql = format!("SELECT unnest(ARRAY[{}])", checks.join(", "));
+                let found = connection.query(&sql).await?.into_iter().flatten();
+                let absent = found
+                    .enumerate()
+                    .filter(|(_, it)| it.as_deref() == Some("f"));
+                missing.extend(
+                    absent.filter_map(|(index, _)| repair.key_row(index, &projection.table)),
+                );
+            }
+            let keys = repair.conditions(&current, false).ok_or_else(altered)?;
+            conditions.push(format!("({})", keys.join(" OR ")));
+        }
+        let after = &request.state.after;
+        let statement = statement(
+            projection,
+            (&current, &from),
+            conditions,
+            after,
+            self.chunk_rows,
+        );
+        Ok((statement.ok_or_else(altered)?, missing))
+    }
+}
+
+fn watermark_statement(run_id: &str, number: u64, kind: PgWatermarkKind) -> String {
+    let text = literal(&watermark_content(run_id, number, kind));
+    format!("SELECT pg_logical_emit_message(true, '{PREFIX}', {text})")
 }
 
 fn row_key(table: &PgTableSchema, copy_row: &PgCopyRow) -> Vec<Text> {
@@ -341,7 +443,8 @@ fn row_key(table: &PgTableSchema, copy_row: &PgCopyRow) -> Vec<Text> {
 /// encoding.
 fn statement(
     projection: &PublishedProjection,
-    current: &CurrentTableNames,
+    (current, from): (&CurrentTableNames, &str),
+    mut conditions: Vec<String>,
     after: &[Text],
     limit: usize,
 ) -> Option<String> {
@@ -358,21 +461,18 @@ fn statement(
         .iter()
         .map(|index| current.column(&table_schema.columns[*index]));
     let key: Vec<&CurrentColumnName> = key.collect::<Option<_>>()?;
-    let mut conditions = Vec::new();
     if !after.is_empty() {
         let after: Vec<_> = after.iter().map(|value| &**value).collect();
         conditions.push(after_key(&key, &after));
     }
-    conditions.extend(projection.filter.iter().map(|filter| format!("({filter})")));
     let condition = match &*conditions {
         [] => String::new(),
         clauses => format!(" WHERE {}", clauses.join(" AND ")),
     };
     let order_by: Vec<_> = key.iter().map(|column| &*column.name).collect();
     Some(format!(
-        "COPY (SELECT {} FROM {}{condition} ORDER BY {} LIMIT {limit}) TO STDOUT",
+        "COPY (SELECT {} FROM {from}{condition} ORDER BY {} LIMIT {limit}) TO STDOUT",
         projection.columns,
-        current.qualified_name,
         order_by.join(", ")
     ))
 }

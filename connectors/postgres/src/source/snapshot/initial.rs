@@ -43,11 +43,11 @@ use crate::{
             },
             relation::PgTableSchema,
         },
-        error::gap,
         output::{CdcStopReason, PgCdcOutput},
-        position::{PgCdcOffset, PostgresSnapshotState, SnapshotRowOffset, lsn::Lsn},
+        position::{PgCdcOffset, PostgresSnapshotState, SnapshotRowOffset, lsn::Lsn, pending},
         progress::SnapshotProgressChannel,
         queue::{ByteQueueReceiver, ByteQueueSender, queue},
+        schema::SchemaTracker,
     },
 };
 
@@ -95,6 +95,7 @@ pub(crate) struct InitialSnapshotPlan<'a> {
     pub(crate) is_resumed: bool,
     /// Publishes progress for the source's status report.
     pub(crate) progress: &'a SnapshotProgressChannel,
+    pub(crate) schemas: &'a SchemaTracker,
 }
 
 /// Copies the remaining rows and advances the position to the start of the stream.
@@ -120,13 +121,14 @@ pub(crate) async fn run(
     let mut truncated = Vec::new();
     let mut pending = VecDeque::new();
     let mut held_back = PositionedMessages::default();
-    let mut tracker = PgSnapshotTracker::new(plan.progress, &leaves, &state);
+    let mut tracker =
+        PgSnapshotTracker::new(plan.progress, &plan.schemas.statuses, &leaves, &state);
     for unit in leaves.iter().filter(|unit| unit.leaf >= state.table) {
         let projection = load_projection(catalog, &unit.published, Some(plan.publication)).await?;
-        let has_key = !projection.table.key.is_empty();
-        if plan.is_resumed && !has_key {
-            check_rewritten(catalog, unit, &state).await?;
+        if is_reloaded_later(plan, catalog, output, (unit, &projection.table), &state).await? {
+            continue;
         }
+        let has_key = !projection.table.key.is_empty();
         let start = SnapshotRowOffset {
             table: unit.leaf,
             filenode: unit.filenode,
@@ -221,13 +223,35 @@ async fn queue_truncate(
     chunks
 }
 
-/// Rejects a keyless table that has been rewritten since CDC started. All of its rows then look
-/// new, so there is no way to determine which of them are also in the stream.
-async fn check_rewritten(
+/// Returns whether a table is left to an incremental snapshot, because it was altered.
+async fn is_reloaded_later(
+    plan: &InitialSnapshotPlan<'_>,
+    catalog: &mut PgCatalog,
+    output: &mut PgCdcOutput,
+    (unit, table): (&PgSnapshotUnit, &PgTableSchema),
+    state: &PostgresSnapshotState,
+) -> Result<bool, ConnectorError> {
+    let mut base = output.base().clone();
+    if pending::contains(&base.altered, table.id) {
+        return Ok(true);
+    }
+    plan.schemas.check_snapshot(table, &mut base)?;
+    if plan.is_resumed && table.key.is_empty() && is_rewritten(catalog, unit, state).await? {
+        base.reload(table.id, |_| false);
+    }
+    let is_reloaded = pending::contains(&base.altered, table.id);
+    output.set_base(base);
+    Ok(is_reloaded)
+}
+
+/// Returns whether a keyless table has been rewritten since CDC started. All of its rows then look
+/// new, so there is no way to determine which of them are also in the stream. The same holds if the
+/// original snapshot is unknown, as when no position was stored for the slot.
+async fn is_rewritten(
     catalog: &mut PgCatalog,
     unit: &PgSnapshotUnit,
     state: &PostgresSnapshotState,
-) -> Result<(), ConnectorError> {
+) -> Result<bool, ConnectorError> {
     let is_same_file = unit.leaf != state.table || unit.filenode == state.file;
     let is_unchanged = match visible_in_snapshot(&state.seen) {
         Some(visible_before) => {
@@ -237,16 +261,9 @@ async fn check_rewritten(
             );
             !catalog.query(&sql).await?.is_empty()
         }
-        None => true,
+        None => false,
     };
-    if is_same_file && is_unchanged {
-        return Ok(());
-    }
-    Err(gap(format!(
-        "cannot resume the interrupted snapshot: the table {} has no key and was truncated or \
-         altered during the snapshot",
-        unit.leaf_name
-    )))
+    Ok(!is_same_file || !is_unchanged)
 }
 
 /// Forwards all rows of the oldest pending range. The last chunk is held back, because it may end
@@ -573,7 +590,7 @@ impl PgSnapshotSession {
 }
 
 /// Parses a `ctid` such as `(12,5)` into page and item number.
-fn parse_ctid(text: &[u8]) -> Option<(u32, u16)> {
+pub(super) fn parse_ctid(text: &[u8]) -> Option<(u32, u16)> {
     let text = std::str::from_utf8(text).ok()?;
     let (page, row) = text.strip_prefix('(')?.strip_suffix(')')?.split_once(',')?;
     Some((page.parse().ok()?, row.parse().ok()?))

@@ -9,11 +9,14 @@ use crate::source::{
     catalog::tables::PgSnapshotUnit,
     position::{PgCdcOffset, PostgresSnapshotState},
     progress::SnapshotProgressChannel,
+    schema::status::TableStatuses,
 };
 
 /// Counts the rows of a snapshot and estimates the total from the pages read.
 pub(crate) struct PgSnapshotTracker<'a> {
     sender: &'a SnapshotProgressChannel,
+    statuses: &'a TableStatuses,
+    units: &'a [PgSnapshotUnit],
     progress: SnapshotProgress,
     /// OID of each leaf table with the number of pages before it, in snapshot order.
     start_pages: Vec<(u32, u64)>,
@@ -27,7 +30,8 @@ pub(crate) struct PgSnapshotTracker<'a> {
 impl<'a> PgSnapshotTracker<'a> {
     pub(crate) fn new(
         sender: &'a SnapshotProgressChannel,
-        units: &[PgSnapshotUnit],
+        statuses: &'a TableStatuses,
+        units: &'a [PgSnapshotUnit],
         state: &PostgresSnapshotState,
     ) -> Self {
         let mut pages = 0;
@@ -43,6 +47,8 @@ impl<'a> PgSnapshotTracker<'a> {
         progress.began_ms = now.map_or(0, |now| now.as_millis() as i64);
         let mut tracker = Self {
             sender,
+            statuses,
+            units,
             progress,
             start_pages,
             pages,
@@ -60,6 +66,13 @@ impl<'a> PgSnapshotTracker<'a> {
         if let Some(PgCdcOffset::Snapshot(offset)) = messages.last_position() {
             let pages_read = self.advance_to(offset.table, offset.page);
             self.publish(pages_read);
+            // Item numbers start at 1, so row 0 is a table event.
+            if let Some(unit) = self.units.get(self.progress.tables_done as usize)
+                && offset.row > 0
+            {
+                self.statuses
+                    .count_rows(unit.published.id, messages.len(), false);
+            }
         }
     }
 

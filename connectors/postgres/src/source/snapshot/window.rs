@@ -63,6 +63,10 @@ impl PgChunkWindow {
         }
     }
 
+    pub(crate) fn has_changes(&self) -> bool {
+        !self.touched.is_empty()
+    }
+
     /// Returns whether the chunk is consistent with its position in the stream. It is not if it
     /// missed a transaction that committed before the low watermark but was not yet visible.
     pub(crate) fn is_consistent(&self, invisible: &InvisibleXids) -> bool {
@@ -173,6 +177,12 @@ impl PgWatermarkTracker {
         {
             open.touch(key, message.row().map_or(&[][..], RowMetadata::unchanged));
         }
+    }
+
+    /// Returns whether the open window is consistent with a read, so far.
+    pub(crate) fn is_consistent(&self, invisible: &InvisibleXids) -> bool {
+        let open = self.open.as_ref();
+        open.is_some_and(|open| open.is_consistent(invisible))
     }
 
     pub(crate) fn invalidate(&mut self, table: u32) {

@@ -1,9 +1,15 @@
 //! Decodes the replication stream into messages.
 
 mod deferrable;
+mod generated;
 mod incremental;
+mod schema;
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use hermod_sdk::{ConnectorError, Message, Operation, TableEvent, Text};
 use tokio::{
@@ -13,7 +19,7 @@ use tokio::{
 
 use super::receiver::{BackendFrameIter, FrameChunkResult, stream_ended};
 use crate::source::{
-    catalog::PgCatalog,
+    catalog::{PgCatalog, visibility::InvisibleXids},
     client::{code_page::CodePage, error::PgErrorResponse},
     codec::{
         encoder::{
@@ -21,21 +27,24 @@ use crate::source::{
             omitted_columns, table_event_message,
         },
         pgoutput::{
-            BeginBody, CommitBody, OldTuple, PgoutputEvent, RelationBody, ReplicationMessage,
-            TruncateBody, TupleData, parse_event, parse_replication_message,
+            BeginBody, CommitBody, OldTuple, PgoutputEvent, ReplicationMessage, TruncateBody,
+            TupleData, parse_event, parse_replication_message,
         },
-        relation::PgTableSchema,
+        relation::{PgTableSchema, StreamedRelation},
     },
     error::{gap, parse_error, with_drop_slot_hint},
     output::{CdcStopReason, PgCdcOutput},
-    position::{PgCdcOffset, lsn::Lsn},
+    position::{PgCdcOffset, PostgresResnapshotState, lsn::Lsn, pending::PendingSnapshotTables},
     queue::ByteQueueReceiver,
+    schema::SchemaTracker,
     snapshot::{
-        incremental::PgChunkReaderHandle,
+        incremental::{ChunkAttempt, PgChunkReaderHandle},
+        repair::RowRepair,
         window::{PgWatermarkTracker, WatermarkEvent},
     },
 };
 use deferrable::AssignedKeys;
+use generated::{ComputedTable, RowChange};
 
 /// In large transactions, one in this many messages carries a position, so that a restart does not
 /// replay the whole transaction.
@@ -57,6 +66,8 @@ struct DecodedTransaction {
     message_count: u64,
     /// Number of messages that were already stored before a restart.
     skip_count: u64,
+    /// Whether the output has received any of its messages.
+    has_output: bool,
     assigned_keys: AssignedKeys,
 }
 
@@ -66,6 +77,10 @@ pub(crate) struct PgoutputDecoder {
     output: PgCdcOutput,
     encoder: RowMessageEncoder,
     tables: HashMap<u32, Arc<PgTableSchema>>,
+    /// The stream's last description of each table.
+    relations: HashMap<u32, StreamedRelation>,
+    /// The tables with generated columns that the stream omits.
+    computed: HashMap<u32, ComputedTable>,
     transaction: Option<DecodedTransaction>,
     /// Commit LSN and stored message count of a partially stored transaction, until the server
     /// resends it.
@@ -79,6 +94,19 @@ pub(crate) struct PgoutputDecoder {
     last_idle_offset: PgCdcOffset,
     watermarks: PgWatermarkTracker,
     chunk_reader: PgChunkReaderHandle,
+    /// Tables whose incremental snapshot is queued or running.
+    unfinished: PendingSnapshotTables,
+    /// The repair being read, and its progress. It is not part of the position.
+    repair: Option<(Arc<RowRepair>, PostgresResnapshotState)>,
+    /// The keyless table that was read in the open window, and the transactions that the read missed.
+    keyless_read: Option<(u32, InvisibleXids)>,
+    schemas: SchemaTracker,
+    /// The name and row schema that each table's last messages had; see [`schema::announcement`].
+    announced: HashMap<u32, u64>,
+    /// Published tables that were renamed to a name that is not captured.
+    departed: HashSet<u32>,
+    /// The partitioned table that the previous `Relation` message described.
+    described_root: Option<u32>,
     /// Set if the stream is not in UTF-8.
     pub(crate) code_page: Option<CodePage>,
 }
@@ -89,14 +117,24 @@ impl PgoutputDecoder {
         output: PgCdcOutput,
         idle_interval: Duration,
         chunk_reader: PgChunkReaderHandle,
+        schemas: SchemaTracker,
     ) -> Self {
         let (position, last_idle_offset) = (output.base(), output.base().offset());
         Self {
             resume_from: (position.done > 0).then_some((position.lsn, position.done)),
+            unfinished: position.unfinished(),
+            repair: None,
+            keyless_read: None,
+            schemas,
+            announced: HashMap::new(),
+            departed: HashSet::new(),
+            described_root: None,
             catalog,
             output,
             encoder: RowMessageEncoder::default(),
             tables: HashMap::new(),
+            relations: HashMap::new(),
+            computed: HashMap::new(),
             transaction: None,
             idle_lsn: None,
             idle_interval,
@@ -124,10 +162,15 @@ impl PgoutputDecoder {
         &mut self,
         frames: &mut ByteQueueReceiver<FrameChunkResult>,
     ) -> Result<(), CdcStopReason> {
-        self.request_next_chunk(false);
+        self.request_next_chunk(ChunkAttempt::First);
         loop {
             if let Ok(tables) = self.chunk_reader.commands.try_recv() {
                 self.accept_snapshot_request(tables).await?;
+            }
+            let is_reader_idle = self.repair.is_none() && self.output.base().again.is_empty();
+            if is_reader_idle && let Ok(repair) = self.chunk_reader.repairs.try_recv() {
+                self.start_repair(repair);
+                continue;
             }
             let chunk = match frames.try_recv() {
                 Ok(chunk) => chunk?,
@@ -140,6 +183,10 @@ impl PgoutputDecoder {
                             self.emit_idle_position().await?;
                             continue;
                         }
+                        Some(repair) = self.chunk_reader.repairs.recv(), if is_reader_idle => {
+                            self.start_repair(repair);
+                            continue;
+                        }
                         Some(tables) = self.chunk_reader.commands.recv() => {
                             self.accept_snapshot_request(tables).await?;
                             continue;
@@ -147,9 +194,10 @@ impl PgoutputDecoder {
                     }
                 }
             };
-            for (tag, body) in BackendFrameIter(&chunk) {
+            let mut later = BackendFrameIter(&chunk);
+            while let Some((tag, body)) = later.next() {
                 match tag {
-                    b'd' => self.handle_frame(body).await?,
+                    b'd' => self.handle_frame(body, later.0).await?,
                     b'E' => return Err(stream_error(&PgErrorResponse::parse(body)).into()),
                     b'N' if skips_publication(body) => {
                         return Err(publication_too_new(&PgErrorResponse::parse(body)).into());
@@ -173,7 +221,8 @@ impl PgoutputDecoder {
         Ok(())
     }
 
-    async fn handle_frame(&mut self, body: &[u8]) -> Result<(), CdcStopReason> {
+    /// Handles a frame. `later` holds the rest of its chunk.
+    async fn handle_frame(&mut self, body: &[u8], later: &[u8]) -> Result<(), CdcStopReason> {
         match parse_replication_message(body).map_err(parse_error)? {
             ReplicationMessage::Keepalive { end, .. } => {
                 // A keepalive inside a transaction does not indicate that transaction's progress.
@@ -186,7 +235,12 @@ impl PgoutputDecoder {
                 let decoded = self.code_page.and_then(|page| page.decode_change(change));
                 let event =
                     parse_event(decoded.as_deref().unwrap_or(change)).map_err(parse_error)?;
-                if !self.try_fast_path(event)? {
+                if !self.computed.is_empty()
+                    && let Some(change) = RowChange::of(event)
+                    && self.computed.contains_key(&change.relation)
+                {
+                    self.handle_computed(change, later).await?;
+                } else if !self.try_fast_path(event)? {
                     self.handle_with_lookups(event).await?;
                 }
                 if self.output.is_full() {
@@ -254,6 +308,9 @@ impl PgoutputDecoder {
             } => self.handle_key_change(relation, old, new).await?,
             PgoutputEvent::Delete { relation, old } => self.release_key(relation, old).await?,
             PgoutputEvent::Message(logical_message) => {
+                if let Some(observation) = self.schemas.channel.take(logical_message.content) {
+                    return self.follow_catalog(&observation).await;
+                }
                 match self.watermarks.handle_message(logical_message) {
                     Some(WatermarkEvent::Opened) => self.open_window().await?,
                     Some(WatermarkEvent::Closed(window)) => self.close_window(window).await?,
@@ -283,6 +340,7 @@ impl PgoutputDecoder {
             id: begin.transaction,
             message_count: 0,
             skip_count,
+            has_output: false,
             assigned_keys: AssignedKeys::default(),
         });
         self.idle_lsn = None;
@@ -294,11 +352,13 @@ impl PgoutputDecoder {
             return Err(out_of_order());
         };
         self.watermarks.commit(transaction.id);
-        let last = PgCdcOffset::Stream(transaction.commit, transaction.message_count);
         // Use the commit's end LSN: resuming from its start would replay the transaction.
         let end = PgCdcOffset::Stream(commit.end, 0);
         self.last_idle_offset = end;
-        if transaction.message_count == 0 || !self.output.try_mark_boundary(last, end) {
+        if transaction.has_output {
+            // The transaction's last message was held back for this.
+            self.output.mark_boundary(end);
+        } else {
             self.mark_idle(commit.end);
         }
         Ok(())
@@ -324,10 +384,31 @@ impl PgoutputDecoder {
         };
         self.watermarks.touch(table.id, &message);
         let offset = PgCdcOffset::Stream(transaction.commit, transaction.message_count);
-        self.output.push(message, offset);
-        if transaction.message_count.is_multiple_of(POSITION_INTERVAL) {
+        let is_boundary = transaction.message_count.is_multiple_of(POSITION_INTERVAL);
+        self.push_at(message, offset);
+        if is_boundary {
             self.output.try_mark_boundary(offset, offset);
         }
+    }
+
+    #[inline]
+    fn push_at(&mut self, message: Message, offset: PgCdcOffset) {
+        if let Some(transaction) = &mut self.transaction {
+            transaction.has_output = true;
+        }
+        self.output.push(message, offset);
+    }
+
+    /// Returns whether a table's changes in the current transaction are left out. Without a key,
+    /// a change that a coming snapshot includes would duplicate its row, or not find it.
+    #[inline]
+    fn is_withheld(&self, table: &PgTableSchema) -> bool {
+        let follows_read = || {
+            let read = self.keyless_read.as_ref().zip(self.transaction.as_ref());
+            read.is_some_and(|((id, invisible), it)| *id == table.id && invisible.contains(it.id))
+        };
+        table.is_ignored
+            || table.key.is_empty() && self.unfinished.contains_key(&table.id) && !follows_read()
     }
 
     #[inline]
@@ -340,6 +421,7 @@ impl PgoutputDecoder {
         fetched: &FetchedValues,
     ) -> Result<(), ConnectorError> {
         let (is_new, table) = (self.count_message()?, self.table(relation)?);
+        let is_new = is_new && !self.is_withheld(&table);
         let transaction = self.transaction.as_mut().ok_or_else(out_of_order)?;
         if operation == Operation::Create {
             transaction.assigned_keys.record(&table, new);
@@ -355,8 +437,8 @@ impl PgoutputDecoder {
     }
 
     fn emit_delete(&mut self, relation: u32, old: OldTuple<'_>) -> Result<(), ConnectorError> {
-        if self.count_message()? {
-            let table = self.table(relation)?;
+        let table = self.table(relation)?;
+        if self.count_message()? && !self.is_withheld(&table) {
             let Some(transaction) = &self.transaction else {
                 return Err(out_of_order());
             };
@@ -382,7 +464,7 @@ impl PgoutputDecoder {
         if let Some(transaction) = &self.transaction
             && !columns.is_empty()
         {
-            let (key, id) = (key_values(&table, new), transaction.id);
+            let (key, id) = (key_values(&table, new, Some(old)), transaction.id);
             // If the row has since changed or been deleted, later events in the stream correct it.
             fetched = self.catalog.fetch_row(&table, &key, &columns, id).await?;
         }
@@ -392,11 +474,15 @@ impl PgoutputDecoder {
     }
 
     fn truncate(&mut self, truncate: TruncateBody<'_>) -> Result<(), ConnectorError> {
+        self.described_root = None;
         for relation in truncate.relations() {
-            if !self.count_message()? {
-                continue;
+            if let Some(known) = self.schemas.known.get_mut(&relation) {
+                known.truncated_by = self.transaction.as_ref().map(|it| it.id);
             }
             let table = self.table(relation)?;
+            if !self.count_message()? || table.is_ignored {
+                continue;
+            }
             let event = TableEvent::truncate(truncate.cascade, truncate.restart_identity);
             self.watermarks.invalidate(table.id);
             let Some(transaction) = &self.transaction else {
@@ -417,34 +503,6 @@ impl PgoutputDecoder {
         let mut message = table_event_message(table, id, event);
         message.event_time_ms = Some(transaction.time_ms);
         self.push(table, message);
-    }
-
-    /// Handles a `Relation` message, which precedes the first row with the new schema.
-    async fn handle_relation(&mut self, relation: RelationBody<'_>) -> Result<(), CdcStopReason> {
-        let table = Arc::new(self.catalog.table(&relation).await?);
-        let previous = self.tables.insert(relation.id, Arc::clone(&table));
-        if let Some(previous) = previous
-            && previous.row_schema != table.row_schema
-        {
-            self.watermarks.invalidate(table.id);
-            let Some(transaction) = &self.transaction else {
-                return Err(out_of_order().into());
-            };
-            // The event is not counted. After a restart the previous schema is unknown, so counting
-            // it would change the numbering.
-            if transaction.message_count >= transaction.skip_count {
-                let id = format!(
-                    "{}:{}/{}",
-                    transaction.id_prefix, transaction.message_count, table.id
-                );
-                self.push_event(
-                    &table,
-                    id.into(),
-                    TableEvent::schema_change(&table.row_schema),
-                );
-            }
-        }
-        Ok(())
     }
 }
 

@@ -20,6 +20,8 @@ use crate::{
         position::{PostgresCdcPosition, PostgresSlot, PostgresSnapshotState, lsn::Lsn},
         progress::{ReplicationProgress, SnapshotProgressChannel},
         queue::queue,
+        schema::SchemaTracker,
+        scope::CaptureScope,
         slot::{self, PgSystemInfo, ReplicationSlot},
         snapshot::{
             incremental::{self, ResnapshotChannels},
@@ -42,6 +44,7 @@ pub(crate) struct PgReplicationTask {
     pub(crate) endpoint: PgCdcEndpoint,
     pub(crate) slot: String,
     pub(crate) publication: String,
+    pub(crate) scope: Arc<CaptureScope>,
     pub(crate) snapshot: PostgresSnapshot,
     /// Whether the initial snapshot replaces previously captured data.
     pub(crate) replaces: bool,
@@ -176,9 +179,10 @@ impl PgReplicationTask {
         mut output: PgCdcOutput,
         progress: Arc<ReplicationProgress>,
         requests: ResnapshotChannels,
+        schemas: SchemaTracker,
     ) {
         match self
-            .snapshot_and_start(acquired, &mut output, &progress)
+            .snapshot_and_start(acquired, &mut output, &progress, &schemas)
             .await
         {
             Ok((connection, catalog)) => {
@@ -192,8 +196,13 @@ impl PgReplicationTask {
                 );
                 // Both are aborted when this task ends.
                 let (mut receiver_task, mut reader_task) = (JoinSet::new(), JoinSet::new());
-                let mut decoder =
-                    PgoutputDecoder::new(catalog, output, self.idle_interval, chunk_reader);
+                let mut decoder = PgoutputDecoder::new(
+                    catalog,
+                    output,
+                    self.idle_interval,
+                    chunk_reader,
+                    schemas,
+                );
                 decoder.code_page = connection.code_page();
                 receiver_task.spawn(receiver::run(connection, progress, frames));
                 reader_task.spawn(reader.run());
@@ -214,13 +223,20 @@ impl PgReplicationTask {
         acquired: AcquiredSlot,
         output: &mut PgCdcOutput,
         progress: &ReplicationProgress,
+        schemas: &SchemaTracker,
     ) -> Result<(PgWireConnection, PgCatalog), CdcStopReason> {
         let mut connection = acquired.connection;
-        let mut catalog = PgCatalog::new(self.endpoint.clone(), acquired.database.into());
+        let mut catalog =
+            PgCatalog::new(self.endpoint.clone(), acquired.database.into()).with_scope(&self.scope);
         if acquired.position.copy.is_some() {
             let snapshot = acquired.snapshot;
-            self.take_snapshot(snapshot, &mut catalog, (output, &progress.snapshot))
-                .await?;
+            self.take_snapshot(
+                snapshot,
+                &mut catalog,
+                (output, &progress.snapshot),
+                schemas,
+            )
+            .await?;
         }
         let from = output.base().lsn;
         self.start_streaming(&mut connection, from, progress)
@@ -233,6 +249,7 @@ impl PgReplicationTask {
         snapshot: Option<String>,
         catalog: &mut PgCatalog,
         (output, progress): (&mut PgCdcOutput, &SnapshotProgressChannel),
+        schemas: &SchemaTracker,
     ) -> Result<(), CdcStopReason> {
         let mut snapshot_session = self.endpoint.connect(PgSessionMode::Sql).await?;
         let mut base = output.base().clone();
@@ -256,6 +273,7 @@ impl PgReplicationTask {
             start_lsn: base.slot.since,
             is_resumed,
             progress,
+            schemas,
         };
         initial::run(&plan, catalog, output).await
     }

@@ -234,8 +234,8 @@ async fn recovers_from_lost_slot_without_stored_position() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn queued_keyless_table_that_is_reloaded_is_a_recoverable_gap() {
-    let mut fixture = CdcFixture::new(
+async fn queued_keyless_table_that_is_reloaded_is_read_again() {
+    let fixture = CdcFixture::new(
         shared(),
         &["t", "k"],
         "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 50); \
@@ -245,23 +245,16 @@ async fn queued_keyless_table_that_is_reloaded_is_a_recoverable_gap() {
     let (_, position) = read(&mut source, 10).await;
     source.close().await.unwrap();
     fixture.run("TRUNCATE k; INSERT INTO k VALUES (2)");
-    let mut source = fixture.open(Some(position.clone())).await.unwrap();
-    let error = loop {
-        if let Err(error) = timeout(TIMEOUT, source.read(LIMIT)).await.unwrap() {
-            break error;
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let row = loop {
+        let row = read(&mut source, 1).await.0.remove(0);
+        if &*row.table == "k" && row.table_event().is_none() {
+            break row;
         }
     };
-    source.close().await.unwrap();
-    assert!(error.is_gap(), "{}", error.report());
-    assert!(error.to_string().contains(r#""k""#), "{error}");
-    // Follows the advice in the error.
-    let hint = error.remedy().unwrap();
-    let drop_statement = hint.split('`').nth(1).unwrap();
-    assert!(hint.contains("`when_needed`"), "{hint}");
-    fixture.run(drop_statement);
-    fixture.config.snapshot = PostgresSnapshot::WhenNeeded;
-    let mut source = fixture.open(Some(position)).await.unwrap();
-    let (rows, _) = read(&mut source, 53).await;
-    assert_eq!(payload(&rows[52]), r#"{"v":2}"#);
+    assert_eq!(
+        (row.operation, &*payload(&row)),
+        (Operation::Snapshot, r#"{"v":2}"#)
+    );
     source.close().await.unwrap();
 }

@@ -1,11 +1,11 @@
 //! Changes that the replication stream reports ambiguously or not at all.
 
-use hermod_sdk::{Source as _, SourceCommand, SourceConnector as _};
+use hermod_sdk::{Source as _, SourceConnector as _};
 use hermod_testkit::wait_until;
 
 use super::{
-    CdcFixture, PostgresCdcSource, TIMEOUT, UpsertReplica, assert_matches_table, key, read,
-    replica_identity::reopen, shared,
+    CdcFixture, PostgresCdcSource, TIMEOUT, UpsertReplica, assert_matches_table, converge, key,
+    read, replica_identity::reopen, shared,
 };
 
 fn wait_for_warning(source: &PostgresCdcSource, expected_text: &str) {
@@ -68,8 +68,7 @@ async fn table_renamed_to_captured_name_replaces_its_predecessor() {
             fixture.run(&swap);
             fixture.open(Some(position)).await.unwrap()
         };
-        replica.apply_all(&read(&mut source, 2).await.0);
-        assert_matches_table(&replica, &fixture);
+        converge(&mut source, &mut replica, &fixture).await;
         source.close().await.unwrap();
     }
 }
@@ -88,44 +87,30 @@ async fn new_inheritance_child_is_captured_without_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn warns_about_ddl_that_is_not_replicated() {
+async fn i12_partition_changes_are_followed() {
     let tables = "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); \
         CREATE TABLE a PARTITION OF t FOR VALUES IN (1); CREATE TABLE b PARTITION OF t FOR VALUES IN (2); \
         CREATE TABLE c (id int PRIMARY KEY); INSERT INTO c VALUES (3)";
-    let mut fixture = CdcFixture::new(shared(), &["t"], tables);
-    let mut source = fixture.open_without_snapshot().await;
+    let fixture = CdcFixture::new(shared(), &["t"], tables);
+    let mut source = fixture.open(None).await.unwrap();
     fixture.run("TRUNCATE t; CREATE UNLOGGED TABLE u PARTITION OF t FOR VALUES IN (4)");
     wait_for_warning(&source, "UNLOGGED");
-    // Neither a new partition nor a TRUNCATE of the whole table triggers that warning.
-    let warning = source.report().warning.unwrap();
-    assert!(!warning.contains("produces no change events"), "{warning}");
     let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
     assert!(
         findings
             .iter()
             .any(|finding| finding.text.contains("UNLOGGED"))
     );
-    for (statement, warning) in [
-        (
-            "ALTER TABLE t ATTACH PARTITION c FOR VALUES IN (3)",
-            "attached",
-        ),
-        ("TRUNCATE a", "truncated"),
-        (
-            "ALTER TABLE t ADD v int DEFAULT 1",
-            "columns or key altered",
-        ),
-        (
-            "ALTER TABLE t DETACH PARTITION b; ALTER TABLE t ATTACH PARTITION b DEFAULT",
-            "attached",
-        ),
-        ("ALTER TABLE t DETACH PARTITION u", "detached"),
+    let mut replica = UpsertReplica::default();
+    for statement in [
+        "INSERT INTO t VALUES (1), (2)",
+        "ALTER TABLE t ATTACH PARTITION c FOR VALUES IN (3)",
+        "TRUNCATE a",
+        "ALTER TABLE t DETACH PARTITION b; DROP TABLE u",
     ] {
         fixture.run(statement);
-        wait_for_warning(&source, warning);
+        converge(&mut source, &mut replica, &fixture).await;
     }
-    let snapshot = SourceCommand::snapshot(Vec::new());
-    source.command(snapshot).await.unwrap();
     assert_eq!(source.report().warning, None);
     source.close().await.unwrap();
 }

@@ -285,8 +285,7 @@ async fn i11_new_partition_without_replica_identity_unpublishes_table_while_idle
     fixture.run(fix);
     let mut source = reopen(&fixture, source, &position).await;
     assert_eq!(published_tables(&fixture), "t u");
-    // Without a key, changes made in the meantime cannot be recovered.
-    assert!(source.report().warning.unwrap().contains("may differ"));
+    assert_eq!(source.report().warning, None);
     source.close().await.unwrap();
 }
 

@@ -157,7 +157,8 @@ async fn table_rewritten_during_resnapshot_is_read_in_its_new_state() {
         }
         source.request_snapshot([(id, false)].into()).unwrap();
     });
-    let (rows, _) = read(&mut source, 10).await;
+    let (mut rows, _) = read_until(&mut source, |row| row.key.as_deref() == Some(b"10")).await;
+    rows.retain(|row| row.table_event().is_none());
     let actual: Vec<_> = rows.iter().map(payload).collect();
     let expected = (1..=10).map(|id| format!(r#"{{"id":{id},"n":"n{id}"}}"#));
     assert_eq!(actual, expected.collect::<Vec<_>>());

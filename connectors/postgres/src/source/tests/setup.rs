@@ -305,9 +305,12 @@ async fn removed_table_is_not_captured_and_is_resnapshotted_when_added_back() {
     source.close().await.unwrap();
     fixture.config.tables.push(removed_table);
     let mut source = fixture.open(Some(position)).await.unwrap();
-    let (rows, _) = read(&mut source, 2).await;
-    assert!(rows[0].table_event().is_some() && &*rows[0].table == "u");
-    assert_eq!((&*rows[1].table, &*key(&rows[1])), ("u", "2"));
+    let (rows, _) = read(&mut source, 3).await;
+    assert_eq!(
+        rows[1].table_event(),
+        Some(&TableEvent::truncate_before_snapshot())
+    );
+    assert_eq!((&*rows[2].table, &*key(&rows[2])), ("u", "2"));
     source.close().await.unwrap();
 }
 
@@ -428,7 +431,7 @@ async fn discovered_columns_match_row_schema() {
         .unwrap();
     let sampled_schema = sample[0].row().unwrap().shape();
     assert_eq!(listed.shape.as_deref(), Some(&**sampled_schema));
-    assert_eq!(sampled_schema.columns().len(), 3);
+    assert_eq!(sampled_schema.columns().len(), 4);
 }
 
 /// Returns the comment on the fixture's publication, without the list of table names.

@@ -193,13 +193,7 @@ async fn table_rewritten_between_snapshot_chunks_is_restarted() {
         });
         let mut source = fixture.open(Some(position)).await.unwrap();
         fixture.run("INSERT INTO t VALUES (-1, 'last')");
-        loop {
-            let (rows, _) = read(&mut source, 1).await;
-            replica.apply_all(&rows);
-            if is_insert_of(&rows[0], "-1") {
-                break;
-            }
-        }
+        converge(&mut source, &mut replica, &fixture).await;
         source.close().await.unwrap();
         assert_matches_table(&replica, &fixture);
     }
@@ -209,7 +203,12 @@ async fn table_rewritten_between_snapshot_chunks_is_restarted() {
 /// streams no changes for its rows.
 #[tokio::test(flavor = "multi_thread")]
 async fn queued_table_that_is_rewritten_is_not_mistaken_for_empty() {
-    for (rewrite, interruptions) in [("ALTER TABLE", 1), ("VACUUM FULL", 0)] {
+    for (rewrite, interruptions) in [
+        ("ALTER TABLE u ALTER id TYPE int USING id + 0", 1),
+        // A table with a new schema is left to an incremental snapshot.
+        ("ALTER TABLE u ALTER id TYPE bigint", 0),
+        ("VACUUM FULL u", 0),
+    ] {
         // The first table is larger than the read-ahead buffer.
         let fixture = CdcFixture::new(
             shared(),
@@ -221,21 +220,15 @@ async fn queued_table_that_is_rewritten_is_not_mistaken_for_empty() {
         let mut source = fixture.open(None).await.unwrap();
         let (_, mut position) = read(&mut source, 10).await;
         let table = format!("{}.u", fixture.name);
-        fixture.server.psql(&match rewrite {
-            "ALTER TABLE" => format!("ALTER TABLE {table} ALTER id TYPE bigint"),
-            _ => format!("VACUUM FULL {table}"),
-        });
+        let statement = rewrite.replace(" u", &format!(" {table}"));
+        fixture.server.psql(&statement);
         fixture.run("INSERT INTO u VALUES (-1)");
         let (mut keys, mut errors) = (std::collections::BTreeSet::new(), 0);
-        let mut saw_last_row = false;
-        while !saw_last_row {
+        while keys.len() < 101 {
             match timeout(TIMEOUT, source.read(LIMIT)).await.unwrap() {
                 Ok(ReadOutcome::Batch(batch)) => {
                     let rows = batch.messages.iter().filter(|row| &*row.table == "u");
-                    for row in rows {
-                        keys.insert(key(row));
-                        saw_last_row |= is_insert_of(row, "-1");
-                    }
+                    keys.extend(rows.filter(|row| row.table_event().is_none()).map(key));
                     position = batch.position;
                 }
                 Ok(ReadOutcome::End) => panic!("CDC ended unexpectedly"),
@@ -253,7 +246,7 @@ async fn queued_table_that_is_rewritten_is_not_mistaken_for_empty() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rewrite_of_keyless_table_stops_snapshot() {
+async fn keyless_table_rewritten_during_snapshot_is_read_again() {
     let fixture = CdcFixture::new(
         shared(),
         &["t", "u"],
@@ -269,20 +262,13 @@ async fn rewrite_of_keyless_table_stops_snapshot() {
     drop(source);
     fixture.run("ALTER TABLE u ALTER n TYPE bigint");
     let mut source = fixture.open(Some(position)).await.unwrap();
-    let error = loop {
-        match timeout(TIMEOUT, source.read(LIMIT)).await.unwrap() {
-            Ok(ReadOutcome::Batch(batch)) => {
-                assert!(batch.messages.iter().all(|row| &*row.table == "t"));
-            }
-            Ok(ReadOutcome::End) => panic!("CDC ended unexpectedly"),
-            Err(error) => break error,
-        }
-    };
-    assert!(error.is_gap(), "{}", error.report());
-    assert!(
-        error.to_string().contains("has no key and was truncated"),
-        "{error}"
+    let (rows, _) = read(&mut source, 152).await;
+    assert_eq!(
+        rows[51].table_event(),
+        Some(&TableEvent::truncate_before_snapshot())
     );
+    assert!(rows[52..].iter().all(|row| &*row.table == "u"));
+    source.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

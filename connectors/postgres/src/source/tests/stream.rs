@@ -185,7 +185,7 @@ async fn slot_advances_with_writes_to_other_tables() {
 async fn handles_column_changes_renames_and_truncate() {
     let mut fixture = CdcFixture::new(
         shared(),
-        &["t"],
+        &["*"],
         "CREATE TABLE t (id int PRIMARY KEY, a int, b text)",
     );
     let mut source = fixture.open_without_snapshot().await;
@@ -196,12 +196,10 @@ async fn handles_column_changes_renames_and_truncate() {
     fixture.run("ALTER TABLE t ALTER c TYPE text; INSERT INTO t VALUES (3, 'b', 'c')");
     fixture.run("ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (4)");
     fixture.run("TRUNCATE u RESTART IDENTITY CASCADE");
-    let (messages, _) = read(&mut source, 7).await;
-    let (events, rows): (Vec<_>, Vec<_>) = messages
-        .iter()
-        .partition(|message| message.table_event().is_some());
+    let truncate = TableEvent::truncate(true, true);
+    let (messages, _) = read_until(&mut source, |it| it.table_event() == Some(&truncate)).await;
+    let rows = messages.iter().filter(|it| it.table_event().is_none());
     let rows: Vec<_> = rows
-        .iter()
         .map(|row| (row.table.to_string(), key(row), payload(row)))
         .collect();
     let expected = [
@@ -214,15 +212,15 @@ async fn handles_column_changes_renames_and_truncate() {
         rows,
         expected.map(|(t, k, p)| (t.to_owned(), k.to_owned(), p.to_owned()))
     );
-    assert!(matches!(
-        events[0].table_event(),
-        Some(TableEvent::SchemaChange { .. })
-    ));
-    assert_eq!(
-        events[2].table_event(),
-        Some(&TableEvent::truncate(true, true))
-    );
-    assert_eq!(&*events[2].table, "u");
+    for changed in ["2", "3", "4"] {
+        let index = messages.iter().position(|it| is_insert_of(it, changed));
+        let event = messages[index.unwrap() - 1].table_event();
+        assert!(
+            matches!(event, Some(TableEvent::SchemaChange { .. })),
+            "{changed}"
+        );
+    }
+    assert_eq!(&*messages[messages.len() - 1].table, "u");
     source.close().await.unwrap();
 }
 
@@ -302,13 +300,14 @@ async fn key_column_renamed_before_changes_are_read_remains_key() {
     fixture.run("INSERT INTO t VALUES (1, 1)");
     fixture.run("ALTER TABLE t RENAME id TO number; INSERT INTO t VALUES (2, 2)");
     let mut source = fixture.open_without_snapshot().await;
-    let (rows, _) = read(&mut source, 3).await;
+    let (mut rows, _) = read_until(&mut source, |row| is_insert_of(row, "2")).await;
+    rows.retain(|row| row.table_event().is_none());
     assert_eq!(
         (&*key(&rows[0]), &*payload(&rows[0])),
         ("1", r#"{"id":1,"n":1}"#)
     );
     assert_eq!(
-        (&*key(&rows[2]), &*payload(&rows[2])),
+        (&*key(&rows[1]), &*payload(&rows[1])),
         ("2", r#"{"number":2,"n":2}"#)
     );
     source.close().await.unwrap();

@@ -46,7 +46,7 @@ async fn snapshot_and_stream_encode_every_value_identically_and_exactly() {
             r#""zoned":"10:00:00+05:30","length":"1 year 2 mons 3 days 04:05:06.7","plain":{"a": 1,  "a":2},"#,
             r#""binary_json":{"b": 12345678901234567890.10},"uid":"a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11","#,
             r#""numbers":[[1,2],[3,null]],"texts":["a",null,"","x\\y","q\""],"span":"[1,5)","mood":"happy","amount":7.5,"#,
-            r#""padded":"ab   ","address":"10.0.0.1","amounts":[1.5,2.0],"bits":"101"}"#
+            r#""padded":"ab   ","address":"10.0.0.1","twice":2,"amounts":[1.5,2.0],"bits":"101"}"#
         )
     );
     assert_eq!(
@@ -56,7 +56,7 @@ async fn snapshot_and_stream_encode_every_value_identically_and_exactly() {
             r#""bytes":"","day":"infinity","at":"294276-12-31 23:59:59.999999","instant":"2026-12-20T08:00:00.25Z","#,
             r#""clock":"00:00:00.000001","zoned":"23:59:59-08:00","length":"-1 days","plain":null,"binary_json":null,"#,
             r#""uid":null,"numbers":"[0:1]={1,2}","texts":[],"span":"empty","mood":null,"amount":null,"padded":null,"#,
-            r#""address":null,"amounts":null,"bits":null}"#
+            r#""address":null,"twice":4,"amounts":null,"bits":null}"#
         )
     );
     let nulls = snapshotted[1].row().unwrap().json_nulls();
@@ -84,9 +84,10 @@ async fn resolves_type_created_in_same_transaction() {
         "CREATE TYPE fresh AS ENUM ('new'); ALTER TABLE t ADD state fresh, ADD states fresh[]; \
          INSERT INTO t VALUES (1, 'new', '{new}')",
     );
-    let (rows, _) = read(&mut source, 1).await;
+    // The first message announces the columns.
+    let (rows, _) = read(&mut source, 2).await;
     assert_eq!(
-        payload(&rows[0]),
+        payload(&rows[1]),
         r#"{"id":1,"state":"new","states":["new"]}"#
     );
     source.close().await.unwrap();

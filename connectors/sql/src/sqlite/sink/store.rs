@@ -5,28 +5,31 @@ use std::{path::PathBuf, time::Duration};
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_sdk::{
-    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext,
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, IndexDefinition, Position,
+    SinkContext,
 };
 use sqlx::{
     AssertSqlSafe, Connection as _, Executor as _, Row as _, SqliteConnection,
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteSynchronous},
 };
 
-use super::{describe, foreign_keys};
+use super::{alter, describe, foreign_keys};
 use crate::{
     name::SqlTableName,
     sink::{
-        coalesce::SqlWriteStep,
-        error::{SqlRowRejection, SqlTransactionError},
+        alteration::{TableAlteration, rename_columns_sql},
+        coalesce::{SqlStatementKind, SqlWriteStep},
+        error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::TableOriginSet,
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
+        target::end_transaction,
     },
     sqlite::{
         SqliteSinkOptions,
         column_type::sqlite_type,
-        error::{classify_write_error, connector_error},
+        error::{classify_write_error, connector_error, ddl_error},
         file,
         statement::{SqliteBindValue, SqliteBoundStatement, build_statements, quote_identifier},
     },
@@ -76,6 +79,16 @@ impl SqliteDatabaseFile {
 
 /// An open connection. Dropping it closes the connection and aborts any open transaction.
 pub(crate) struct SqliteSinkConnection(SqliteConnection);
+
+impl SqliteSinkConnection {
+    async fn run_ddl(&mut self, statements: &[String]) -> Result<(), ConnectorError> {
+        for sql in statements {
+            let statement = sqlx::raw_sql(AssertSqlSafe(sql.clone()));
+            self.0.execute(statement).await.map_err(ddl_error)?;
+        }
+        Ok(())
+    }
+}
 
 const CREATE_OFFSET_TABLE: &str = "CREATE TABLE IF NOT EXISTS hermod_tokens (workflow TEXT NOT NULL, sink TEXT NOT NULL, \
                       stream TEXT NOT NULL, epoch INTEGER NOT NULL, sequence INTEGER, position BLOB, \
@@ -158,15 +171,62 @@ impl SqlSinkConnection for SqliteSinkConnection {
         Ok(true)
     }
 
+    async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
+        let query = format!("SELECT '' FROM {} LIMIT 1", table.sql);
+        Ok(self.query_as_text(&query).await?.is_empty())
+    }
+
+    async fn indexes(
+        &mut self,
+        table: &SqlTargetTable,
+    ) -> Result<Vec<IndexDefinition>, ConnectorError> {
+        alter::indexes(self, table).await
+    }
+
+    async fn alter_table_sql(
+        &mut self,
+        table: &SqlTargetTable,
+        alteration: &TableAlteration,
+    ) -> Result<Vec<String>, ConnectorError> {
+        alter::alter_table_sql(self, table, alteration).await
+    }
+
+    async fn rename_columns(
+        &mut self,
+        table: &SqlTargetTable,
+        renames: &[(String, String)],
+    ) -> Result<(), ConnectorError> {
+        let statements = rename_columns_sql(&table.sql, renames, quote_identifier);
+        self.run_ddl(&statements).await
+    }
+
+    async fn load_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+    ) -> Result<Vec<u8>, ConnectorError> {
+        offset_table::load_table_state(self, cx, key).await
+    }
+
+    async fn save_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+        state: &[u8],
+    ) -> Result<(), ConnectorError> {
+        offset_table::save_table_state(self, cx, key, state).await
+    }
+
     async fn execute_ddl(
         &mut self,
         _: &SqlTableName,
         statements: &[String],
     ) -> Result<(), ConnectorError> {
-        for sql in statements {
-            self.query_as_text(sql).await?;
-        }
-        Ok(())
+        self.query_as_text(<Self as SqlTextClient>::BEGIN).await?;
+        let result = self.run_ddl(statements).await;
+        let end = if result.is_ok() { "COMMIT" } else { "ROLLBACK" };
+        let ended = end_transaction(self, end).await;
+        ended.and(result)
     }
 
     async fn acquire_offsets(
@@ -198,13 +258,7 @@ impl SqlSinkConnection for SqliteSinkConnection {
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
         for step in steps {
-            let statements = build_statements(step).map_err(|reason| {
-                SqlTransactionError::Rejected(SqlRowRejection {
-                    is_unique_violation: false,
-                    reason,
-                    ambiguous: None,
-                })
-            })?;
+            let statements = build_statements(step).map_err(SqlTransactionError::rejected)?;
             for SqliteBoundStatement { sql, values } in statements {
                 // Most statements are generated for a specific row count and never reused, so do
                 // not cache them.
@@ -218,10 +272,11 @@ impl SqlSinkConnection for SqliteSinkConnection {
                         SqliteBindValue::Blob(value) => statement.bind(value),
                     };
                 }
-                statement
-                    .execute(&mut self.0)
-                    .await
-                    .map_err(classify_write_error)?;
+                let result = statement.execute(&mut self.0).await;
+                let changed = result.map_err(classify_write_error)?.rows_affected();
+                if changed == 0 && matches!(step.action, SqlStatementKind::DeleteMatching { .. }) {
+                    return Err(SqlTransactionError::no_matching_row(&step.table.name));
+                }
             }
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Requests that move a workflow's data into and out of the cluster buffer.
+//! Requests that move a workflow's data between nodes and buffers.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,11 +12,26 @@ pub(crate) enum BufferMigrationRequest {
     Records { stream: String, from: u64 },
     /// Removes a workflow's data from the node's log, if it is unchanged.
     Remove { workflow: String, digest: [u8; 32] },
-    /// Appends dead letters, in Base64, to a workflow's queue in its buffer group. Returns `false`
-    /// if the node does not lead the group, or the workflow's data has not been moved there yet.
+    /// Appends a former owner's dead letters, in Base64, to a workflow's queue. If that is
+    /// replicated, returns `false` unless the node leads its group and the data has been moved there.
     AdoptDeadLetters {
         workflow: String,
+        is_replicated: bool,
+        id: [u8; 16],
         records: Vec<String>,
+    },
+    /// Follows a former owner's last dead letters.
+    FinishAdoption {
+        workflow: String,
+        is_replicated: bool,
+    },
+    /// Stores a former owner's idempotency keys, in Base64, in a running workflow.
+    AdoptKeys { workflow: String, record: String },
+    /// Asks a former owner to send its idempotency keys to node `to`, the owner since this epoch.
+    SendKeys {
+        workflow: String,
+        since: u64,
+        to: u64,
     },
     /// Removes a workflow's data from its buffer group. Returns `false` if the node does not lead
     /// the group or is still running the workflow.

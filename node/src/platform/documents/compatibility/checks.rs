@@ -84,6 +84,20 @@ const NEW_IN_WORKFLOWS: &[&str] = &[
 /// Top-level sink keys for rate limiting and parallelism, which level 3 does not support.
 const NEW_SINK_KEYS: &[&str] = &["rate_limit", "lanes"];
 
+/// The SQL sinks, and their configuration keys that level 6 does not support.
+const SQL_SINKS: &[&str] = &["mysql", "postgres", "sqlite", "yugabyte"];
+const NEW_IN_SQL_SINKS: &[&str] = &["on_schema_change", "on_unsupported_value", "merge_tables"];
+
+/// The CDC sources, and their configuration keys that level 6 does not support.
+const CDC_SOURCES: &[&str] = &["mysql_cdc", "postgres_cdc"];
+const NEW_IN_CDC_SOURCES: &[&str] = &[
+    "exclude_tables",
+    "columns",
+    "exclude_columns",
+    "copy",
+    "on_schema_change",
+];
+
 #[derive(Deserialize)]
 struct ReleasePromises {
     /// The keys of each connector and their allowed values, by direction and connector type.
@@ -117,8 +131,17 @@ impl ClusterCompatibility {
         {
             problems.push(problem(&member, "/tags", "tags"));
         }
+        if let Some(member) = self.member_below(CLUSTER_BUFFER) {
+            for (side, name) in [("decode", "envelope"), ("encode", "include_schema")] {
+                if document[side].get(name).is_some() {
+                    problems.push(problem(&member, &format!("/{side}/{name}"), name));
+                }
+            }
+        }
         if let Some(member) = self.member_below(CONNECTORS) {
             problems.extend(unsupported_at_level_1(&member, direction, document));
+        } else if let Some(member) = self.member_below(CLUSTER_BUFFER) {
+            problems.extend(config_unsupported_at_level_6(&member, direction, document));
         }
         problems
     }
@@ -142,10 +165,11 @@ impl ClusterCompatibility {
             let used = used.filter(|name| workflow.get(name).is_some_and(|value| !value.is_null()));
             found.extend(used.map(|name| problem(&member, &format!("/workflow/{name}"), name)));
         }
-        if let Some(member) = self.member_below(CLUSTER_BUFFER)
-            && !bundle["workflow"]["idempotency"].is_null()
-        {
-            found.push(problem(&member, "/workflow/idempotency", "idempotency"));
+        if let Some(member) = self.member_below(CLUSTER_BUFFER) {
+            found.extend(workflow_unsupported_at_level_6(
+                &member,
+                &bundle["workflow"],
+            ));
         }
         let buffer = bundle.pointer(BUFFER_TYPE).and_then(Value::as_str);
         for (name, level) in [
@@ -198,6 +222,7 @@ impl ClusterCompatibility {
                 "buffer_unavailable",
                 "buffer_under_replicated",
                 "orphaned_backlog",
+                "table_diverged",
             ]
             .into_iter();
             let rule = rules.find(|rule| value.get(rule).is_some())?;
@@ -298,6 +323,62 @@ fn unsupported_at_level_3(member: &OutdatedMember, workflow: &Value) -> Vec<Docu
         }
     }
     problems
+}
+
+/// Returns the parts of a workflow, other than its buffer, that level 6 does not support.
+fn workflow_unsupported_at_level_6(
+    member: &OutdatedMember,
+    workflow: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let keys = ["idempotency", "verify"].into_iter();
+    let keys = keys.filter(|name| !workflow[*name].is_null());
+    let keys = keys.map(|name| problem(member, &format!("/workflow/{name}"), name));
+    let steps = workflow["nodes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .enumerate();
+    let steps = steps
+        .filter(|(_, step)| step["type"] == "outbox")
+        .map(|(index, _)| problem(member, &format!("/workflow/nodes/{index}/type"), "outbox"));
+    keys.chain(steps).collect()
+}
+
+/// Returns the parts of a source's or sink's `config` that level 6 does not support.
+fn config_unsupported_at_level_6(
+    member: &OutdatedMember,
+    direction: ConnectorDirection,
+    document: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let kind = document["type"].as_str().unwrap_or_default();
+    let config = &document["config"];
+    let new_keys = match direction {
+        ConnectorDirection::Source if CDC_SOURCES.contains(&kind) => NEW_IN_CDC_SOURCES,
+        ConnectorDirection::Sink if SQL_SINKS.contains(&kind) => NEW_IN_SQL_SINKS,
+        _ => return Vec::new(),
+    };
+    let used = new_keys.iter().filter(|name| !config[**name].is_null());
+    let mut problems: Vec<_> = used
+        .map(|name| problem(member, &format!("/config/{name}"), name))
+        .collect();
+    if kind == "mysql_cdc" && config["snapshot"] == "when_needed" {
+        problems.push(problem(member, "/config/snapshot", "when_needed"));
+    }
+    let tables = config["tables"].as_array().into_iter().flatten();
+    for (index, table) in tables.enumerate() {
+        if let Some(pattern) = table.as_str().filter(|table| is_name_pattern(table)) {
+            problems.push(problem(member, &format!("/config/tables/{index}"), pattern));
+        }
+    }
+    problems
+}
+
+/// Returns whether an entry of `tables` has a `*` that level 6 would read as part of a name. It
+/// knows `*` only in place of the whole table name.
+fn is_name_pattern(table: &str) -> bool {
+    let names = table.strip_suffix(".*").unwrap_or(table);
+    let mut unquoted = names.split(['"', '`']).step_by(2);
+    table != "*" && unquoted.any(|text| text.contains('*'))
 }
 
 /// Detects per-message table routing. Level 1 requires a fixed name, and would treat placeholders
@@ -445,6 +526,38 @@ mod tests {
         }
         assert_eq!(
             pointers(&with_member_at_level(4).check_bundle(&bundle)),
+            [""; 0]
+        );
+    }
+
+    #[test]
+    fn table_copy_settings_require_level_7() {
+        let tables = ["shop.*", "*", "shop.order_*", "*.orders", "shop.\"a*\""];
+        let bundle = json!({
+            "workflow": {"verify": {"schedule": "0 3 * * *"}, "nodes": [{"type": "outbox"}]},
+            "sources": [
+                {"type": "postgres_cdc", "config": {"tables": tables, "copy": ["indexes"]}},
+                {"type": "mysql_cdc", "config": {"exclude_tables": ["a"], "snapshot": "when_needed"}},
+                {"type": "kafka", "decode": {"envelope": "debezium"}},
+            ],
+            "sinks": [{"type": "sqlite", "config": {"merge_tables": true}}],
+        });
+        assert_eq!(
+            pointers(&with_member_at_level(6).check_bundle(&bundle)),
+            [
+                "/workflow/verify",
+                "/workflow/nodes/0/type",
+                "/sources/0/config/copy",
+                "/sources/0/config/tables/2",
+                "/sources/0/config/tables/3",
+                "/sources/1/config/exclude_tables",
+                "/sources/1/config/snapshot",
+                "/sources/2/decode/envelope",
+                "/sinks/0/config/merge_tables",
+            ]
+        );
+        assert_eq!(
+            pointers(&with_member_at_level(7).check_bundle(&bundle)),
             [""; 0]
         );
     }

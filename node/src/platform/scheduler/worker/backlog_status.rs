@@ -98,8 +98,8 @@ impl BacklogStatus {
         };
         let outage = ConnectorOutageStatus {
             blocked: format!(
-                "node `{node}` must deliver its older messages first; start it if it is down, or \
-                 declare its backlog lost if it will not return"
+                "node `{node}` must deliver its older messages first, which needs both that node \
+                 and the sink to be up; if the node will not return, declare its backlog lost"
             ),
             blocked_since_ms: since_ms,
             blocked_latest_ms: since_ms,

@@ -21,7 +21,7 @@ use super::backlog_status::BacklogStatus;
 use crate::platform::{
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CONNECTORS,
-    scheduler::checkpoint::StoredSourceCheckpoint,
+    scheduler::{checkpoint::StoredSourceCheckpoint, stored_tables},
 };
 
 /// Maximum bytes of operator state per submission. The first checkpoint may exceed it.
@@ -123,6 +123,8 @@ pub(super) struct StoreReplica {
     pub(super) source: SourceOpener,
     /// The operator state that the workflow resumes from.
     pub(super) operator_state: Option<Bytes>,
+    /// The status of the tables that the previous run stored.
+    pub(super) tables: Option<Bytes>,
     pub(super) context: Arc<PlatformContext>,
     pub(super) workflow: String,
     pub(super) backlogs: Arc<BacklogStatus>,
@@ -198,6 +200,14 @@ impl PositionReplica for StoreReplica {
 
     fn remembered(&self) -> Option<Bytes> {
         self.operator_state.clone()
+    }
+
+    async fn keep_tables(&self, status: &Bytes) -> Result<(), OwnerFenced> {
+        stored_tables::save(&self.context, &self.workflow, self.epoch, status).await
+    }
+
+    fn tables(&self) -> Option<Bytes> {
+        self.tables.clone()
     }
 
     async fn wait_for_previous_owners(&self, stream: &str) {

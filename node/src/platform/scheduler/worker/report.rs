@@ -163,6 +163,7 @@ impl WorkerReporter {
         workflow: &str,
         source: &SourcePlan,
         operator_state: Option<Bytes>,
+        tables: Option<Bytes>,
         generation: u64,
         epoch: u64,
     ) -> Arc<dyn PositionReplica> {
@@ -173,6 +174,7 @@ impl WorkerReporter {
             epoch,
             source: source.opener.clone(),
             operator_state,
+            tables,
             context: self.context.clone(),
             workflow: workflow.to_owned(),
             backlogs: self.backlogs.clone(),
@@ -299,6 +301,14 @@ impl WorkerReporter {
         let mut status = status::from_engine(workflow, &self.context.name, now_ms);
         status.version = Some(running.revision.version);
         status.since_ms = Some(running.since_ms);
+        // I12: a client that knows nothing of tables still shows the warning.
+        let source = status.source.as_ref();
+        let diverged = source.and_then(|source| source.more.tables.as_ref()?.describe_divergence());
+        if let Some(diverged) = diverged {
+            let id = workflow.id();
+            let warning = format!("{diverged}; run `hermod workflow tables {id}` to see why");
+            add_warning(&mut status, &warning);
+        }
         if let Some(warning) = lock(&self.warnings).get(&status.workflow) {
             add_warning(&mut status, warning);
         }

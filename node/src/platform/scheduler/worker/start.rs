@@ -24,7 +24,7 @@ use crate::{
     platform::{
         cluster::{
             buffer_migration::{self, BufferMoveError},
-            peers,
+            key_transfer, peers,
         },
         cluster_buffer::{GroupLease, LedGroup, placement},
         context::{PlatformContext, workflow_lease_name},
@@ -32,7 +32,7 @@ use crate::{
         metadata::leases::AcquiredLease,
         scheduler::{
             checkpoint::{StoredSourceCheckpoint, checkpoint_key},
-            handover, remote_buffers, source_resources,
+            handover, remote_buffers, source_resources, stored_tables,
         },
     },
 };
@@ -179,6 +179,8 @@ impl WorkflowStarter {
             format!("cannot read the position of source `{source}`: {reason}")
         };
         let operator_state = checkpoint.operator_state().map_err(unreadable)?;
+        let tables = stored_tables::load(context, id).await;
+        let tables = tables.map_err(|reason| format!("cannot read its table status: {reason}"))?;
         let ownership = WorkflowOwnership {
             store: context.metadata.id().into(),
             epoch,
@@ -189,6 +191,7 @@ impl WorkflowStarter {
                 id,
                 &plan.source,
                 operator_state,
+                tables,
                 checkpoint.generation,
                 epoch,
             ),
@@ -196,8 +199,13 @@ impl WorkflowStarter {
         let workflow = self.start_engine(id, plan, ownership, desired).await?;
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
-        handover::record_start(context, &workflow, desired.document(), &acquired.lost).await?;
-        remote_buffers::record_start(context, &workflow).await?;
+        self.record_buffer(&workflow, desired, acquired).await?;
+        let previous_owner = desired
+            .last_owner()
+            .filter(|node| *node != context.owner.node);
+        if let Some(node) = previous_owner.filter(|_| acquired.grant.stolen_from.is_none()) {
+            key_transfer::fetch(context, &workflow, node, acquired.grant.since).await;
+        }
         self.backend.add(&workflow);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
@@ -215,6 +223,29 @@ impl WorkflowStarter {
             running.drain(context);
         }
         Ok(running)
+    }
+
+    /// Records in the store where a workflow keeps its messages, and stops it if that fails.
+    async fn record_buffer(
+        &self,
+        workflow: &Workflow,
+        desired: &DesiredWorkflow,
+        acquired: &AcquiredLease,
+    ) -> Result<(), String> {
+        let context = &self.context;
+        let recorded = async {
+            handover::record_start(context, workflow, desired.document(), &acquired.lost).await?;
+            remote_buffers::record_start(context, workflow).await
+        };
+        let Err(reason) = recorded.await else {
+            return Ok(());
+        };
+        workflow.abort();
+        workflow.ended().await;
+        context.engine.forget(workflow.id());
+        Err(format!(
+            "cannot record its buffer in the metadata store: {reason}"
+        ))
     }
 
     async fn start_engine(

@@ -5,8 +5,8 @@ use hermod_api::{
     ForwardedRequest, ForwardedResponse, handle_or_forward,
     platform::{
         BufferedMessagePage, DocumentDiagnostic, EndpointClaim, MessageQuery, PlatformError,
-        ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TapPollResponse,
-        TapQuery, WorkflowService, WorkflowTraceView, extended,
+        ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TablePage, TableQuery,
+        TapPollResponse, TapQuery, WorkflowService, WorkflowTraceView, extended,
     },
 };
 use hermod_sdk::{Message, SourceCommand};
@@ -20,11 +20,11 @@ use crate::platform::{
     documents::{catalog, trace},
     scheduler::{
         cluster_status::{self, WorkflowOwner},
-        grpc_sources, ordering, remote_buffers,
+        grpc_sources, handover, ordering, remote_buffers,
     },
     services::{
         handler::{list_retained, send_source_command},
-        retained, sink_controls,
+        retained, sink_controls, tables,
     },
 };
 
@@ -95,6 +95,11 @@ impl WorkflowService for ApiBackend {
         (is_placed.ok()?).then(|| cluster_buffer::group_of(workflow) as u32)
     }
 
+    async fn is_passing_on_dead_letters(&self, workflow: &str) -> bool {
+        let is_passing_on = handover::is_passing_on_dead_letters(&self.context, workflow);
+        is_passing_on.await.unwrap_or(true)
+    }
+
     async fn remove_data(&self, workflow: &str, discard: bool) -> Result<(), PlatformError> {
         let removal = async {
             placement::mark_deleted(self.context.registry(), workflow, discard).await?;
@@ -161,6 +166,18 @@ impl WorkflowService for ApiBackend {
                 send_source_command(&self.context, workflow, command).await
             }
         }
+    }
+
+    async fn tables(&self, workflow: &str, query: &TableQuery) -> Result<TablePage, PlatformError> {
+        tables::list(&self.context, workflow, query).await
+    }
+
+    async fn mark_tables_repaired(
+        &self,
+        workflow: &str,
+        names: Vec<String>,
+    ) -> Result<(), PlatformError> {
+        tables::mark_repaired(&self.context, workflow, names).await
     }
 
     async fn messages(

@@ -5,11 +5,11 @@ use std::time::Duration;
 use hermod_api::{ErrorCode, FirstAdministratorError};
 use hermod_sdk::Secret;
 use hermod_storage::{
-    ObjectKind,
+    ObjectKind, StoreErrorKind,
     registry::{self, AdministratorRecovery},
 };
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::PlatformControlHandler;
 use crate::{
@@ -24,8 +24,11 @@ pub(super) const RECOVERY_HINT: &str =
 /// Interval for polling whether the starting node has the store key.
 const KEY_POLL: Duration = Duration::from_millis(5);
 
-/// Delay before retrying a pending recovery while the store is unavailable.
+/// Delay before retrying while the store is unavailable.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// How long setup waits for the store to have a leader.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl PlatformControlHandler {
     /// Creates the first administrator. With `recover`, resets or adds one on a platform that is already set up.
@@ -40,12 +43,15 @@ impl PlatformControlHandler {
         let password =
             &password.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
         let registry = self.context.registry();
-        match hermod_api::create_first_administrator(registry, user, password).await {
+        match self.create_first_administrator(user, password).await {
             Ok(()) => return Ok(json!({"user": user})),
             Err(FirstAdministratorError::Registry(registry::RegistryError::SetUp)) if recover => {}
             Err(error @ FirstAdministratorError::Registry(registry::RegistryError::SetUp)) => {
                 let message = format!("{error}; {RECOVERY_HINT}");
                 return Err(CommandError::new(ErrorCode::Configuration, message));
+            }
+            Err(error @ FirstAdministratorError::Registry(registry::RegistryError::Store(_))) => {
+                return Err(CommandError::new(ErrorCode::Store, error));
             }
             Err(error) => return Err(CommandError::new(ErrorCode::Configuration, error)),
         }
@@ -61,6 +67,25 @@ impl PlatformControlHandler {
         })?;
         tracing::warn!(user, by = %audit.user, ?outcome, "administrator access recovered");
         Ok(json!({"user": user, "reset": outcome == AdministratorRecovery::Reset}))
+    }
+
+    /// Setup follows the start of a cluster, which may still be electing its leader.
+    async fn create_first_administrator(
+        &self,
+        user: &str,
+        password: &str,
+    ) -> Result<(), FirstAdministratorError> {
+        let (registry, deadline) = (self.context.registry(), Instant::now() + LEADER_TIMEOUT);
+        loop {
+            match hermod_api::create_first_administrator(registry, user, password).await {
+                Err(FirstAdministratorError::Registry(registry::RegistryError::Store(error)))
+                    if error.kind() == StoreErrorKind::Unavailable && Instant::now() < deadline =>
+                {
+                    sleep(RETRY_DELAY).await;
+                }
+                result => return result,
+            }
+        }
     }
 
     /// Applies a recovery that was requested while the node was stopped.

@@ -54,9 +54,9 @@ async fn evaluate(
             alerts.insert(alert.id.clone(), alert);
         }
     }
-    let snapshot = snapshot::take(context).await?;
+    let (snapshot, tables) = snapshot::take(context).await?;
     let buffers = snapshot::buffers(context).await;
-    let update = evaluator.update_with_buffers(&alerts, &snapshot, &buffers, &rules);
+    let update = evaluator.update_with_tables(&alerts, &snapshot, &buffers, &tables, &rules);
     for line in &update.told {
         tracing::warn!(alert = line.alert, what = ?line.what, "alert: {}", line.text);
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hermod_alerts::{
     BlockedConnector, BufferObservation, NodeObservation, PlatformSnapshot, SlotRetention,
-    WorkflowAlertStatus, WorkflowObservation,
+    TableObservation, WorkflowAlertStatus, WorkflowObservation,
 };
 use hermod_api::platform::{
     BufferGroupState, ConnectorOutageStatus, WorkflowState,
@@ -17,26 +17,41 @@ use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
 use crate::platform::{
     cluster::members,
     context::PlatformContext,
-    documents::compatibility::CLUSTER_BUFFER,
+    documents::compatibility::{CLUSTER_BUFFER, TABLE_STATUS},
     scheduler::{backlogs, cluster_status},
 };
 
 /// A node counts as up if it was heard from within this many milliseconds.
 const UNRESPONSIVE_AFTER_MS: u64 = 10_000;
 
-/// Takes a snapshot of all workflows and nodes.
+/// Takes a snapshot of all workflows and nodes, and of the tables that have diverged.
 pub(super) async fn take(
     context: &PlatformContext,
-) -> Result<PlatformSnapshot, registry::RegistryError> {
+) -> Result<(PlatformSnapshot, TableObservation), registry::RegistryError> {
     let mut statuses = cluster_status::reported(context, None).await;
     cluster_status::explain_unassigned(context, &mut statuses, None).await;
+    let mut tables = TableObservation::default();
+    // An older member cannot read this kind of alert.
+    if context.compatibility.all_support(TABLE_STATUS) {
+        let reported = statuses.values();
+        let diverged = reported.filter_map(|reported| diverged_tables(&reported.status));
+        tables.diverged.extend(diverged);
+    }
     let workflows = statuses.into_values();
     let workflows = workflows.map(|reported| workflow_snapshot(reported.status));
-    Ok(PlatformSnapshot {
+    let snapshot = PlatformSnapshot {
         now_ms: context.store().now_ms(),
         workflows: workflows.collect(),
         nodes: nodes(context).await?,
-    })
+    };
+    Ok((snapshot, tables))
+}
+
+/// Returns a workflow's ID and names its diverged tables, unless a user has stopped it.
+fn diverged_tables(status: &ExtendedWorkflowStatus) -> Option<(String, String)> {
+    let source = status.source.as_ref()?;
+    let tables = source.more.tables.as_ref()?.describe_divergence()?;
+    (status.state != WorkflowState::Stopped).then(|| (status.workflow.clone(), tables))
 }
 
 /// Describes the problems of the buffer groups, and the orphaned backlogs of active workflows.

@@ -74,6 +74,18 @@ impl<'a> BinlogCursor<'a> {
             .fold(0, |value, byte| value << 8 | u64::from(*byte)))
     }
 
+    /// Reads an integer of MySQL's serialization library. The number of trailing one bits in its
+    /// first byte is the number of further bytes.
+    pub(crate) fn varint(&mut self) -> Result<u64, BinlogParseError> {
+        let first = self.u8()?;
+        let further = first.trailing_ones();
+        let rest = self.uint_le(further as usize)?;
+        Ok(match further {
+            8 => rest,
+            _ => rest << (7 - further) | u64::from(first) >> (further + 1),
+        })
+    }
+
     /// Reads a length-encoded integer.
     pub(crate) fn length(&mut self) -> Result<usize, BinlogParseError> {
         let truncated = BinlogParseError::Truncated(self.context);

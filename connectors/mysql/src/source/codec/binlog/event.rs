@@ -142,6 +142,8 @@ pub(crate) fn describes_checksum(event: &[u8]) -> Result<bool, BinlogParseError>
 pub(crate) struct QueryEvent<'a> {
     /// The default database for unqualified names.
     pub(crate) database: &'a [u8],
+    /// The session's SQL mode, or 0 if the event does not have it.
+    pub(crate) sql_mode: u64,
     /// The statement text; compressed if the event is.
     pub(crate) text: &'a [u8],
 }
@@ -153,14 +155,26 @@ impl<'a> QueryEvent<'a> {
         let database_len = usize::from(body.u8()?);
         body.take(2)?;
         let status_vars_len = usize::from(body.u16()?);
-        body.take(status_vars_len)?;
+        let sql_mode = read_sql_mode(body.take(status_vars_len)?).unwrap_or(0);
         let database = body.take(database_len)?;
         body.u8()?;
         Ok(Self {
             database,
+            sql_mode,
             text: body.rest,
         })
     }
+}
+
+/// Source: MySQL, `Query_log_event::write`. The status variables start with four bytes of flags
+/// (code 0) and eight bytes of SQL mode (code 1). MariaDB writes them in the same order.
+fn read_sql_mode(status_vars: &[u8]) -> Option<u64> {
+    let rest = match status_vars {
+        [0, _, _, _, _, rest @ ..] => rest,
+        _ => status_vars,
+    };
+    let mode = rest.strip_prefix(&[1_u8])?.first_chunk::<8>()?;
+    Some(u64::from_le_bytes(*mode))
 }
 
 /// A rows event, with its header parsed.

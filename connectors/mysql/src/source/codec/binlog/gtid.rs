@@ -6,7 +6,8 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 /// A set of executed transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum GtidSet {
-    /// MySQL: inclusive ranges of transaction numbers, by originating server.
+    /// MySQL: inclusive ranges of transaction numbers, by originating server. A tagged
+    /// GTID counts under `server:tag`.
     Mysql(BTreeMap<String, Vec<(u64, u64)>>),
     /// MariaDB: the last transaction of each domain, with its server ID.
     MariaDb(BTreeMap<u32, (u32, u64)>),
@@ -135,17 +136,32 @@ impl GtidSet {
     /// represent it.
     ///
     /// Source: MySQL, `Gtid_set::encode`: the number of servers, then for each its UUID, the number
-    /// of ranges, and each range's start and exclusive end.
+    /// of ranges, and each range's start and exclusive end. A set with tags, which only MySQL 8.3
+    /// and later can read, has the format number 1 on both sides of the count, and a
+    /// length-prefixed tag after each UUID.
     pub(crate) fn encode(&self) -> Option<Vec<u8>> {
         let Self::Mysql(sets) = self else { return None };
-        let mut out = (sets.len() as u64).to_le_bytes().to_vec();
-        for (server, ranges) in sets {
+        let has_tags = sets.keys().any(|name| name.contains(':'));
+        let count = sets.len() as u64;
+        let header = if has_tags {
+            1 << 56 | count << 8 | 1
+        } else {
+            count
+        };
+        let mut out = header.to_le_bytes().to_vec();
+        for (name, ranges) in sets {
+            let (server, tag) = name.split_once(':').unwrap_or((name.as_str(), ""));
             let digits = server.replace('-', "");
             if digits.len() != 32 {
                 return None;
             }
             let id = u128::from_str_radix(&digits, 16).ok()?;
             out.extend(id.to_be_bytes());
+            if has_tags {
+                // A tag has at most 32 characters, so its length is a one-byte varint.
+                out.push(u8::try_from(2 * tag.len()).ok()?);
+                out.extend(tag.as_bytes());
+            }
             out.extend((ranges.len() as u64).to_le_bytes());
             for (first, last) in ranges {
                 out.extend(first.to_le_bytes());
@@ -221,17 +237,18 @@ impl FromStr for GtidSet {
         let mut sets: BTreeMap<String, Vec<(u64, u64)>> = BTreeMap::new();
         for part in parts() {
             let mut pieces = part.split(':').map(str::trim);
-            let mut name = pieces.next().ok_or_else(invalid)?.to_ascii_lowercase();
-            let mut ranges = Vec::new();
+            let server = pieces.next().ok_or_else(invalid)?.to_ascii_lowercase();
+            let mut name = server.clone();
             for piece in pieces {
                 let (first, last) = piece.split_once('-').unwrap_or((piece, piece));
-                match (first.parse(), last.parse()) {
-                    (Ok(first), Ok(last)) => ranges.push((first, last)),
-                    // Since MySQL 8.3, a tag may appear between the server UUID and its ranges.
-                    _ => name = format!("{}:{piece}", &name[..name.len().min(36)]),
+                match (first.parse::<u64>(), last.parse::<u64>()) {
+                    (Ok(first), Ok(last)) => {
+                        sets.entry(name.clone()).or_default().push((first, last));
+                    }
+                    // Since MySQL 8.3, a tag applies to the ranges that follow it.
+                    _ => name = format!("{server}:{}", piece.to_ascii_lowercase()),
                 }
             }
-            sets.entry(name).or_default().extend(ranges);
         }
         let sets = sets
             .into_iter()
@@ -265,6 +282,20 @@ mod tests {
             encoded[32..48],
             [1, 0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0]
         );
+    }
+
+    /// The bytes are those of MySQL 8.4's `Previous_gtids` event for this set.
+    #[test]
+    fn tag_applies_only_to_the_ranges_after_it() {
+        let server = "c2616af8-0172-11f2-b59c-02fc00000001";
+        let set: GtidSet = format!("{server}:1-21:admin:1").parse().unwrap();
+        assert_eq!(set.to_string(), format!("{server}:1-21,{server}:admin:1"));
+        assert_eq!(set.to_string().parse::<GtidSet>().unwrap(), set);
+        let expected = "0102000000000001\
+            c2616af8017211f2b59c02fc0000000100010000000000000001000000000000001600000000000000\
+            c2616af8017211f2b59c02fc000000010a61646d696e010000000000000001000000000000000200000000000000";
+        let encoded = set.encode().unwrap();
+        assert_eq!(crate::source::codec::value::hex(&encoded), expected);
     }
 
     #[test]

@@ -38,11 +38,28 @@ impl BinlogColumnBuilder<'_> {
             })
     }
 
+    /// Returns the character set of the next column, if it has one.
+    pub(crate) fn next_charset(
+        &mut self,
+        raw: RawColumnType,
+        name: &str,
+    ) -> Result<Option<MysqlCharsetInfo>, BinlogParseError> {
+        let collation = if raw.is_text(self.charsets.geometry_has_charset) {
+            self.text_collations.next()
+        } else if raw.is_enum_or_set() {
+            self.enum_set_collations.next()
+        } else {
+            return Ok(None);
+        };
+        self.charset(collation, name, raw.code).map(Some)
+    }
+
     /// Returns the type of the next column and the encoding of its values in a row image.
     pub(crate) fn next_column(
         &mut self,
         raw: RawColumnType,
         name: &str,
+        charset_info: Option<MysqlCharsetInfo>,
     ) -> Result<(MysqlCdcType, BinlogValueEncoding), BinlogParseError> {
         let mut is_unsigned = false;
         if raw.is_numeric() {
@@ -54,17 +71,6 @@ impl BinlogColumnBuilder<'_> {
             is_unsigned = byte << (self.numeric_index % 8) & 0x80 != 0;
             self.numeric_index += 1;
         }
-        let charset_info = match raw.code {
-            _ if raw.is_text(self.charsets.geometry_has_charset) => {
-                let collation = self.text_collations.next();
-                Some(self.charset(collation, name, raw.code)?)
-            }
-            _ if raw.is_enum_or_set() => {
-                let collation = self.enum_set_collations.next();
-                Some(self.charset(collation, name, raw.code)?)
-            }
-            _ => None,
-        };
         if let Some(scalar) = scalar_column(raw, is_unsigned) {
             return Ok(scalar);
         }

@@ -1,14 +1,14 @@
 //! Character set conversion. The binlog holds text in the column's own character set.
 //!
-//! Mappings for single-byte character sets are queried from the server, so that values decode
+//! Mappings other than Unicode's are queried from the server, so that values decode
 //! exactly as they do there. A few differ from the standard of the same name: MySQL's `latin1` is
 //! cp1252.
 
 use std::{collections::HashMap, sync::Arc};
 
-use encoding_rs::{BIG5, EUC_JP, EUC_KR, Encoding, GB18030, GBK, SHIFT_JIS, UTF_16BE, UTF_16LE};
+use encoding_rs::{Encoding, GB18030, UTF_16BE, UTF_16LE};
 
-use super::{escape, hex, write_json_string};
+use super::{escape, hex, multi_byte::MultiByteMap, write_json_string};
 use crate::{
     client::{MysqlSession, quote_literal as quoted_sql},
     error::MysqlSessionError,
@@ -22,6 +22,7 @@ pub(crate) enum MysqlCharset {
     Binary,
     /// One byte per character.
     SingleByte(Arc<SingleByteMap>),
+    MultiByte(Arc<MultiByteMap>),
     Other(&'static Encoding),
     Utf32,
 }
@@ -36,6 +37,7 @@ impl MysqlCharset {
                 write_json_string(out, text);
             }
             Self::SingleByte(chars) => chars.write(out, text),
+            Self::MultiByte(chars) => write_json_string(out, chars.decode(text).as_bytes()),
             Self::Other(encoding) => {
                 let (text, _) = encoding.decode_without_bom_handling(text);
                 write_json_string(out, text.as_bytes());
@@ -147,7 +149,10 @@ impl MysqlCharsets {
                 Some(index) => chars
                     .as_ref()
                     .and_then(|chars| parse_single_byte_map(&chars.text(index))),
-                None => multi_byte_charset(name),
+                None => match MultiByteMap::load(session, name).await? {
+                    Some(chars) => Some(MysqlCharset::MultiByte(Arc::new(chars))),
+                    None => unicode_charset(name),
+                },
             };
             if let Some(charset) = charset {
                 let (name, width) = (Arc::from(&**name), *width as u32);
@@ -216,17 +221,12 @@ fn parse_single_byte_map(digits: &str) -> Option<MysqlCharset> {
     ))))
 }
 
-/// Returns the decoder for a multi-byte character set.
-fn multi_byte_charset(name: &str) -> Option<MysqlCharset> {
+/// Returns the decoder for binary data or an encoding of all of Unicode.
+fn unicode_charset(name: &str) -> Option<MysqlCharset> {
     Some(match name {
         "utf8" | "utf8mb3" | "utf8mb4" => MysqlCharset::Utf8,
         "binary" => MysqlCharset::Binary,
-        "big5" => MysqlCharset::Other(BIG5),
-        "gbk" | "gb2312" => MysqlCharset::Other(GBK),
         "gb18030" => MysqlCharset::Other(GB18030),
-        "sjis" | "cp932" => MysqlCharset::Other(SHIFT_JIS),
-        "ujis" | "eucjpms" => MysqlCharset::Other(EUC_JP),
-        "euckr" => MysqlCharset::Other(EUC_KR),
         "utf16" | "ucs2" => MysqlCharset::Other(UTF_16BE),
         "utf16le" => MysqlCharset::Other(UTF_16LE),
         "utf32" => MysqlCharset::Utf32,

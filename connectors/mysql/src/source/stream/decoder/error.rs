@@ -17,12 +17,19 @@ pub(crate) enum BinlogStreamError {
     Incident,
     #[error("the file was replaced by another with the same name because the binlog was reset")]
     FileReplaced,
-    #[error("a row change was logged as a statement, which does not identify the affected rows")]
-    StatementBased,
+    #[error(
+        "a change to `{0}` was logged as a statement, which does not identify the affected rows"
+    )]
+    StatementBased(String),
     #[error("the server rolled back changes that were already emitted")]
     RolledBack,
     #[error("a row of `{0}` is missing columns whose values cannot be recovered")]
     PartialRow(String),
+    #[error("`on_schema_change` is `stop`, and table `{table}` has changed: {detail}")]
+    SchemaChanged { table: String, detail: String },
+    /// The configuration does not allow a table to be captured.
+    #[error(transparent)]
+    Rejected(ConnectorError),
 }
 
 impl BinlogStreamError {
@@ -30,6 +37,12 @@ impl BinlogStreamError {
     pub(crate) fn at_position(self, position: &str) -> ConnectorError {
         let message = format!("cannot read the binlog at `{position}`: {self}");
         match self {
+            Self::Rejected(error) => error,
+            Self::SchemaChanged { .. } => {
+                let message = format!("stopped at binlog position `{position}`: {self}");
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+                    .with_remedy("set `on_schema_change` to `follow` or `ignore`")
+            }
             Self::Decode(BinlogParseError::Checksum) => {
                 // The corruption may have happened in transit.
                 ConnectorError::new(ErrorKind::Unavailable, message)
@@ -39,7 +52,7 @@ impl BinlogStreamError {
                     "SET GLOBAL binlog_row_metadata = 'FULL', then take a new snapshot",
                 )
             }
-            Self::StatementBased => ConnectorError::gap(message)
+            Self::StatementBased(_) => ConnectorError::gap(message)
                 .with_remedy("SET GLOBAL binlog_format = 'ROW', then take a new snapshot"),
             Self::PartialRow(_) => ConnectorError::gap(message)
                 .with_remedy("SET GLOBAL binlog_row_image = 'FULL', then take a new snapshot"),

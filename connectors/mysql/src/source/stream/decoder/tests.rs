@@ -4,7 +4,7 @@ use bytes::Bytes;
 use hermod_sdk::{ConnectorError, ErrorKind, Message, ReadLimit};
 use tokio::sync::mpsc::{Receiver, channel};
 
-use super::BinlogDecoder;
+use super::{BinlogDecoder, DecoderSettings};
 use crate::source::{
     catalog::scope::MysqlTableFilter,
     codec::value::charset::{MysqlCharset, MysqlCharsetInfo, MysqlCharsets},
@@ -104,7 +104,7 @@ fn decoder() -> (BinlogDecoder, Receiver<BinlogOutputResult>) {
         scope,
         charsets,
         position,
-        false,
+        DecoderSettings::default(),
     );
     (decoder, outputs)
 }
@@ -153,6 +153,28 @@ async fn mysql_transactions_have_gtids_and_exact_commit_times() {
     assert_eq!(position.at, u64::from(offset));
     let stored: MysqlCdcPosition = messages[1].position.as_ref().unwrap().decode().unwrap();
     assert_eq!(stored, position);
+}
+
+/// The event is one that MySQL 8.4 wrote for `gtid_next = 'AUTOMATIC:admin'`.
+#[tokio::test]
+async fn tagged_gtid_is_added_to_the_position() {
+    let digits = "0272000000020903c2d4e10302e422c903d502710204f103000000020404060a61646d696e\
+                  08340a380c7f2a06be119063061091041293d009";
+    let byte = |index: usize| u8::from_str_radix(&digits[index..index + 2], 16).unwrap();
+    let body: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect();
+    let mut offset = 4;
+    let mut events = vec![event(&mut offset, 42, &body)];
+    events.extend(transaction(&mut offset, &[1]));
+    let (result, position, messages) = decode_all(events).await;
+    result.unwrap();
+    assert_eq!(
+        position.gtids,
+        "c2616af8-0172-11f2-b59c-02fc00000001:admin:1"
+    );
+    assert_eq!(
+        messages[0].event_time_ms,
+        Some(0x0006_6390_11be_062a / 1000)
+    );
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! State of the transaction being decoded.
 
+use super::rollback::RevocableRows;
 use crate::source::{
     codec::binlog::{
         BinlogParseError,
@@ -18,6 +19,10 @@ pub(crate) struct BinlogTransaction {
     pub(crate) events: u64,
     /// Number of messages emitted.
     pub(crate) emitted: u64,
+    /// Row event and row number of the last message emitted from a row event.
+    pub(crate) progress: (u64, u64),
+    /// The rows that the server may still roll back, in an XA transaction or after a savepoint.
+    pub(super) revocable: Option<Vec<RevocableRows>>,
     /// Whether the transaction may contain more than one statement.
     pub(crate) is_multi_statement: bool,
     pub(crate) gtid: Option<TransactionGtid>,
@@ -39,6 +44,8 @@ impl BinlogTransaction {
             index: 0,
             events: 0,
             emitted: 0,
+            progress: (0, 0),
+            revocable: None,
             is_multi_statement: true,
             gtid: None,
             time_ms: None,
@@ -51,16 +58,18 @@ impl BinlogTransaction {
         let mut transaction = Self::new(id_prefix);
         if event.kind == kind::MARIADB_GTID {
             const STANDALONE: u8 = 1;
+            const PREPARED_XA: u8 = 64;
             let (number, domain) = (body.u64()?, body.u32()?);
             transaction.gtid = Some(TransactionGtid::MariaDb(domain, event.server_id, number));
-            // The event replaces BEGIN, unless a standalone statement follows.
-            transaction.is_multi_statement = body.u8()? & STANDALONE == 0;
+            // The event replaces BEGIN or XA START, unless a standalone statement follows.
+            let flags = body.u8()?;
+            transaction.is_multi_statement = flags & STANDALONE == 0;
+            transaction.revocable = (flags & PREPARED_XA != 0).then(Vec::new);
             return Ok(transaction);
         }
         transaction.is_multi_statement = false;
-        // Tagged GTIDs use a different format and are left out of the GTID set. At worst, the
-        // transaction is emitted again after a failover.
         if event.kind == kind::TAGGED_GTID {
+            transaction.read_tagged(body)?;
             return Ok(transaction);
         }
         body.u8()?;
@@ -71,6 +80,42 @@ impl BinlogTransaction {
         }
         transaction.time_ms = commit_time(&mut body);
         Ok(transaction)
+    }
+
+    /// Source: MySQL, `Gtid_event::define_fields`. Three header integers are followed by fields in
+    /// the order of their IDs, each preceded by its ID. Signed integers are zigzag-encoded.
+    fn read_tagged(&mut self, mut body: BinlogCursor<'_>) -> Result<(), BinlogParseError> {
+        for _ in 0..3 {
+            body.varint()?;
+        }
+        let (mut server, mut number, mut tag) = ([0_u8; 16], 0, String::new());
+        while !body.rest.is_empty() {
+            match body.varint()? {
+                1 => {
+                    for byte in &mut server {
+                        *byte = body.varint()? as u8;
+                    }
+                }
+                2 => number = body.varint()? >> 1,
+                3 => {
+                    let length = body.varint()? as usize;
+                    tag = String::from_utf8_lossy(body.take(length)?).to_lowercase();
+                }
+                // The commit time, and the original one if the transaction was replicated.
+                6 | 7 => self.time_ms = Some((body.varint()? / 1000) as i64),
+                // Flags and logical timestamps.
+                0 | 4 | 5 => {
+                    body.varint()?;
+                }
+                _ => break,
+            }
+        }
+        let mut name = format_uuid(server);
+        if !tag.is_empty() {
+            name = format!("{name}:{tag}");
+        }
+        self.gtid = Some(TransactionGtid::Mysql(name, number));
+        Ok(())
     }
 }
 

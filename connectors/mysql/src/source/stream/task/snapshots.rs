@@ -9,7 +9,8 @@ use super::{BinlogTask, BinlogTaskState};
 use crate::{
     client::MysqlSession,
     source::{
-        catalog::{self, MysqlCatalogTable, scope::MysqlTableFilter},
+        catalog::{self, MysqlCatalogTable, TableName, qualified_name, quote_identifier},
+        codec::{change::table_event_message, table_map::row_schema},
         output::BinlogOutput,
         position::{
             MysqlCdcPosition, MysqlSnapshotProgress, MysqlSnapshotRequest, MysqlSnapshotWatermark,
@@ -21,6 +22,7 @@ use crate::{
             keyless::{self, BinlogTaskExit},
             partial_row,
             window::SnapshotRowAction,
+            xa::XaListing,
         },
         stream::{decoder::BinlogDecoder, replica},
     },
@@ -33,6 +35,7 @@ const CONSISTENT_VIEW_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Delay between such attempts while streaming, which must not be blocked.
 const STREAMING_RETRY_DELAY: Duration = Duration::from_secs(1);
+const RESET_REASON: &str = "the table is being snapshotted again";
 
 impl BinlogTask {
     /// Snapshots all tables that cannot be chunked by key, and starts the binlog stream at the
@@ -44,7 +47,13 @@ impl BinlogTask {
         self.report
             .send_modify(|report| report.phase = "snapshotting tables without a key".into());
         (self.position.events, self.position.rows) = (0, 0);
-        let tables = self.list_tables(&self.scope).await?;
+        let mut session = self.connect().await?;
+        let tables = catalog::list_tables(&mut session, &self.scope, &self.charsets).await?;
+        drop(session);
+        for table in &tables {
+            self.scope
+                .check_key(&table.database, &table.name, &table.columns)?;
+        }
         let unmatched = self
             .scope
             .unmatched(&tables)
@@ -68,30 +77,7 @@ impl BinlogTask {
             })
             .collect();
         if !keyless.is_empty() {
-            keyless.iter().try_for_each(keyless::check_engine)?;
-            let (session, coordinates) = self.open_consistent_view(&keyless).await?;
-            let mut helper_session = self.connect().await?;
-            let located = replica::position_at(&mut helper_session, coordinates).await?;
-            drop(helper_session);
-            self.truncate_interrupted_snapshot(&keyless, output);
-            let completed =
-                keyless::emit_tables(&self.config, session, &keyless, output, &mut self.position)
-                    .await?;
-            for table in &keyless[completed..] {
-                self.position.queue_snapshot(MysqlSnapshotRequest {
-                    database: table.database.clone(),
-                    table: table.name.clone(),
-                    replaces: true,
-                });
-            }
-            self.position = MysqlCdcPosition {
-                server: located.server,
-                file: located.file,
-                born: located.born,
-                at: located.at,
-                gtids: located.gtids,
-                ..self.position.clone()
-            };
+            self.emit_keyless_tables(&keyless, output).await?;
         }
         // Without keyless tables, the start is not tied to a point in time: chunks are read while
         // the binlog is streamed.
@@ -106,6 +92,79 @@ impl BinlogTask {
             output.send_position(self.position.clone()).await?;
         }
         Ok(())
+    }
+
+    /// Emits the tables as of one point in time, and moves the position there.
+    async fn emit_keyless_tables(
+        &mut self,
+        tables: &[MysqlCatalogTable],
+        output: &mut BinlogOutput,
+    ) -> Result<(), BinlogTaskExit> {
+        tables.iter().try_for_each(keyless::check_engine)?;
+        let (session, coordinates) = self.open_consistent_view(tables).await?;
+        if !self.are_unchanged(tables).await? {
+            let message = "a table without a key was altered while its snapshot was starting";
+            return Err(ConnectorError::new(ErrorKind::Unavailable, message).into());
+        }
+        let mut helper_session = self.connect().await?;
+        let located = replica::position_at(&mut helper_session, coordinates).await?;
+        drop(helper_session);
+        self.truncate_interrupted_snapshot(tables, output);
+        let counts =
+            keyless::emit_tables(&self.config, session, tables, output, &mut self.position).await?;
+        for (index, table) in tables.iter().enumerate() {
+            let name = table.table_name();
+            let Some(rows) = counts.get(index).copied() else {
+                self.position
+                    .queue_snapshot(MysqlSnapshotRequest::replacing_stale(name));
+                continue;
+            };
+            let progress = self.position.copy.as_ref();
+            if let Some(id) =
+                progress.and_then(|progress| self.description_id(progress, &name, rows == 0))
+            {
+                self.position.describe_later(&name, &id);
+            }
+            self.rows_copied.push((name, rows));
+        }
+        self.position = MysqlCdcPosition {
+            server: located.server,
+            file: located.file,
+            born: located.born,
+            at: located.at,
+            gtids: located.gtids,
+            ..self.position.clone()
+        };
+        Ok(())
+    }
+
+    /// Returns an ID for the schema change event that follows a table's snapshot, if one is needed:
+    /// to create an empty table at the sinks, or to copy its definition after its rows are loaded.
+    fn description_id(
+        &self,
+        progress: &MysqlSnapshotProgress,
+        table: &TableName,
+        is_empty: bool,
+    ) -> Option<String> {
+        let is_needed = is_empty || !self.config.copy.is_empty();
+        is_needed.then(|| format!("{}:definition:{}", progress.began, qualified_name(table)))
+    }
+
+    /// Returns whether the tables still have these definitions. The stream does not follow DDL from
+    /// before the position of a single-pass snapshot, so they must be current at that position.
+    async fn are_unchanged(&self, tables: &[MysqlCatalogTable]) -> Result<bool, ConnectorError> {
+        let mut session = self.connect().await?;
+        for table in tables {
+            let name = table.table_name();
+            let current =
+                catalog::find_table(&mut session, &self.scope, &self.charsets, &name).await?;
+            if current
+                .is_none_or(|current| row_schema(&current.columns) != row_schema(&table.columns))
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Truncates tables in the sinks if an earlier attempt emitted some of their rows. Streaming
@@ -131,11 +190,7 @@ impl BinlogTask {
         );
         let mut progress = progress.clone();
         for table in tables {
-            let request = MysqlSnapshotRequest {
-                database: table.database.clone(),
-                table: table.name.clone(),
-                replaces: true,
-            };
+            let request = MysqlSnapshotRequest::replacing(table.table_name());
             progress.rows += 1;
             self.position.copy = Some(progress.clone());
             output.push_at(
@@ -154,7 +209,9 @@ impl BinlogTask {
     ) -> Result<(MysqlSession, BinlogCoordinates), ConnectorError> {
         let started = Instant::now();
         while started.elapsed() < CONSISTENT_VIEW_TIMEOUT {
-            if let Some(view) = keyless::try_consistent_view(&self.config, tables).await? {
+            if let Some(view) =
+                keyless::try_consistent_view(&self.config, tables, XaListing::Required).await?
+            {
                 return Ok(view);
             }
             sleep(RETRY_DELAY).await;
@@ -166,14 +223,6 @@ impl BinlogTask {
             self.connect_options
         );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
-    }
-
-    async fn list_tables(
-        &self,
-        scope: &MysqlTableFilter,
-    ) -> Result<Vec<MysqlCatalogTable>, ConnectorError> {
-        let mut session = self.connect().await?;
-        Ok(catalog::list_tables(&mut session, scope, &self.charsets).await?)
     }
 
     /// Resumes a snapshot. A table that has lost its key in the meantime is queued for its own
@@ -193,11 +242,8 @@ impl BinlogTask {
                 table,
                 "table no longer has a usable key; it will be snapshotted in a single pass"
             );
-            decoder.position_mut().queue_snapshot(MysqlSnapshotRequest {
-                database,
-                table,
-                replaces: true,
-            });
+            let request = MysqlSnapshotRequest::following((database, table), true);
+            decoder.position_mut().queue_snapshot(request);
         }
         Ok(snapshot)
     }
@@ -231,9 +277,10 @@ impl BinlogTask {
             let Some(snapshot) = &mut state.snapshot else {
                 return Ok(());
             };
-            while let Some(ready) = snapshot
-                .pop_ready(|coordinates| decoder.has_reached(&coordinates.file, coordinates.offset))
-            {
+            while let Some(ready) = snapshot.pop_ready(|table, until| {
+                decoder.has_reached(&until.file, until.offset) && !decoder.is_awaiting_schema(table)
+            }) {
+                self.record_chunk(&ready, snapshot.progress(), decoder);
                 emit_chunk(ready, snapshot, decoder).await?;
             }
             if !snapshot.is_done() {
@@ -255,6 +302,28 @@ impl BinlogTask {
         }
     }
 
+    /// Counts the rows of a chunk that is about to be emitted, and describes its table after the
+    /// last one.
+    fn record_chunk(
+        &self,
+        ready: &ReadySnapshotChunk,
+        progress: &MysqlSnapshotProgress,
+        decoder: &mut BinlogDecoder,
+    ) {
+        let (name, rows) = (ready.table.definition.table_name(), ready.chunk.rows.len());
+        let is_first = progress.table.as_ref() != Some(&name);
+        let tracked = decoder.schemas.entry(&name);
+        if is_first {
+            tracked.rows_copied = 0;
+        }
+        tracked.rows_copied += rows as u64;
+        if ready.is_last
+            && let Some(id) = self.description_id(progress, &name, is_first && rows == 0)
+        {
+            decoder.describe_later(&name, &id);
+        }
+    }
+
     /// Starts the snapshot of the first queued table.
     async fn start_queued_snapshot(
         &self,
@@ -265,29 +334,27 @@ impl BinlogTask {
             let Some(request) = decoder.position_mut().again.first().cloned() else {
                 return Ok(());
             };
+            let Some(definition) = self.find_queued_table(&request, state, decoder).await? else {
+                decoder.position_mut().again.remove(0);
+                decoder.has_unsaved_request = true;
+                continue;
+            };
             let position = decoder.position_mut();
             position.copies = timestamp_after(position.copies);
             let progress = MysqlSnapshotProgress {
                 began: format!("{}:{}:{}", position.file, position.at, position.copies),
                 opened: self.opened_ms,
                 keyless: true,
-                only: Some((request.database.clone(), request.table.clone())),
+                only: Some(request.table_name()),
+                automatic: request.automatic,
                 ..MysqlSnapshotProgress::default()
-            };
-            let definition = self
-                .list_tables(&self.scope.only(&request.database, &request.table))
-                .await?;
-            let Some(definition) = definition.into_iter().next() else {
-                // The table is gone, and the binlog will show why.
-                decoder.position_mut().again.remove(0);
-                continue;
             };
             state.started_ms = timestamp_after(0) as i64;
             (state.total_rows, state.total_tables) = (definition.rows, 1);
             if let Err(definition) = TableChunkReader::try_new(definition) {
                 let started = Instant::now();
                 if !self
-                    .snapshot_ahead(&[*definition], &request, progress, decoder)
+                    .snapshot_ahead(&[*definition], &request, progress, state, decoder)
                     .await?
                 {
                     // Leave most of the time for streaming, no matter how long the lock wait took.
@@ -297,6 +364,10 @@ impl BinlogTask {
                 }
                 continue;
             }
+            if request.replaces {
+                decoder.reset(&request.table_name(), RESET_REASON);
+            }
+            self.publish_report(state, decoder);
             let position = decoder.position_mut();
             position.again.remove(0);
             position.copy = Some(progress.clone());
@@ -315,6 +386,35 @@ impl BinlogTask {
         Ok(())
     }
 
+    /// Returns a queued table's definition. If the table is gone, the binlog will show why. If it
+    /// is hidden from the account, it diverges.
+    async fn find_queued_table(
+        &self,
+        request: &MysqlSnapshotRequest,
+        state: &mut BinlogTaskState,
+        decoder: &mut BinlogDecoder,
+    ) -> Result<Option<MysqlCatalogTable>, ConnectorError> {
+        const ACCESS_DENIED: [u16; 2] = [1044, 1142];
+        let (name, session) = (request.table_name(), self.catalog_session(state).await?);
+        if let Some(table) =
+            catalog::find_table(session, &self.scope, &self.charsets, &name).await?
+        {
+            self.scope.check_key(&name.0, &name.1, &table.columns)?;
+            decoder.schemas.record_catalog_table(&table);
+            return Ok(Some(table));
+        }
+        let (database, table) = (quote_identifier(&name.0), quote_identifier(&name.1));
+        let result = session
+            .run(&format!("SHOW COLUMNS FROM {database}.{table}"))
+            .await;
+        let code = result.err().and_then(|error| error.code());
+        if code.is_some_and(|code| ACCESS_DENIED.contains(&code)) {
+            let reason = "it needs a snapshot, but the account lacks the SELECT privilege on it";
+            decoder.diverge(&name, reason.to_owned());
+        }
+        Ok(None)
+    }
+
     /// Snapshots a table that cannot be chunked, in a single pass. The snapshot is ahead of the
     /// stream, so the table's changes are skipped up to its position. The table stays queued until
     /// it is fully emitted, so an interruption restarts it. Returns `false` if the snapshot cannot
@@ -324,54 +424,47 @@ impl BinlogTask {
         tables: &[MysqlCatalogTable],
         request: &MysqlSnapshotRequest,
         mut progress: MysqlSnapshotProgress,
+        state: &mut BinlogTaskState,
         decoder: &mut BinlogDecoder,
     ) -> Result<bool, BinlogTaskExit> {
-        if !decoder.position_mut().prepared.is_empty() {
-            return Ok(false);
-        }
-        if let Err(error) = tables.iter().try_for_each(keyless::check_engine) {
-            decoder.warning = Some(error.report());
-            return Ok(false);
-        }
-        let Some((session, coordinates)) =
-            keyless::try_consistent_view(&self.config, tables).await?
+        let Some((session, coordinates)) = self.try_view_ahead(tables, request, decoder).await?
         else {
-            tracing::info!(
-                table = request.table,
-                "cannot take a consistent snapshot of a table without a primary key right now; will retry"
-            );
             return Ok(false);
         };
+        let name = request.table_name();
+        // Only a newly captured table has no rows at the sinks, unless it diverged while it waited.
+        let has_diverged = decoder.position_mut().has_diverged(&name.0, &name.1);
+        let truncates = request.replaces || request.automatic || has_diverged;
+        if truncates {
+            decoder.reset(&name, RESET_REASON);
+        }
+        // After an interruption, they have some rows of this pass.
+        let retry = MysqlSnapshotRequest::following(name.clone(), true);
+        decoder.position_mut().queue_snapshot(retry);
+        self.publish_report(state, decoder);
+        self.report_single_pass(&name);
         progress.keyless = false;
         let mut base = MysqlCdcPosition {
             copy: Some(progress.clone()),
             ..decoder.position()
         };
-        if request.replaces {
+        if truncates {
             let message = truncate_message(request, &progress);
             decoder.output.push_at(message, base.clone(), true);
         }
-        if keyless::emit_tables(
-            &self.config,
-            session,
-            tables,
-            &mut decoder.output,
-            &mut base,
-        )
-        .await?
-            < tables.len()
-        {
-            // Some of its rows were already emitted.
-            decoder.position_mut().queue_snapshot(MysqlSnapshotRequest {
-                replaces: true,
-                ..request.clone()
-            });
+        let output = &mut decoder.output;
+        let counts = keyless::emit_tables(&self.config, session, tables, output, &mut base).await?;
+        let Some(rows) = counts.first().copied() else {
             return Ok(false);
-        }
+        };
         decoder.position_mut().again.remove(0);
+        decoder.schemas.entry(&name).rows_copied = rows;
+        if let Some(id) = self.description_id(&progress, &name, rows == 0) {
+            decoder.describe_later(&name, &id);
+        }
         decoder.skip_table_until(MysqlSnapshotWatermark {
-            database: request.database.clone(),
-            table: request.table.clone(),
+            database: name.0,
+            table: name.1,
             file: coordinates.file,
             at: coordinates.offset,
             prepared: Vec::new(),
@@ -380,15 +473,48 @@ impl BinlogTask {
         decoder.output.send_position(position).await?;
         Ok(true)
     }
+
+    /// Opens a consistent view for [`snapshot_ahead`](Self::snapshot_ahead), if that is possible
+    /// right now.
+    async fn try_view_ahead(
+        &self,
+        tables: &[MysqlCatalogTable],
+        request: &MysqlSnapshotRequest,
+        decoder: &mut BinlogDecoder,
+    ) -> Result<Option<(MysqlSession, BinlogCoordinates)>, ConnectorError> {
+        let name = request.table_name();
+        if !decoder.prepared().is_empty() || decoder.is_awaiting_schema(&name) {
+            return Ok(None);
+        }
+        if let Err(error) = tables.iter().try_for_each(keyless::check_engine) {
+            if request.is_needed() {
+                decoder.diverge(&name, error.to_string());
+            }
+            decoder.warning = Some(error.report());
+            return Ok(None);
+        }
+        let listing = XaListing::for_snapshot(request.automatic);
+        let Some(view) = keyless::try_consistent_view(&self.config, tables, listing).await? else {
+            tracing::info!(
+                table = request.table,
+                "cannot take a consistent snapshot of a table without a primary key right now; will retry"
+            );
+            return Ok(None);
+        };
+        Ok(self.are_unchanged(tables).await?.then_some(view))
+    }
 }
 
 /// Builds the truncate message that precedes a table's full contents.
 fn truncate_message(request: &MysqlSnapshotRequest, progress: &MysqlSnapshotProgress) -> Message {
-    let id = format!("{}:{}.{}", progress.began, request.database, request.table);
-    let mut message = Message::of_table(id, TableEvent::truncate(false, false));
-    message.database = request.database.as_str().into();
-    message.table = request.table.as_str().into();
-    message
+    let name = request.table_name();
+    let event = if request.automatic {
+        TableEvent::truncate_before_snapshot()
+    } else {
+        TableEvent::truncate(false, false)
+    };
+    let id = format!("{}:{}", progress.began, qualified_name(&name));
+    table_event_message(id, &name, event)
 }
 
 /// Waits for a chunk read to finish.
@@ -415,6 +541,10 @@ async fn emit_chunk(
     } = ready;
     let count = chunk.rows.len();
     let base = decoder.position();
+    // Rows are not delivered until a position follows them, and the binlog may stay idle.
+    let last_emitted = chunk.rows.iter().rposition(|(message, _)| {
+        decoder.windows.action_for(number, message.key.as_ref()) != SnapshotRowAction::Skip
+    });
     for (index, (message, key)) in chunk.rows.into_iter().enumerate() {
         snapshot.record_row(&table, key);
         if index + 1 == count && is_last {
@@ -431,7 +561,7 @@ async fn emit_chunk(
             copy: Some(snapshot.progress().clone()),
             ..base.clone()
         };
-        let attach_position = index % ROWS_PER_POSITION == 0 || index + 1 == count;
+        let attach_position = index % ROWS_PER_POSITION == 0 || Some(index) == last_emitted;
         decoder.output.push_at(message, position, attach_position);
         if decoder.output.is_full() {
             decoder.output.send(false).await?;

@@ -83,12 +83,13 @@ impl WorkloadWriter {
             }
             21..=24 if self.uses_xa => {
                 let id = format!("'x{}'", rng.roll(1 << 40));
+                let end = ["COMMIT", "COMMIT", "ROLLBACK"][rng.roll(3) as usize];
                 vec![
                     format!("XA START {id}"),
                     random_dml(rng),
                     format!("XA END {id}"),
                     format!("XA PREPARE {id}"),
-                    format!("XA COMMIT {id}"),
+                    format!("XA {end} {id}"),
                 ]
             }
             // The binlog gets only the key and the changed columns.
@@ -123,8 +124,7 @@ fn random_dml(rng: &mut SweepRng) -> String {
     let table = ["t", "t", "late"][rng.roll(3) as usize];
     match rng.roll(12) {
         0 | 1 => format!(
-            "INSERT IGNORE INTO {table} (id, n, pad) SELECT seq, {other_id}, repeat('z', 120) FROM seq_{id}_to_{}",
-            id + 40
+            "INSERT IGNORE INTO {table} (id, n, pad) SELECT seq, {other_id}, repeat('z', 120) FROM numbers WHERE seq BETWEEN {id} AND {id} + 40"
         ),
         2 | 3 => format!("UPDATE {table} SET n = n + 1 WHERE id BETWEEN {id} AND {id} + 50"),
         4 => format!("DELETE FROM {table} WHERE id BETWEEN {id} AND {id} + 20"),
@@ -133,7 +133,9 @@ fn random_dml(rng: &mut SweepRng) -> String {
             format!("REPLACE INTO {table} (id, n, pad) VALUES ({id}, 1, NULL), ({other_id}, 2, '')")
         }
         7 => {
-            format!("INSERT IGNORE INTO u SELECT concat('b', seq), {id}, 0, 'new' FROM seq_1_to_30")
+            format!(
+                "INSERT IGNORE INTO u (a, b, n, pad) SELECT concat('b', seq), {id}, 0, 'new' FROM numbers WHERE seq <= 30"
+            )
         }
         8 => format!("UPDATE IGNORE u SET a = 'c', n = n + 1 WHERE b BETWEEN {id} AND {id} + 20"),
         9 => format!("DELETE FROM u WHERE b = {id}"),
@@ -144,10 +146,10 @@ fn random_dml(rng: &mut SweepRng) -> String {
 
 fn random_ddl(rng: &mut SweepRng) -> Vec<String> {
     let column = rng.roll(1 << 30);
-    match rng.roll(7) {
+    match rng.roll(11) {
         0 => vec![format!("ALTER TABLE t ADD c{column} int")],
         1 => vec![format!(
-            "ALTER TABLE u ADD c{column} int FIRST, DROP COLUMN IF EXISTS old, ADD old int"
+            "ALTER TABLE u ADD c{column} int FIRST, DROP old, ADD old int"
         )],
         2 => vec!["TRUNCATE TABLE late".to_owned()],
         3 => vec!["ALTER TABLE t FORCE".to_owned()],
@@ -157,6 +159,15 @@ fn random_ddl(rng: &mut SweepRng) -> Vec<String> {
             "DELETE FROM away WHERE b % 7 = 0".to_owned(),
             "RENAME TABLE away TO u".to_owned(),
         ],
+        6 => vec![format!(
+            "ALTER TABLE t ADD c{column} int NOT NULL DEFAULT {column}"
+        )],
+        7 => vec![format!(
+            "ALTER TABLE k ADD c{column} varchar(9) DEFAULT 'x'"
+        )],
+        // One of the two names exists.
+        8 => vec!["ALTER TABLE u RENAME COLUMN x TO y".to_owned()],
+        9 => vec!["ALTER TABLE u CHANGE y x bigint DEFAULT 4".to_owned()],
         _ => vec!["OPTIMIZE TABLE late".to_owned()],
     }
 }

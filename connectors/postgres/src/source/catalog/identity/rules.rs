@@ -106,11 +106,6 @@ impl LeafTable {
         lacks_stored.then_some(IdentityViolation::StoredColumn)
     }
 
-    /// Returns whether the table is safe only in a publication with `publish_generated_columns`.
-    pub(crate) fn needs_generated(&self) -> bool {
-        self.violation(self.identity(), false) == Some(IdentityViolation::StoredColumn)
-    }
-
     /// Returns the table's problem, worded for a table that is published or is about to be.
     pub(crate) fn problem(&self, publication: &str, is_published: bool) -> Option<IdentityProblem> {
         let publishes_generated = self.is_planned || self.publishes_generated;

@@ -47,7 +47,7 @@ impl AssignedKeys {
 
 fn hash(table: &PgTableSchema, row: TupleData<'_>) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (table.id, key_values(table, row)).hash(&mut hasher);
+    (table.id, key_values(table, row, None)).hash(&mut hasher);
     hasher.finish()
 }
 
@@ -65,14 +65,15 @@ impl PgoutputDecoder {
             && transaction.assigned_keys.may_be_shared(&table, old)
         {
             let (OldTuple::Key(row) | OldTuple::Row(row)) = old;
-            let (key, id) = (key_values(&table, row), transaction.id);
-            let columns: Vec<usize> = (0..table.columns.len()).collect();
+            let (key, id) = (key_values(&table, row, None), transaction.id);
+            let is_captured = |index: &usize| table.columns[*index].field.is_some();
+            let columns: Vec<usize> = (0..table.columns.len()).filter(is_captured).collect();
             // The row may be newer than this transaction; the changes in between follow in the
             // stream.
             let current_row = self.catalog.fetch_row(&table, &key, &columns, id).await?;
             if !current_row.is_empty() {
                 let (row, no_fetched) = (
-                    PgCopyRow::from_values(columns.len(), &current_row),
+                    PgCopyRow::from_values(table.columns.len(), &current_row),
                     FetchedValues::new(),
                 );
                 return Ok(self.emit_row(

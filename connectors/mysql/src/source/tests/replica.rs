@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use hermod_sdk::{Message, Operation};
+use hermod_sdk::{ColumnChange, Message, Operation, TableEvent};
 use serde_json::{Map, Value, json};
 
-use crate::source::tests::MariaDb;
+use super::TestServer;
 
 type Fields = Map<String, Value>;
 
@@ -32,21 +32,57 @@ fn canonical(fields: Fields) -> String {
     json!(sorted).to_string()
 }
 
+fn alter_row(row: &mut Fields, changes: &[ColumnChange]) {
+    for change in changes {
+        match change {
+            ColumnChange::Added { column, value } => {
+                row.insert(column.to_string(), value.clone());
+            }
+            ColumnChange::Renamed { from, to } => {
+                if let Some(value) = row.remove(&**from) {
+                    row.insert(to.to_string(), value);
+                }
+            }
+            ColumnChange::Dropped { column } => {
+                row.remove(&**column);
+            }
+            other => panic!("unknown change: {other:?}"),
+        }
+    }
+}
+
+impl ReplicaTable {
+    fn alter(&mut self, changes: &[ColumnChange]) {
+        for row in self.by_key.values_mut() {
+            alter_row(row, changes);
+        }
+        for (row, count) in std::mem::take(&mut self.keyless_counts) {
+            let mut row = fields(row.as_bytes());
+            alter_row(&mut row, changes);
+            *self.keyless_counts.entry(canonical(row)).or_default() += count;
+        }
+    }
+}
+
 impl DatabaseReplica {
     pub(super) fn apply(&mut self, messages: &[Message]) {
         for message in messages {
             let table = self.0.entry(message.table.to_string()).or_default();
-            if message.table_event().is_some() {
-                *table = ReplicaTable::default();
+            if let Some(event) = message.table_event() {
+                match event {
+                    TableEvent::SchemaChange { changes, .. } => table.alter(changes),
+                    _ => *table = ReplicaTable::default(),
+                }
                 continue;
             }
             let payload = message.payload.bytes();
             let Some(key) = &message.key else {
                 if let Some(before) = &message.before {
-                    *table
-                        .keyless_counts
-                        .entry(canonical(fields(before)))
-                        .or_default() -= 1;
+                    let count = table.keyless_counts.entry(canonical(fields(before)));
+                    let count = count.or_default();
+                    // A sink would reject the change.
+                    assert!(*count > 0, "no row matches {message:?}");
+                    *count -= 1;
                 }
                 if message.operation != Operation::Delete {
                     *table
@@ -80,8 +116,8 @@ impl DatabaseReplica {
     }
 
     /// Compares a table with the server's, column by column, and returns the differences.
-    pub(super) fn diff(&self, server: &MariaDb, database: &str, name: &str) -> Vec<String> {
-        let columns = server.sql(&format!(
+    pub(super) fn diff(&self, server: &dyn TestServer, database: &str, name: &str) -> Vec<String> {
+        let columns = server.run(&format!(
             "SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = '{database}' AND TABLE_NAME = '{name}'"
         ));
         let columns: Vec<_> = columns.lines().collect();
@@ -89,7 +125,7 @@ impl DatabaseReplica {
             .iter()
             .map(|name| format!("'{name}', {name}"))
             .collect();
-        let rows = server.sql(&format!(
+        let rows = server.run(&format!(
             "SELECT JSON_OBJECT({}) FROM {database}.{name}",
             pairs.join(", ")
         ));
@@ -103,10 +139,7 @@ impl DatabaseReplica {
             return balance.into_keys().collect();
         };
         for row in table.by_key.values() {
-            let mut row = row.clone();
-            // Ignores columns that have since been dropped.
-            row.retain(|name, _| columns.contains(&&**name));
-            *balance.entry(canonical(row)).or_default() -= 1;
+            *balance.entry(canonical(row.clone())).or_default() -= 1;
         }
         for (row, count) in &table.keyless_counts {
             *balance.entry(row.clone()).or_default() -= count;

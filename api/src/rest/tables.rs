@@ -1,0 +1,60 @@
+//! Handlers for the tables of a workflow.
+
+use std::sync::Arc;
+
+use hermod_storage::ObjectKind;
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::{
+    ApiContext,
+    request::{ApiRequest, ApiResponse},
+    workflow::redact::redact_for_caller,
+};
+use crate::{http::problem::HttpProblem, platform::TableQuery};
+
+/// Default page size.
+const DEFAULT_LIMIT: u64 = 100;
+
+pub(crate) async fn list(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let id = request.id();
+    context.registry.get(ObjectKind::Workflow, id).await?;
+    let limit = request.query_number("limit", DEFAULT_LIMIT) as usize;
+    let query = TableQuery {
+        search: request.query_param("search").unwrap_or_default().to_owned(),
+        only_diverged: request.query_flag("diverged"),
+        offset: (request.query_number("page", 1).max(1) - 1) as usize * limit,
+        limit,
+    };
+    let page = context.platform.workflows.tables(id, &query).await?;
+    let page = redact_for_caller(&request, page);
+    Ok(ApiResponse::compressed_json(&request, &page))
+}
+
+/// A request to clear the divergence of tables that were repaired by other means.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct MarkRepairedRequest {
+    /// The tables, as `schema.table`.
+    #[schemars(length(min = 1, max = 1000))]
+    tables: Vec<String>,
+}
+
+pub(crate) async fn mark_repaired(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (id, MarkRepairedRequest { tables }) = (request.id(), request.body()?);
+    context.registry.get(ObjectKind::Workflow, id).await?;
+    let audit = request
+        .audit("workflow.mark_repaired")
+        .with("tables", tables.join(", "));
+    let entry = audit.draft_of("workflow", id);
+    context.registry.record(entry).await?;
+    let workflows = &context.platform.workflows;
+    workflows.mark_tables_repaired(id, tables).await?;
+    Ok(ApiResponse::no_content())
+}

@@ -1,0 +1,81 @@
+//! Warns if the rows of several source tables are stored under their keys in one place (I12).
+
+use std::collections::{HashMap, HashSet};
+
+use hermod_sdk::{Batch, Message, Operation, Text};
+
+/// Maximum number of source tables that are tracked (I9).
+const TABLES_MAX: usize = 10_000;
+
+/// The source tables that a sink has seen since it was opened.
+#[derive(Default)]
+pub(crate) struct SharedTargets {
+    seen: HashSet<(Text, Text, Text)>,
+    /// The first source table of each collection or index.
+    owners: HashMap<Text, Text>,
+}
+
+impl SharedTargets {
+    /// Logs each source table whose target already has another. `key` is the configuration key that
+    /// names the target.
+    pub(crate) fn warn(
+        &mut self,
+        batch: &Batch,
+        key: &str,
+        target_of: impl Fn(&Message) -> Option<Text>,
+    ) {
+        for message in batch.records.iter().map(|record| &record.message) {
+            if let Some((target, owner)) = self.find_owner(message, &target_of) {
+                tracing::warn!(
+                    "{key} `{target}` gets the rows of both `{owner}` and `{}`, which overwrite each \
+                     other if their keys are equal; use `{{database}}`, `{{schema}}` and `{{table}}` \
+                     in `{key}` or `id`",
+                    message.qualified_table()
+                );
+            }
+        }
+    }
+
+    /// For the first row of a table, returns its target and the other table that already has it.
+    fn find_owner(
+        &mut self,
+        message: &Message,
+        target_of: impl Fn(&Message) -> Option<Text>,
+    ) -> Option<(Text, Text)> {
+        let is_row = message.operation != Operation::Event && message.key.is_some();
+        if !is_row || self.seen.len() >= TABLES_MAX {
+            return None;
+        }
+        let (database, schema) = (message.database.clone(), message.schema.clone());
+        if !self.seen.insert((database, schema, message.table.clone())) {
+            return None;
+        }
+        let target = target_of(message)?;
+        if let Some(owner) = self.owners.get(&target) {
+            return Some((target, owner.clone()));
+        }
+        self.owners.insert(target, message.qualified_table());
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i12_second_table_of_a_target_is_found_once() {
+        let mut targets = SharedTargets::default();
+        let mut find = |database: &str, table: &str| {
+            let row = Message::new("1", "{}").with_operation(Operation::Create);
+            let mut row = row.with_key("1").with_table(table.to_owned());
+            row.database = database.to_owned().into();
+            targets.find_owner(&row, |row| Some(row.table.clone()))
+        };
+        assert_eq!(find("east", "accounts"), None);
+        assert_eq!(find("west", "orders"), None);
+        let expected = ("accounts".into(), "east.accounts".into());
+        assert_eq!(find("west", "accounts"), Some(expected));
+        assert_eq!(find("west", "accounts"), None);
+    }
+}

@@ -1,0 +1,135 @@
+//! The tables of the `mysql_cdc` source and of the `mysql` sink, for `hermod verify`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use hermod_connectors_sql::{
+    name::SqlTableName,
+    query::{config::SqlReaderConfig, reader::SqlQueryOrigin},
+    scan::{STATEMENT_TIMEOUT_MS, table::SqlTableScan, target::open_target},
+    tls_mode::PostgresTlsMode,
+};
+use hermod_sdk::{
+    ConnectorError, Dataset, Position, SourceContext,
+    scan::{
+        SourceWatermark, TableScan, TableSource, TableTarget, TargetRequest, TargetTable,
+        VerifiableSink, VerifiableSource,
+    },
+};
+
+use crate::{
+    MysqlOptions, MysqlSink, MysqlTlsMode,
+    client::MysqlSession,
+    reader::{MysqlReader, scan::MysqlScanReader},
+    sink::store::MysqlSinkTarget,
+    source::{MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, setup, stream::replica},
+};
+
+/// Copies the connection settings, which have the same names in the source and in the sink.
+macro_rules! reader_config {
+    ($config:expr) => {
+        SqlReaderConfig {
+            connection_string: $config.connection_string.clone(),
+            path: None,
+            host: $config.host.clone(),
+            port: $config.port,
+            user: $config.user.clone(),
+            password: $config.password.clone(),
+            dbname: $config.dbname.clone(),
+            sslmode: $config.sslmode.map(reader_tls_mode),
+            sslrootcert: $config.sslrootcert.clone(),
+            tls: $config.tls.clone(),
+            proxy: $config.proxy.clone(),
+            timeout_ms: STATEMENT_TIMEOUT_MS,
+            connect_timeout_ms: $config.connect_timeout_ms,
+        }
+    };
+}
+
+fn reader_tls_mode(mode: MysqlTlsMode) -> PostgresTlsMode {
+    match mode {
+        MysqlTlsMode::Disable => PostgresTlsMode::Disable,
+        MysqlTlsMode::Prefer => PostgresTlsMode::Prefer,
+        MysqlTlsMode::Require => PostgresTlsMode::Require,
+        MysqlTlsMode::VerifyCa => PostgresTlsMode::VerifyCa,
+        MysqlTlsMode::VerifyFull => PostgresTlsMode::VerifyFull,
+    }
+}
+
+async fn connect(config: SqlReaderConfig) -> Result<MysqlScanReader, ConnectorError> {
+    MysqlReader::connect(&config)
+        .await
+        .map(MysqlScanReader::new)
+}
+
+struct MysqlTableSource(MysqlCdcConfig);
+
+impl VerifiableSource for MysqlCdcSource {
+    fn table_source(config: &MysqlCdcConfig, _: &SourceContext) -> Arc<dyn TableSource> {
+        Arc::new(MysqlTableSource(config.clone()))
+    }
+}
+
+#[async_trait]
+impl TableSource for MysqlTableSource {
+    async fn tables(&self) -> Result<Vec<Dataset>, ConnectorError> {
+        let (_, scope) = setup::connect(&self.0).await?;
+        let mut tables = setup::discover(&self.0).await?;
+        tables.retain(|table| scope.contains(&table.schema, &table.name));
+        Ok(tables)
+    }
+
+    async fn open(&self, table: &Dataset) -> Result<Option<Box<dyn TableScan>>, ConnectorError> {
+        let config = &self.0;
+        let (_, scope) = setup::connect(config).await?;
+        let (database, name) = (&*table.schema, &*table.name);
+        let origin = SqlQueryOrigin::Table(SqlTableName {
+            schema: Some(database.to_owned()),
+            table: name.to_owned(),
+        });
+        let reader = connect(reader_config!(config)).await?;
+        let Some(mut scan) = SqlTableScan::open(Box::new(reader), &origin).await? else {
+            return Ok(None);
+        };
+        scan.retain_columns(|column| {
+            column.key || scope.contains_column(database, name, &column.name)
+        });
+        Ok(Some(Box::new(scan)))
+    }
+
+    async fn watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        let options = self.0.connect_options()?;
+        let mut session = MysqlSession::connect(&options).await?;
+        let end = replica::latest_position(&mut session).await?;
+        Ok(SourceWatermark::Position(Box::new(
+            move |position: &Position| {
+                let position = position.decode::<MysqlCdcPosition>();
+                position.is_ok_and(|position| has_reached(&position, &end))
+            },
+        )))
+    }
+}
+
+/// Offsets are comparable only on one server, and the number in a file's name may grow by a digit.
+fn has_reached(position: &MysqlCdcPosition, end: &MysqlCdcPosition) -> bool {
+    position.server == end.server
+        && (position.file.len(), &position.file, position.at) >= (end.file.len(), &end.file, end.at)
+}
+
+struct MysqlTableTarget(MysqlOptions);
+
+impl VerifiableSink for MysqlSink {
+    fn table_target(options: &MysqlOptions) -> Arc<dyn TableTarget> {
+        Arc::new(MysqlTableTarget(options.clone()))
+    }
+}
+
+#[async_trait]
+impl TableTarget for MysqlTableTarget {
+    async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
+        let options = &self.0;
+        let (database, settings) = (MysqlSinkTarget::new(options)?, options.write_settings()?);
+        let reader = connect(reader_config!(options));
+        open_target(&database, &settings, request, reader).await
+    }
+}

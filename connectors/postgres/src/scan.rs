@@ -1,0 +1,4 @@
+//! The tables of the `postgres_cdc` source and of the `postgres` sink, for `hermod verify`.
+
+mod source;
+mod target;

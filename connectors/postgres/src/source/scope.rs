@@ -1,0 +1,33 @@
+//! What a source captures, and how it reacts to schema changes.
+
+use hermod_connectors_sql::filter::{ColumnFilter, CopiedDefinition, TableFilter};
+use hermod_sdk::{ConnectorError, ErrorKind, SchemaChangePolicy};
+
+use super::PostgresCdcConfig;
+
+/// Schema of unqualified table names.
+pub(crate) const DEFAULT_SCHEMA: &str = "public";
+
+/// The parsed settings that select tables and columns. The default selects everything.
+#[derive(Debug, Default)]
+pub(crate) struct CaptureScope {
+    pub(crate) tables: TableFilter,
+    pub(crate) columns: ColumnFilter,
+    pub(crate) copy: Vec<CopiedDefinition>,
+    pub(crate) on_schema_change: SchemaChangePolicy,
+}
+
+impl CaptureScope {
+    pub(crate) fn from_config(config: &PostgresCdcConfig) -> Result<Self, ConnectorError> {
+        let invalid = |message: String| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
+        let tables =
+            TableFilter::parse(&config.tables, &config.exclude_tables, Some(DEFAULT_SCHEMA));
+        let columns = ColumnFilter::parse(&config.columns, &config.exclude_columns);
+        Ok(Self {
+            tables: tables.map_err(invalid)?,
+            columns: columns.map_err(invalid)?,
+            copy: config.copy.clone(),
+            on_schema_change: config.on_schema_change,
+        })
+    }
+}

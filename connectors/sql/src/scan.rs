@@ -1,0 +1,12 @@
+//! Reads SQL tables for `hermod verify`.
+//!
+//! Each database implements [`reader`]. [`table`] builds the statements on top of it, and
+//! [`target`] finds the table that a SQL sink writes.
+
+pub mod reader;
+pub mod table;
+pub mod target;
+
+/// Time limit for one statement, in milliseconds. Most take a fraction of a second, but a MySQL
+/// table without a key can only be read whole.
+pub const STATEMENT_TIMEOUT_MS: u64 = 600_000;

@@ -1,0 +1,87 @@
+//! Collects what the sink reports about tables (I12).
+
+use std::collections::HashSet;
+
+use hermod_sdk::{Message, TableNotice, TableNoticeKind, Text, fingerprint};
+
+/// I9: maximum number of notices that wait for the engine, and of problems that are remembered.
+const NOTICES_MAX: usize = 10_000;
+
+/// The notices that the engine has yet to take.
+#[derive(Debug, Default)]
+pub struct TableNotices {
+    pending: Vec<TableNotice>,
+    /// The source table and a hash of each problem that has been reported.
+    reported: HashSet<(Text, u64)>,
+}
+
+impl TableNotices {
+    /// Returns the notices since the last call.
+    pub fn take(&mut self) -> Vec<TableNotice> {
+        std::mem::take(&mut self.pending)
+    }
+
+    fn push(&mut self, table: Text, kind: TableNoticeKind, detail: String) {
+        if self.pending.len() < NOTICES_MAX {
+            self.pending.push(TableNotice::new(table, kind, detail));
+        }
+    }
+
+    fn is_new(&mut self, table: Text, detail: &str) -> bool {
+        if self.reported.len() >= NOTICES_MAX {
+            self.reported.clear();
+        }
+        self.reported
+            .insert((table, fingerprint(detail.as_bytes())))
+    }
+
+    /// Reports that the target of a message's table was altered.
+    pub(crate) fn changed(&mut self, source: &Message, detail: String) {
+        let table = source.qualified_table();
+        if table.is_empty() {
+            tracing::info!("{detail}");
+        } else {
+            self.push(table, TableNoticeKind::SchemaChanged, detail);
+        }
+    }
+
+    /// Reports once that the target of a message's table can no longer equal it.
+    pub(crate) fn diverged(&mut self, source: &Message, detail: String) {
+        let table = source.qualified_table();
+        if table.is_empty() {
+            self.warn(source, &detail);
+        } else if self.is_new(table.clone(), &detail) {
+            self.push(table, TableNoticeKind::Diverged, detail);
+        }
+    }
+
+    /// Logs once a problem that may well be intended.
+    pub(crate) fn warn(&mut self, source: &Message, detail: &str) {
+        let table = source.qualified_table();
+        if self.is_new(table.clone(), detail) {
+            tracing::warn!(source_table = %table, "{detail}");
+        }
+    }
+
+    /// Lets the problems of a table that is about to be truncated be reported again.
+    pub(crate) fn forget(&mut self, source: &Message) {
+        let table = source.qualified_table();
+        self.reported.retain(|(other, _)| *other != table);
+    }
+
+    /// Returns the position at which the next notice is added.
+    pub(crate) fn position(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// Reports that a table was truncated. The notice goes before those added since `position`,
+    /// which may concern rows that follow the truncate.
+    pub(crate) fn reset(&mut self, source: &Message, position: usize) {
+        if self.pending.len() < NOTICES_MAX {
+            let detail = "the target table was truncated";
+            let notice = TableNotice::new(source.qualified_table(), TableNoticeKind::Reset, detail);
+            self.pending
+                .insert(position.min(self.pending.len()), notice);
+        }
+    }
+}

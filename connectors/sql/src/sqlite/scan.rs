@@ -1,0 +1,53 @@
+//! The tables of the `sqlite` sink, for `hermod verify`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use hermod_sdk::{
+    ConnectorError,
+    scan::{TableTarget, TargetRequest, TargetTable, VerifiableSink},
+};
+
+use super::{
+    SqliteSink, SqliteSinkOptions,
+    reader::{SqliteReader, scan::SqliteScanReader},
+    sink::store::SqliteDatabaseFile,
+};
+use crate::{query::config::SqlReaderConfig, scan::target::open_target};
+
+struct SqliteTableTarget(SqliteSinkOptions);
+
+impl VerifiableSink for SqliteSink {
+    fn table_target(options: &SqliteSinkOptions) -> Arc<dyn TableTarget> {
+        Arc::new(SqliteTableTarget(options.clone()))
+    }
+}
+
+#[async_trait]
+impl TableTarget for SqliteTableTarget {
+    async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
+        let options = &self.0;
+        let config = SqlReaderConfig {
+            connection_string: None,
+            path: Some(options.path.clone()),
+            host: None,
+            port: None,
+            user: None,
+            password: None,
+            dbname: None,
+            sslmode: None,
+            sslrootcert: None,
+            tls: None,
+            proxy: None,
+            timeout_ms: options.timeout_ms,
+            connect_timeout_ms: options.timeout_ms,
+        };
+        let connect = async {
+            SqliteReader::connect(&config)
+                .await
+                .map(SqliteScanReader::new)
+        };
+        let (database, settings) = (SqliteDatabaseFile::new(options), options.write_settings()?);
+        open_target(&database, &settings, request, connect).await
+    }
+}

@@ -1,0 +1,75 @@
+//! Finds the replays that an earlier run appended to a buffer but did not deliver.
+//!
+//! Their dead letters are closed, yet newer messages with their keys may precede them in the
+//! backlog, and must keep waiting (I4).
+
+use std::ops::Range;
+
+use hermod_wal::{Batch, Log, LogReadError, LogReadLimit, Seq};
+
+use super::DeadLetterQueue;
+use crate::{
+    buffer::orphaned,
+    storage::{
+        envelope::{self, MessageEnvelope, ReplayTarget},
+        keys,
+    },
+};
+
+const READ_LIMIT: LogReadLimit = LogReadLimit {
+    records: 4096,
+    bytes: 4 << 20,
+};
+
+/// Returns a range of the backlog that includes all its replays, unless it has none.
+pub(super) fn range(log: &Log, scope: &str) -> Option<Range<u64>> {
+    let value = log.register(&keys::pending_replays(scope))?;
+    let (start, end) = (value.first_chunk()?, value.last_chunk()?);
+    let backlog = orphaned::backlog(log, scope)?;
+    let start = u64::from_le_bytes(*start).max(backlog.cursor);
+    let end = u64::from_le_bytes(*end).min(backlog.end);
+    (start < end).then_some(start..end)
+}
+
+pub(super) fn record(batch: &mut Batch, scope: &str, range: Range<u64>) {
+    let value = [range.start.to_le_bytes(), range.end.to_le_bytes()];
+    batch.set(&keys::pending_replays(scope), value.as_flattened());
+}
+
+impl DeadLetterQueue {
+    /// Adds the undelivered replays of a buffer to the key queues. Blocks on disk I/O.
+    pub(crate) fn index_pending_replays(&self, scope: &str) -> Result<(), LogReadError> {
+        let log = self.log.log();
+        let Some((range, (_, stream))) = range(log, scope).zip(orphaned::stream_of(log, scope))
+        else {
+            return Ok(());
+        };
+        let mut reader = log.reader(stream, Seq(range.start));
+        while reader.position().0 < range.end {
+            let records = match reader.read(READ_LIMIT) {
+                Ok(records) if records.is_empty() => break,
+                Ok(records) => records,
+                // The sinks report damage when they get there.
+                Err(LogReadError::Damaged { to, .. } | LogReadError::Trimmed { first: to }) => {
+                    reader.seek(to);
+                    continue;
+                }
+                Err(error) => return Err(error),
+            };
+            for record in records {
+                // A replay carries its row schema, so it needs no lookup.
+                if let Ok(MessageEnvelope {
+                    message,
+                    replay: Some(replay),
+                }) = envelope::decode(&record.payload, &|_| None)
+                    && let (Some(origin), ReplayTarget::Sinks(sinks)) =
+                        (replay.origin, &replay.target)
+                {
+                    self.key_queues
+                        .load_replay(origin, record.seq.0, sinks, &message);
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,134 @@
+//! Attributes dead letters to tables, whose copies lack those changes (I12).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hermod_sdk::Text;
+use hermod_wal::Batch;
+
+use super::{APPROVAL, DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState};
+use crate::{
+    observe::tables::{TABLES_MAX, is_table_change},
+    storage::{keys, log::LogError},
+};
+
+/// Number of dead letters to read at a time.
+const SCAN_CHUNK: usize = 256;
+
+/// Maximum size of the names in the register of discarded changes, even if every byte needs an
+/// escape (I9). Tables beyond it are only logged.
+const DISCARDED_BYTES_MAX: usize = 10 << 10;
+
+/// The tables and sinks for which a user has discarded a change.
+pub(crate) type DiscardedChanges = BTreeSet<(String, String)>;
+
+impl DeadLetter {
+    /// Returns whether this is a change that a copy lacks. One that awaits approval is held back on
+    /// purpose.
+    fn is_missing_change(&self) -> bool {
+        is_table_change(&self.message) && *self.kind != *APPROVAL
+    }
+}
+
+impl DeadLetterQueue {
+    /// Returns the discarded changes that the tables' status does not reflect yet.
+    pub(crate) fn discarded_changes(&self) -> DiscardedChanges {
+        let register = self.log.log().register(&keys::discarded(&self.workflow));
+        let changes = register.and_then(|json| serde_json::from_slice(&json).ok());
+        changes.unwrap_or_default()
+    }
+
+    /// Forgets the discarded changes. The caller holds the update lock since it read them.
+    pub(crate) async fn clear_discarded_changes(&self) -> Result<(), LogError> {
+        let build_batch = || {
+            let mut batch = Batch::new();
+            batch.unset(&keys::discarded(&self.workflow));
+            batch.reserved();
+            batch
+        };
+        self.log.append(build_batch).await
+    }
+
+    /// Adds to the batch that discards dead letters which tables they belong to. The workflow need
+    /// not be running.
+    pub(super) fn put_discarded_changes(&self, dead_letters: &[DeadLetter], batch: &mut Batch) {
+        let mut changes = self.discarded_changes();
+        let size = |(table, sink): &(String, String)| table.len() + sink.len() + 2;
+        let (count, mut bytes) = (changes.len(), changes.iter().map(size).sum::<usize>());
+        let mut omitted = BTreeSet::new();
+        for dead_letter in dead_letters.iter().filter(|one| one.is_missing_change()) {
+            let table = dead_letter.message.qualified_table();
+            for sink in &dead_letter.sinks {
+                let change = (table.to_string(), sink.to_string());
+                if changes.contains(&change) {
+                    continue;
+                }
+                if bytes + size(&change) <= DISCARDED_BYTES_MAX {
+                    bytes += size(&change);
+                    changes.insert(change);
+                } else if omitted.insert(change) {
+                    tracing::warn!(
+                        workflow = %self.workflow, %table, %sink,
+                        "table has diverged, because some of its changes were discarded"
+                    );
+                }
+            }
+        }
+        if changes.len() > count
+            && let Ok(json) = serde_json::to_vec(&changes)
+        {
+            batch.set(&keys::discarded(&self.workflow), &json);
+        }
+    }
+}
+
+/// Counts the open dead letters of each table. It reads only new ones, unless some were closed.
+#[derive(Default)]
+pub(crate) struct DeadLetterCensus {
+    pub(crate) counts: BTreeMap<Text, u64>,
+    /// Sequence number after the dead letters that were read, and how many of them were open.
+    end: u64,
+    open: u64,
+}
+
+impl DeadLetterCensus {
+    pub(crate) async fn update(&mut self, queue: &DeadLetterQueue) {
+        if queue.count_between(0, self.end) != self.open {
+            *self = Self::default();
+        }
+        let (first, end) = queue.bounds();
+        let mut from = self.end.max(first);
+        // Counted first, so that one that is closed during the scan causes another.
+        self.open += queue.count_between(from, end);
+        self.end = end;
+        while from < end {
+            match queue.list(from, SCAN_CHUNK.min((end - from) as usize)) {
+                Ok(dead_letters) => {
+                    from = dead_letters.last().map_or(end, |last| last.seq + 1);
+                    self.add(&dead_letters);
+                }
+                // I6: listing the queue reports the damage.
+                Err(DeadLetterError::Damaged { seq, .. }) => from = seq.max(from) + 1,
+                Err(_) => from += 1,
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    fn add(&mut self, dead_letters: &[DeadLetter]) {
+        for dead_letter in dead_letters {
+            if dead_letter.seq >= self.end
+                || dead_letter.state != DeadLetterState::Open
+                || !dead_letter.is_missing_change()
+            {
+                continue;
+            }
+            let table = dead_letter.message.qualified_table();
+            if let Some(count) = self.counts.get_mut(&table) {
+                *count += 1;
+            } else if self.counts.len() < TABLES_MAX {
+                // A name read from the log would keep its entire read buffer alive.
+                self.counts.insert(table.to_string().into(), 1);
+            }
+        }
+    }
+}

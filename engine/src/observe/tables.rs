@@ -1,0 +1,249 @@
+//! Tracks each table of a workflow: its progress, its schema changes, and whether its copies have
+//! diverged from it (I12).
+
+mod entry;
+mod state;
+pub(crate) mod status;
+mod stored;
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use bytes::Bytes;
+use hermod_sdk::{Message, Operation, TableNotice, TableNoticeKind, TableReport, Text};
+
+use crate::primitives::clock;
+use state::TrackerState;
+use status::{DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification};
+use stored::StoredTables;
+
+/// Maximum number of tables (I9). As many again are admitted if they diverge.
+pub(crate) const TABLES_MAX: usize = 20_000;
+
+/// Number of diverged tables that a summary names.
+const SUMMARY_NAMES_MAX: usize = 3;
+
+/// Returns whether a message is a row or an event of a database table. Other messages use `table`
+/// for a topic or a path.
+pub(crate) fn is_table_change(message: &Message) -> bool {
+    (message.operation != Operation::Event || message.table_event().is_some())
+        && !message.table.is_empty()
+}
+
+/// The tables of one run of a workflow.
+pub(crate) struct TableTracker {
+    state: Mutex<TrackerState>,
+}
+
+impl TableTracker {
+    /// Creates the tracker of a run with the buffer `stream`, from what an earlier run stored.
+    pub(crate) fn new(workflow: &str, stream: &str, stored: Option<&[u8]>) -> Self {
+        let mut state = TrackerState::new(workflow, stream);
+        match stored.map(StoredTables::decode) {
+            Some(Ok(stored)) => state.restore(stored),
+            Some(Err(error)) => tracing::error!(
+                workflow, %error,
+                "cannot read the stored status of the tables; run `hermod verify` to find those that have diverged"
+            ),
+            None => {}
+        }
+        Self {
+            state: Mutex::new(state),
+        }
+    }
+
+    /// Counts a batch that the source has read. Takes the lock once, and only if it has table rows.
+    pub(crate) fn count_ingested(&self, messages: &[Message]) {
+        let mut tallies: HashMap<[&str; 3], (u64, &Message)> = HashMap::new();
+        for run in messages.chunk_by(Message::has_same_table) {
+            let Some(newest) = run.iter().rfind(|message| is_table_change(message)) else {
+                continue;
+            };
+            let changes = run.iter().filter(|message| {
+                !matches!(message.operation, Operation::Event | Operation::Snapshot)
+            });
+            let tally = tallies.entry(table_of(newest)).or_insert((0, newest));
+            *tally = (tally.0 + changes.count() as u64, newest);
+        }
+        if tallies.is_empty() {
+            return;
+        }
+        let mut state = self.lock();
+        for (changes, newest) in tallies.into_values() {
+            let Some(entry) = state.entry(&newest.qualified_table()) else {
+                continue;
+            };
+            entry.changes += changes;
+            entry.newest_ms = newest.ingest_time_ms;
+            let changed_ms = newest.event_time_ms;
+            let changed_ms = changed_ms.filter(|_| newest.operation != Operation::Snapshot);
+            entry.source_lag_ms = changed_ms.map_or(0, |changed_ms| {
+                newest.ingest_time_ms.saturating_sub(changed_ms).max(0) as u64
+            });
+        }
+    }
+
+    /// Applies the tables of a source's report.
+    pub(crate) fn apply_listing(&self, tables: &[TableReport]) {
+        if !tables.is_empty() {
+            self.lock().apply_listing(tables);
+        }
+    }
+
+    /// Logs and records the notices of a sink, or else of the source.
+    pub(crate) fn apply_notices(&self, sink: Option<&str>, notices: &[TableNotice]) {
+        let cause = sink.map_or(DivergenceCause::Source, |_| DivergenceCause::Sink);
+        for notice in notices {
+            let (table, detail) = (&*notice.table, notice.detail.as_str());
+            let mut state = self.lock();
+            match notice.kind {
+                TableNoticeKind::Diverged => state.diverge(table, cause, sink, detail),
+                TableNoticeKind::Reset => state.begin_repair(table, sink, detail),
+                _ => state.record_schema_change(table, sink, detail),
+            }
+        }
+    }
+
+    /// Marks a table as diverged in one sink.
+    pub(crate) fn diverge(&self, table: &str, cause: DivergenceCause, sink: &str, reason: &str) {
+        self.lock().diverge(table, cause, Some(sink), reason);
+    }
+
+    /// Starts tracking the table of a message, if it is not known yet.
+    pub(crate) fn track(&self, message: &Message) {
+        self.lock().entry(&message.qualified_table());
+    }
+
+    /// Records that a sink is about to receive an event that changes the table's existing rows.
+    pub(crate) fn record_rewrite(&self, event: &Message) {
+        self.lock()
+            .record_rewrite(&event.qualified_table(), event.ingest_time_ms);
+    }
+
+    /// Returns the ingest time of the latest such event of any table, or 0.
+    pub(crate) fn latest_rewrite_ms(&self) -> i64 {
+        self.lock().latest_rewrite_ms
+    }
+
+    /// Returns whether a message may be older than such an event of its table.
+    pub(crate) fn precedes_rewrite(&self, message: &Message) -> bool {
+        let state = self.lock();
+        let entry = state.tables.get(&*message.qualified_table());
+        entry.is_some_and(|entry| message.ingest_time_ms <= entry.record.rewritten_ms)
+    }
+
+    /// Sets the number of open dead letters of every table.
+    pub(crate) fn set_dead_letters(&self, counts: &BTreeMap<Text, u64>) {
+        self.lock().set_dead_letters(counts);
+    }
+
+    /// Advances the repairs under way, given the slowest sink's cursor and the end of the buffer.
+    pub(crate) fn advance_repairs(&self, delivered: u64, end: u64) {
+        self.lock().advance_repairs(delivered, end);
+    }
+
+    pub(crate) fn record_verification(&self, table: &str, verification: TableVerification) {
+        self.lock().record_verification(table, verification);
+    }
+
+    /// Clears a table's divergences at a user's request. Returns whether the table is known.
+    pub(crate) fn mark_repaired(&self, table: &str) -> bool {
+        self.lock().mark_repaired(table)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lock().tables.is_empty()
+    }
+
+    /// Returns the tables, ordered by name. `oldest_ms` is the ingest time of the oldest message
+    /// that a sink is waiting to write.
+    pub(crate) fn statuses(&self, oldest_ms: Option<i64>) -> Vec<TableStatus> {
+        let (state, now_ms) = (self.lock(), clock::now_ms());
+        let tables = state.current();
+        tables
+            .map(|(name, entry)| entry.status(name, oldest_ms, now_ms))
+            .collect()
+    }
+
+    pub(crate) fn summary(&self) -> TableSummary {
+        let mut summary = TableSummary::default();
+        for (name, entry) in self.lock().current() {
+            summary.count += 1;
+            if entry.record.is_diverged() {
+                summary.diverged += 1;
+                if summary.diverged_names.len() < SUMMARY_NAMES_MAX {
+                    summary.diverged_names.push(name.clone());
+                }
+            }
+        }
+        summary
+    }
+
+    /// Returns the timeline entries since the last call.
+    pub(crate) fn take_timeline(&self) -> Vec<TableTimelineEntry> {
+        std::mem::take(&mut self.lock().timeline).into()
+    }
+
+    /// Returns whether a change of at least this urgency has not been stored.
+    pub(crate) fn has_unsaved(&self, urgency: SaveUrgency) -> bool {
+        let state = self.lock();
+        state.saved_revision
+            < match urgency {
+                SaveUrgency::Eventually => state.revision,
+                SaveUrgency::Now => state.urgent_revision,
+            }
+    }
+
+    /// Encodes what outlives the run, and returns it with its revision.
+    pub(crate) fn encode(&self) -> std::io::Result<(Bytes, u64)> {
+        let (stored, revision) = {
+            let state = self.lock();
+            (state.to_stored(), state.revision)
+        };
+        Ok((stored.encode()?, revision))
+    }
+
+    pub(crate) fn mark_saved(&self, revision: u64) {
+        self.lock().saved_revision = revision;
+    }
+
+    fn lock(&self) -> MutexGuard<'_, TrackerState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// How soon a change must be stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SaveUrgency {
+    /// Losing it in a crash hides no divergence.
+    Eventually,
+    /// Before a cursor advances.
+    Now,
+}
+
+fn table_of(message: &Message) -> [&str; 3] {
+    [&message.table, &message.schema, &message.database]
+}
+
+/// Returns the tables in a status that a workflow [stored](crate::PositionReplica::keep_tables),
+/// for as long as it is not running.
+///
+/// # Errors
+/// Fails if the bytes are not such a status.
+pub fn decode_table_statuses(stored: &[u8]) -> std::io::Result<Vec<TableStatus>> {
+    let tables = StoredTables::decode(stored)?.tables.into_iter();
+    let statuses = tables.filter(|(_, record)| !record.is_retired);
+    let statuses = statuses.map(|(name, record)| {
+        let entry = entry::TableEntry {
+            record,
+            ..entry::TableEntry::default()
+        };
+        entry.status(&name, None, 0)
+    });
+    Ok(statuses.collect())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,183 @@
+use hermod_sdk::TablePhase::{self, Snapshotting, Streaming};
+
+use super::{status::*, *};
+
+const ORDERS: &str = "public.orders";
+
+fn tracker() -> TableTracker {
+    TableTracker::new("w", "buf/w/1", None)
+}
+
+fn restart(tracker: &TableTracker, stream: &str) -> TableTracker {
+    let (stored, _) = tracker.encode().unwrap();
+    TableTracker::new("w", stream, Some(&stored))
+}
+
+fn notify(tracker: &TableTracker, sink: Option<&str>, kind: TableNoticeKind) {
+    tracker.apply_notices(sink, &[TableNotice::new(ORDERS, kind, "column `a`")]);
+}
+
+fn list(tracker: &TableTracker, phase: TablePhase, is_diverged: bool) {
+    let mut report = TableReport::new(ORDERS, phase);
+    report.diverged = is_diverged.then(|| "column `a`".to_owned());
+    tracker.apply_listing(&[report]);
+}
+
+fn causes(tracker: &TableTracker) -> Vec<DivergenceCause> {
+    let tables = tracker.statuses(None).into_iter();
+    let divergences = tables.flat_map(|table| table.divergences);
+    divergences.map(|divergence| divergence.cause).collect()
+}
+
+fn verify(tracker: &TableTracker, sink: &str, outcome: VerificationVerdict, started_ms: u64) {
+    let verification = TableVerification::new(sink, outcome, started_ms, started_ms);
+    tracker.record_verification(ORDERS, verification);
+}
+
+#[test]
+fn i12_reset_repairs_only_once_the_snapshot_is_read_and_delivered() {
+    let first = tracker();
+    list(&first, Streaming, false);
+    notify(&first, Some("copy"), TableNoticeKind::Diverged);
+    notify(&first, Some("other"), TableNoticeKind::Reset);
+    notify(&first, Some("copy"), TableNoticeKind::Reset);
+    first.advance_repairs(10, 10);
+    assert_eq!(causes(&first).len(), 1, "the listing predates the reset");
+
+    let second = restart(&first, "buf/w/1");
+    second.advance_repairs(10, 10);
+    list(&second, Snapshotting, false);
+    second.advance_repairs(20, 20);
+    list(&second, Streaming, false);
+    second.advance_repairs(25, 30);
+    assert_eq!(causes(&second), [DivergenceCause::Sink]);
+    second.advance_repairs(30, 99);
+    assert_eq!(causes(&second), []);
+    assert_eq!(second.take_timeline()[0].kind, TableTimelineKind::Repaired);
+}
+
+#[test]
+fn i12_divergence_during_a_repair_outlasts_it() {
+    let tracker = tracker();
+    for kind in [
+        TableNoticeKind::Diverged,
+        TableNoticeKind::Reset,
+        TableNoticeKind::Diverged,
+    ] {
+        notify(&tracker, Some("copy"), kind);
+    }
+    tracker.advance_repairs(1, 1);
+    assert_eq!(causes(&tracker), [DivergenceCause::Sink]);
+}
+
+#[test]
+fn i12_verification_clears_only_its_sink_and_only_what_preceded_it() {
+    let tracker = tracker();
+    notify(&tracker, Some("copy"), TableNoticeKind::Diverged);
+    verify(&tracker, "copy", VerificationVerdict::Equal, 1);
+    verify(&tracker, "other", VerificationVerdict::Equal, u64::MAX);
+    verify(
+        &tracker,
+        "copy",
+        VerificationVerdict::Inconclusive,
+        u64::MAX,
+    );
+    assert_eq!(causes(&tracker), [DivergenceCause::Sink]);
+    verify(&tracker, "copy", VerificationVerdict::Equal, u64::MAX);
+    assert_eq!(causes(&tracker), []);
+    verify(&tracker, "copy", VerificationVerdict::Different, 1);
+    assert_eq!(causes(&tracker), [DivergenceCause::Verification]);
+}
+
+#[test]
+fn i12_divergence_that_the_source_reports_ends_only_at_the_source() {
+    let tracker = tracker();
+    list(&tracker, Streaming, true);
+    verify(&tracker, "copy", VerificationVerdict::Equal, u64::MAX);
+    assert!(tracker.mark_repaired(ORDERS));
+    assert_eq!(causes(&tracker), [DivergenceCause::Source]);
+    list(&tracker, Streaming, false);
+    list(&tracker, Streaming, false);
+    tracker.advance_repairs(1, 1);
+    assert_eq!(causes(&tracker), []);
+}
+
+#[test]
+fn repeated_divergence_is_one_timeline_entry_and_one_urgent_save() {
+    let tracker = tracker();
+    notify(&tracker, Some("copy"), TableNoticeKind::Diverged);
+    assert!(tracker.has_unsaved(SaveUrgency::Now));
+    tracker.mark_saved(tracker.encode().unwrap().1);
+    notify(&tracker, Some("copy"), TableNoticeKind::Diverged);
+    assert!(!tracker.has_unsaved(SaveUrgency::Now));
+    notify(&tracker, None, TableNoticeKind::SchemaChanged);
+    let timeline = tracker.take_timeline();
+    assert_eq!(timeline.len(), 2);
+    assert!(timeline[0].at_ms < timeline[1].at_ms);
+}
+
+#[test]
+fn table_that_left_the_workflow_is_hidden_until_it_returns() {
+    let first = tracker();
+    list(&first, Streaming, false);
+    notify(&first, Some("copy"), TableNoticeKind::Diverged);
+    let second = restart(&first, "buf/w/1");
+    assert_eq!(second.summary().diverged, 1);
+    second.apply_listing(&[TableReport::new("public.other", Streaming)]);
+    assert_eq!((second.summary().count, second.summary().diverged), (1, 0));
+    let entry = second.take_timeline().pop().unwrap();
+    assert!(entry.table == ORDERS && entry.detail.contains("no longer lists"));
+    let third = restart(&second, "buf/w/1");
+    list(&third, Streaming, false);
+    assert_eq!(causes(&third), [DivergenceCause::Sink]);
+}
+
+#[test]
+fn i12_dead_letters_left_on_another_node_keep_the_table_diverged() {
+    let first = tracker();
+    first.set_dead_letters(&[(ORDERS.into(), 2)].into());
+    assert_eq!(causes(&first), [DivergenceCause::DeadLetters]);
+    let (same_buffer, other_buffer) = (restart(&first, "buf/w/1"), restart(&first, "buf/w/2"));
+    same_buffer.set_dead_letters(&BTreeMap::new());
+    other_buffer.set_dead_letters(&BTreeMap::new());
+    assert_eq!(causes(&same_buffer), []);
+    assert_eq!(causes(&other_buffer), [DivergenceCause::Skipped]);
+}
+
+#[test]
+fn counts_changes_and_lags_only_tables_that_wait() {
+    let tracker = tracker();
+    let row = |table: &str, operation, ingest_time_ms| {
+        let mut row = Message::new("", "{}").with_table(table);
+        row.ingest_time_ms = ingest_time_ms;
+        row.with_operation(operation)
+    };
+    tracker.count_ingested(&[
+        row("a", Operation::Snapshot, 10),
+        row("a", Operation::Create, 10),
+        row("b", Operation::Update, 20),
+        row("a", Operation::Delete, 10),
+        row("topic", Operation::Event, 20),
+    ]);
+    let tables = tracker.statuses(Some(15));
+    let tables = tables.iter();
+    let tables: Vec<_> = tables
+        .map(|table| (&*table.name, table.changes, table.lag_ms > 0))
+        .collect();
+    assert_eq!(tables, [("a", 2, false), ("b", 1, true)]);
+}
+
+#[test]
+fn i9_stored_status_is_bounded_and_keeps_every_divergence() {
+    let tracker = tracker();
+    for number in 0..5_000 {
+        let reason: String = (0..8).map(|_| uuid::Uuid::now_v7().to_string()).collect();
+        let table = format!("public.table_{number}");
+        tracker.diverge(&table, DivergenceCause::Sink, "copy", &reason);
+    }
+    let (stored, _) = tracker.encode().unwrap();
+    assert!(stored.len() <= 512 << 10);
+    let tables = decode_table_statuses(&stored).unwrap();
+    assert_eq!(tables.len(), 5_000);
+    assert!(tables.iter().all(|table| table.divergences.len() == 1));
+}

@@ -1,0 +1,166 @@
+//! Keeps the status of a workflow's tables current and stored, and serves it (I12).
+
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Pipeline, PipelineShared, Workflow};
+use crate::{
+    buffer::table_store::{TableStorage, TableStore},
+    dead_letter::{DeadLetterQueue, tables::DeadLetterCensus},
+    observe::tables::{
+        SaveUrgency,
+        status::{
+            DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification,
+        },
+    },
+    plan::WorkflowPlan,
+    primitives::stop::StopReason,
+    runtime::takeover::WorkflowTakeover,
+    storage::log::{DataLog, LogError},
+};
+
+/// Interval between updates.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Minimum interval between saves that are not urgent.
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// After counting dead letters, the next count waits this many times as long as it took.
+const CENSUS_PAUSE_FACTOR: u32 = 20;
+
+/// How long a workflow that ends waits for the last save.
+const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Opens the table status of a run.
+pub(super) fn open(
+    plan: &WorkflowPlan,
+    takeover: &WorkflowTakeover,
+    log: Option<&DataLog>,
+) -> Arc<TableStore> {
+    let storage = match (&takeover.replica, log) {
+        // The status belongs to the workflow's current owner.
+        _ if takeover.is_draining_orphan(plan) => TableStorage::Nowhere,
+        (Some(replica), _) => TableStorage::Replica(replica.clone()),
+        (None, Some(log)) => TableStorage::Log(log.clone()),
+        (None, None) => TableStorage::Nowhere,
+    };
+    let stream = takeover.buffer.stream();
+    Arc::new(TableStore::open(&plan.id, stream, storage))
+}
+
+/// Updates and saves the status until the future is dropped.
+pub(super) async fn maintain(shared: Arc<PipelineShared>) -> Result<(), StopReason> {
+    let tables = &shared.tables;
+    let mut census = DeadLetterCensus::default();
+    let (mut census_at, mut save_at) = (Instant::now(), Instant::now());
+    loop {
+        if let Some(queue) = &shared.dead_letters {
+            let started = Instant::now();
+            let is_due = started >= census_at && !tables.tracker.is_empty();
+            if is_due {
+                census.update(queue).await;
+                census_at = Instant::now() + started.elapsed() * CENSUS_PAUSE_FACTOR;
+            }
+            // Before the counts fall, so that such a table never appears to be repaired.
+            apply_discards(tables, queue).await?;
+            if is_due {
+                tables.tracker.set_dead_letters(&census.counts);
+            }
+        }
+        advance_repairs(&shared);
+        let is_due = Instant::now() >= save_at;
+        if is_due && tables.tracker.has_unsaved(SaveUrgency::Eventually) {
+            tables.save(SaveUrgency::Eventually).await?;
+            save_at = Instant::now() + SAVE_INTERVAL;
+        }
+        tables.save(SaveUrgency::Now).await?;
+        sleep(time_to_next_update()).await;
+    }
+}
+
+/// All workflows update at the same moments, so that a thousand idle ones share one wake-up.
+fn time_to_next_update() -> Duration {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let into_interval = ORIGIN.elapsed().as_nanos() % UPDATE_INTERVAL.as_nanos();
+    UPDATE_INTERVAL.saturating_sub(Duration::from_nanos(into_interval as u64))
+}
+
+fn advance_repairs(shared: &PipelineShared) {
+    let (delivered, (_, end)) = (shared.progress.low().next, shared.buffer.bounds());
+    shared.tables.tracker.advance_repairs(delivered, end);
+}
+
+/// Marks the tables of discarded dead letters as diverged.
+async fn apply_discards(tables: &TableStore, queue: &DeadLetterQueue) -> Result<(), StopReason> {
+    if queue.discarded_changes().is_empty() {
+        return Ok(());
+    }
+    let _guard = queue.lock_updates().await;
+    for (table, sink) in queue.discarded_changes() {
+        let reason = "some of its changes were dead letters and have been discarded";
+        let cause = DivergenceCause::Skipped;
+        tables.tracker.diverge(&table, cause, &sink, reason);
+    }
+    tables.save(SaveUrgency::Now).await?;
+    match queue.clear_discarded_changes().await {
+        // I8: the next update tries again.
+        Ok(()) | Err(LogError::Full(_)) => Ok(()),
+        Err(error) => Err(StopReason::failed(error.to_string())),
+    }
+}
+
+impl Pipeline {
+    /// Saves the status once all components have stopped, unless the workflow was aborted.
+    pub(super) async fn save_tables(&self) {
+        if self.shared.abort.is_cancelled() || self.log_revoked.is_cancelled() {
+            return;
+        }
+        advance_repairs(&self.shared);
+        let saved = self.shared.tables.save(SaveUrgency::Eventually);
+        if !matches!(timeout(LAST_SAVE_TIMEOUT, saved).await, Ok(Ok(()))) {
+            let workflow = &self.shared.plan.id;
+            tracing::warn!(%workflow, "cannot store the latest status of the tables");
+        }
+    }
+}
+
+impl Workflow {
+    /// Returns the status of each table, ordered by name.
+    pub fn tables(&self) -> Vec<TableStatus> {
+        let status = self.status();
+        // A sink that cannot be opened has a backlog but nothing in flight.
+        let waiting = status.sinks.iter().filter(|sink| sink.backlog > 0);
+        let oldest_ms = waiting.filter_map(|sink| {
+            let outage = sink.trouble.as_ref();
+            sink.oldest_ms.or(outage.map(|outage| outage.since_ms))
+        });
+        self.table_store().tracker.statuses(oldest_ms.min())
+    }
+
+    /// Returns how many tables there are, and how many of them have diverged.
+    pub fn table_summary(&self) -> TableSummary {
+        self.table_store().tracker.summary()
+    }
+
+    /// Returns the schema changes, divergences and repairs since the last call.
+    pub fn take_table_timeline(&self) -> Vec<TableTimelineEntry> {
+        self.table_store().tracker.take_timeline()
+    }
+
+    /// Records the result of comparing a table with its copy. Differences mark the table as
+    /// diverged. An equal copy clears what was marked before the comparison started.
+    pub fn record_verification(&self, table: &str, verification: TableVerification) {
+        let tracker = &self.table_store().tracker;
+        tracker.record_verification(table, verification);
+    }
+
+    /// Clears the divergence of a table that a user has repaired by other means. Open dead letters
+    /// and what the source still reports keep it diverged. Returns whether the table is known.
+    pub fn mark_table_repaired(&self, table: &str) -> bool {
+        self.table_store().tracker.mark_repaired(table)
+    }
+}

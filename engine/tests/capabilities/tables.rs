@@ -1,0 +1,225 @@
+//! Tests that whatever keeps a change from a sink is visible on its table.
+
+use hermod_engine::{DivergenceCause, OnOutage, Workflow};
+use hermod_sdk::{ColumnChange, DeliveryGuarantee, Operation, TableNotice, TableNoticeKind};
+
+use super::*;
+use crate::ownership::MemoryCheckpointStore;
+
+fn row(id: &str) -> Message {
+    let row = Message::new(id, "{}").with_key(id.to_owned());
+    row.with_table("orders").with_operation(Operation::Create)
+}
+
+fn event(event: TableEvent) -> Message {
+    Message::of_table("event", event).with_table("orders")
+}
+
+/// A source that reads the messages as one batch.
+fn source(messages: Vec<Message>) -> ScriptedSource {
+    ScriptedSource::new([source_batch(messages, position_at(1))])
+}
+
+/// A sink that stores rows by key, and supports the given events.
+fn table_sink(events: &'static [TableEventKind]) -> MemorySink {
+    let sink = MemorySink::new().with_capabilities(SinkCapabilities::new().supporting(events));
+    sink.with_spec(|spec| spec.repeats = DeliveryGuarantee::Idempotent)
+}
+
+fn reject(id: &'static str) -> impl FnMut(&Message) -> WriteAction + Send + 'static {
+    move |message| {
+        if message.id == id {
+            WriteAction::Reject
+        } else {
+            WriteAction::Write
+        }
+    }
+}
+
+fn causes(workflow: &Workflow) -> Vec<DivergenceCause> {
+    let tables = workflow.tables().into_iter();
+    let divergences = tables.flat_map(|table| table.divergences);
+    divergences.map(|divergence| divergence.cause).collect()
+}
+
+async fn wait_for_acknowledgment(source: &ScriptedSource) {
+    wait_until("the batch is acknowledged", || {
+        source.acknowledged() == Some(position_at(1))
+    })
+    .await;
+}
+
+async fn crash(workflow: Workflow) {
+    workflow.abort();
+    workflow.ended().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_divergence_is_durable_before_the_cursor_passes_its_cause() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let (first_source, sink) = (source(vec![row("1")]), table_sink(&[]));
+    let notice = TableNotice::new("orders", TableNoticeKind::Diverged, "column `a`");
+    sink.state.notices.lock().unwrap().push(notice);
+    let plan = scripted_plan(&first_source, &sink);
+    let first = engine(Some(&log)).start(plan).await.unwrap();
+    wait_for_acknowledgment(&first_source).await;
+    crash(first).await;
+
+    let engine = engine(Some(&log));
+    let plan = scripted_plan(&ScriptedSource::default(), &sink);
+    let second = engine.start(plan).await.unwrap();
+    assert_eq!(causes(&second), [DivergenceCause::Sink]);
+    let metric = "hermod_tables_diverged{workflow_id=\"w\"} 1";
+    assert!(engine.metrics_text().contains(metric));
+    let reset = TableNotice::new("orders", TableNoticeKind::Reset, "it was truncated");
+    sink.state.notices.lock().unwrap().push(reset);
+    // The sink is asked for notices when it is flushed.
+    second.drain(Duration::from_secs(5)).await;
+    assert_eq!(causes(&second), []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_next_owner_knows_the_divergence() {
+    let (dirs, store) = (
+        [(); 2].map(|()| tempfile::tempdir().unwrap()),
+        MemoryCheckpointStore::default(),
+    );
+    let sink = table_sink(&[]);
+    let first_source = source(vec![event(TableEvent::truncate_before_snapshot())]);
+    let first = engine(Some(&open_log(dirs[0].path())));
+    let plan = scripted_plan(&first_source, &sink);
+    let workflow = first
+        .start_owned(plan, store.ownership(1, 1))
+        .await
+        .unwrap();
+    wait_for_acknowledgment(&first_source).await;
+    crash(workflow).await;
+
+    let second = engine(Some(&open_log(dirs[1].path())));
+    let plan = scripted_plan(&ScriptedSource::default(), &sink);
+    let workflow = second
+        .start_owned(plan, store.ownership(2, 2))
+        .await
+        .unwrap();
+    assert_eq!(causes(&workflow), [DivergenceCause::Skipped]);
+    crash(workflow).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_unsupported_event_marks_only_copies_that_it_makes_differ() {
+    let schema = RowSchema::new(vec![Column::new("a", ColumnKind::Json)]);
+    let added = |value| {
+        let column = "a".into();
+        TableEvent::schema_change_with(&schema, vec![ColumnChange::Added { column, value }], None)
+    };
+    let (rows, changes) = (|| table_sink(&[]), MemorySink::new);
+    for (table_event, sink, is_diverged) in [
+        (TableEvent::truncate_before_snapshot(), rows(), true),
+        (TableEvent::truncate_before_snapshot(), changes(), false),
+        (added(json!(7)), rows(), true),
+        (added(json!(7)), changes(), false),
+        (added(json!(null)), rows(), false),
+        (TableEvent::truncate(false, false), changes(), true),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open_log(dir.path());
+        let source = source(vec![event(table_event.clone()), row("1")]);
+        let mut plan = scripted_plan(&source, &sink);
+        if table_event == TableEvent::truncate(false, false) {
+            set_step_option(&mut plan, "sink", ("on_table_event", "ignore"));
+        }
+        let workflow = engine(Some(&log)).start(plan).await.unwrap();
+        wait_for_acknowledgment(&source).await;
+        assert_eq!(sink.ids(), ["1"]);
+        assert_eq!(
+            !causes(&workflow).is_empty(),
+            is_diverged,
+            "{table_event:?}"
+        );
+        crash(workflow).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_skipped_change_marks_its_table() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let (source, sink) = (source(vec![row("1")]), table_sink(&[]));
+    sink.set_down(true);
+    let plan = scripted_plan(&source, &sink);
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_until("the row waits", || workflow.status().buffered == 1).await;
+    workflow.skip_sink("out", u64::MAX);
+    wait_for_acknowledgment(&source).await;
+    assert_eq!(causes(&workflow), [DivergenceCause::Skipped]);
+    assert!(workflow.mark_table_repaired("orders"));
+    assert_eq!(causes(&workflow), []);
+    crash(workflow).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_dead_letter_marks_its_table_until_replayed_and_for_good_if_discarded() {
+    for is_discarded in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open_log(dir.path());
+        let (source, sink) = (source(vec![row("1")]), table_sink(&[]));
+        sink.set_responder(reject("1"));
+        let plan = scripted_plan(&source, &sink);
+        let workflow = engine(Some(&log)).start(plan).await.unwrap();
+        wait_until("the dead letter is counted", || {
+            causes(&workflow) == [DivergenceCause::DeadLetters]
+        })
+        .await;
+        sink.set_responder(|_| WriteAction::Write);
+        let queue = workflow.dead_letters().unwrap();
+        let seqs = [queue.bounds().0];
+        let expected: &[DivergenceCause] = if is_discarded {
+            queue.discard(&seqs).await.unwrap();
+            &[DivergenceCause::Skipped]
+        } else {
+            workflow.replay(&seqs).await.unwrap();
+            &[]
+        };
+        wait_until("it is closed", || workflow.tables()[0].dead_letters == 0).await;
+        assert_eq!(causes(&workflow), expected);
+        crash(workflow).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_replay_across_a_truncate_deletes_nothing_and_marks_the_table() {
+    for (rejected, written) in [("event", &["1", "2"][..]), ("1", &["event", "2", "1"])] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open_log(dir.path());
+        let truncate = event(TableEvent::truncate(false, false));
+        let source = source(vec![row("1"), truncate, row("2")]);
+        let sink = table_sink(&[TableEventKind::Truncate]).with_responder(reject(rejected));
+        let plan = scripted_plan(&source, &sink);
+        let workflow = engine(Some(&log)).start(plan).await.unwrap();
+        wait_for_acknowledgment(&source).await;
+        sink.set_responder(|_| WriteAction::Write);
+        let seq = workflow.dead_letters().unwrap().bounds().0;
+        workflow.replay(&[seq]).await.unwrap();
+        workflow.drain(Duration::from_secs(5)).await;
+        assert_eq!(sink.ids(), written);
+        assert!(causes(&workflow).contains(&DivergenceCause::Replay));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i4_outage_does_not_let_rows_overtake_a_table_event() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let source = source(vec![event(TableEvent::truncate(false, false)), row("1")]);
+    let sink = table_sink(&[TableEventKind::Truncate]);
+    let outage = std::iter::repeat_n(ErrorKind::Unavailable, 4);
+    sink.state.failures.lock().unwrap().extend(outage);
+    let mut plan = scripted_plan(&source, &sink);
+    plan.sinks[0].delivery.on_outage = OnOutage::DeadLetter;
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_for_acknowledgment(&source).await;
+    assert_eq!(sink.ids(), ["event", "1"]);
+    assert_eq!(workflow.status().dead_letters, Some(0));
+    crash(workflow).await;
+}

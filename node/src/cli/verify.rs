@@ -1,0 +1,154 @@
+//! `hermod verify`: compares a workflow's tables with their copies.
+
+mod file;
+mod print;
+
+use std::{
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use clap::Args;
+use hermod_api::ErrorCode;
+use hermod_verify::{Verification, VerificationOptions, VerificationOutcome, VerificationState};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::ClientArgs;
+use crate::{
+    config::NodeConfig,
+    console::output::{self, CliOutputFormat},
+    error::{CommandError, ProcessExit},
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Interval between progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+const AFTER_HELP: &str = "Examples:\n  \
+ hermod verify orders                          a workflow on a server\n  \
+ hermod verify orders --table items --repair   copy the rows that differ again\n  \
+ hermod verify orders.yaml --data-dir data     a workflow that is run from a file\n\n\
+ Exit codes:\n  \
+ 0    the copies are equal\n  \
+ 1    the verification failed or was cancelled\n  \
+ 2    invalid input\n  \
+ 3    a copy differs\n  \
+ 4    no difference is known, but a table could not be compared";
+
+/// Compare a workflow's tables with their copies, and optionally repair them
+#[derive(Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct VerifyArgs {
+    /// Workflow ID, or a workflow document (*.json, *.yaml, *.yml)
+    #[arg(value_name = "WORKFLOW")]
+    workflow: String,
+    /// Verify only this source table; can be repeated
+    #[arg(long = "table", value_name = "TABLE")]
+    tables: Vec<String>,
+    /// Verify only the tables of this sink; can be repeated
+    #[arg(long = "sink", value_name = "ID")]
+    sinks: Vec<String>,
+    /// Copy the rows that differ again, and verify them afterward
+    #[arg(long)]
+    repair: bool,
+    /// Maximum number of rows compared per second [default: unlimited]
+    #[arg(long, value_name = "ROWS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
+    rows_per_second: Option<u64>,
+    /// How long to wait for a sink that makes no progress [default: 60]
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    stall_timeout: Option<u64>,
+    /// Show the latest verification instead of starting one, and wait if it is running
+    #[arg(long, conflicts_with_all = ["cancel", "repair"])]
+    last: bool,
+    /// Cancel the running verification
+    #[arg(long, conflicts_with = "repair")]
+    cancel: bool,
+    #[command(flatten)]
+    client: ClientArgs,
+}
+
+/// `load_config` is called only for a workflow document.
+pub(super) fn run(
+    arguments: &VerifyArgs,
+    load_config: impl FnOnce() -> Result<NodeConfig, CommandError>,
+) -> Result<ProcessExit, CommandError> {
+    let mut options = VerificationOptions::default();
+    options.tables.clone_from(&arguments.tables);
+    options.sinks.clone_from(&arguments.sinks);
+    options.repair = arguments.repair;
+    options.rows_per_second = arguments.rows_per_second;
+    options.stall_timeout_seconds = arguments.stall_timeout;
+    let path = Path::new(&arguments.workflow);
+    let extension = path.extension().and_then(|extension| extension.to_str());
+    let extension = extension.map(str::to_ascii_lowercase);
+    if !matches!(extension.as_deref(), Some("json" | "yaml" | "yml")) {
+        return finish(arguments, &on_server(arguments, &options)?);
+    }
+    if arguments.last || arguments.cancel {
+        let message = "`--last` and `--cancel` apply only to a workflow on a server";
+        return Err(CommandError::new(ErrorCode::Configuration, message));
+    }
+    file::run(&load_config()?, path, options, |ended| {
+        finish(arguments, ended)
+    })
+}
+
+fn parse(response: Value) -> Result<Verification, CommandError> {
+    serde_json::from_value(response).map_err(|error| {
+        let message = format!("the server's response is not a verification: {error}");
+        CommandError::new(ErrorCode::WorkflowFailed, message)
+    })
+}
+
+fn on_server(
+    arguments: &VerifyArgs,
+    options: &VerificationOptions,
+) -> Result<Verification, CommandError> {
+    let (client, workflow) = (arguments.client.client()?, arguments.workflow.as_str());
+    let path = ["workflows", workflow, "verification"];
+    let response = if arguments.cancel {
+        client.post(&["workflows", workflow, "verification", "cancel"])?
+    } else if arguments.last {
+        client.get(&path)?
+    } else {
+        client
+            .request(Method::POST, &path)
+            .body(&json!(options))
+            .send()?
+    };
+    let (mut verification, mut reported) = (parse(response.body)?, Instant::now());
+    while verification.state == VerificationState::Running {
+        std::thread::sleep(POLL_INTERVAL);
+        verification = parse(client.get(&path)?.body)?;
+        if reported.elapsed() >= PROGRESS_INTERVAL {
+            reported = Instant::now();
+            print::progress(&verification);
+        }
+    }
+    Ok(verification)
+}
+
+/// Prints a verification that has ended, and returns its exit status.
+fn finish(
+    arguments: &VerifyArgs,
+    verification: &Verification,
+) -> Result<ProcessExit, CommandError> {
+    match arguments.client.output {
+        CliOutputFormat::Json => output::json(verification),
+        CliOutputFormat::Table => print::report(verification),
+    }
+    match (verification.outcome, &verification.message) {
+        _ if arguments.cancel => Ok(ProcessExit::Success),
+        (Some(VerificationOutcome::Equal), _) => Ok(ProcessExit::Success),
+        (Some(VerificationOutcome::Different), _) => Ok(ProcessExit::Different),
+        (Some(VerificationOutcome::Inconclusive), _) => Ok(ProcessExit::Inconclusive),
+        (None, None) => Ok(ProcessExit::Failed),
+        (None, Some(message)) => {
+            let message = format!("cannot verify `{}`: {message}", verification.workflow);
+            let error = CommandError::new(ErrorCode::WorkflowFailed, message);
+            Err(error.with_hint("fix the cause and verify again"))
+        }
+    }
+}

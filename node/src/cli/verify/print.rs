@@ -1,0 +1,90 @@
+//! Prints a verification as text.
+
+use hermod_verify::{RowDifference, TableComparison, Verification};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::console::output;
+
+/// Returns the name that a variant has in JSON.
+fn name(variant: &impl Serialize) -> String {
+    output::cell(&json!(variant))
+}
+
+pub(super) fn progress(verification: &Verification) {
+    let activity = verification.activity.as_deref();
+    output::error_line(format!(
+        "{} rows compared, {} differ; {}",
+        verification.rows,
+        verification.differences,
+        activity.unwrap_or("waiting for a node to run it")
+    ));
+}
+
+pub(super) fn report(verification: &Verification) {
+    let row = |table: &TableComparison| {
+        [
+            table.table.clone(),
+            table.sink.clone(),
+            name(&table.outcome),
+            table.rows.to_string(),
+            table.changed.to_string(),
+            table.missing.to_string(),
+            table.extra.to_string(),
+            table.repaired.to_string(),
+        ]
+    };
+    let rows: Vec<_> = verification.tables.iter().map(row).collect();
+    if !rows.is_empty() {
+        let headers = [
+            "TABLE", "SINK", "OUTCOME", "ROWS", "CHANGED", "MISSING", "EXTRA", "REPAIRED",
+        ];
+        output::table(headers, &rows);
+    }
+    for table in &verification.tables {
+        let lines = details(table);
+        if !lines.is_empty() {
+            output::line(format!("\n`{}` in sink `{}`:", table.table, table.sink));
+        }
+        for line in lines {
+            output::line(format!("  {}", output::truncate(&line, 2_000)));
+        }
+    }
+    let outcome = verification.outcome.as_ref();
+    output::line(format!(
+        "\n{}: {} rows compared, {} differ, {} repaired",
+        outcome.map_or_else(|| name(&verification.state), name),
+        verification.rows,
+        verification.differences,
+        verification.repaired
+    ));
+}
+
+fn details(table: &TableComparison) -> Vec<String> {
+    let mut lines: Vec<_> = table.message.iter().chain(&table.notes).cloned().collect();
+    for unchecked in &table.unchecked_columns {
+        lines.push(format!(
+            "column `{}` is not checked: {}",
+            unchecked.column, unchecked.reason
+        ));
+    }
+    if table.in_flight > 0 {
+        lines.push(format!(
+            "{} rows kept changing and were not judged",
+            table.in_flight
+        ));
+    }
+    lines.extend(table.differences.iter().map(describe));
+    lines
+}
+
+fn describe(difference: &RowDifference) -> String {
+    let mut line = format!("{} {}", name(&difference.kind), json!(difference.key));
+    for column in &difference.columns {
+        line.push_str(&format!("; `{}`", column.column));
+        if let (Some(expected), Some(actual)) = (&column.expected, &column.actual) {
+            line.push_str(&format!(" should be {expected} but is {actual}"));
+        }
+    }
+    line
+}

@@ -1,0 +1,237 @@
+//! Shows a workflow's tables, and snapshots them again.
+
+use std::time::Duration;
+
+use clap::Args;
+use hermod_alerts::CompactDuration;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, WorkflowIdArg};
+use crate::{
+    client::ApiClient,
+    console::output::{self, cell, truncate},
+    error::CommandError,
+};
+
+/// Number of tables per request.
+const PAGE_SIZE: usize = 250;
+
+/// Number of tables that `workflow status` shows.
+const STATUS_TABLES_MAX: usize = 20;
+
+const HEADERS: [&str; 8] = [
+    "TABLE",
+    "PHASE",
+    "ROWS",
+    "CHANGES",
+    "LAG",
+    "SCHEMA CHANGED",
+    "VERIFIED",
+    "DIVERGED",
+];
+
+#[derive(Args)]
+pub(super) struct WorkflowTablesArgs {
+    #[command(flatten)]
+    named: WorkflowIdArg,
+    /// Only tables whose name contains this text
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+    /// Only tables that have diverged
+    #[arg(long)]
+    diverged: bool,
+    /// First clear the divergence of a table that you have repaired yourself (repeatable)
+    #[arg(long, value_name = "TABLE")]
+    mark_repaired: Vec<String>,
+}
+
+impl WorkflowTablesArgs {
+    pub(super) fn run(
+        &self,
+        client_args: &ClientArgs,
+        client: &ApiClient,
+    ) -> Result<(), CommandError> {
+        let id = self.named.id.as_str();
+        if !self.mark_repaired.is_empty() {
+            client
+                .request(Method::POST, &["workflows", id, "tables", "mark-repaired"])
+                .body(&json!({"tables": self.mark_repaired}))
+                .send()?;
+        }
+        let (mut response, mut tables) = (Value::Null, Vec::new());
+        for page in 1_usize.. {
+            response = client
+                .request(Method::GET, &["workflows", id, "tables"])
+                .query("page", page)
+                .query("limit", PAGE_SIZE)
+                .query_if("search", self.search.as_deref())
+                .query_if("diverged", self.diverged.then_some("true"))
+                .send()?
+                .body;
+            tables.extend_from_slice(data(&response));
+            if data(&response).len() < PAGE_SIZE {
+                break;
+            }
+        }
+        response["data"] = tables.into();
+        client_args.print(&response, |response| print(id, response));
+        Ok(())
+    }
+}
+
+#[derive(Args)]
+pub(super) struct WorkflowSnapshotArgs {
+    #[command(flatten)]
+    named: WorkflowIdArg,
+    /// Tables, as `schema.table` [default: all tables]
+    #[arg(value_name = "TABLE")]
+    tables: Vec<String>,
+}
+
+impl WorkflowSnapshotArgs {
+    pub(super) fn run(
+        &self,
+        client_args: &ClientArgs,
+        client: &ApiClient,
+    ) -> Result<(), CommandError> {
+        let id = self.named.id.as_str();
+        client
+            .request(Method::POST, &["workflows", id, "snapshot"])
+            .body(&json!({"tables": self.tables}))
+            .send()?;
+        client_args.print(&json!({"id": id, "tables": self.tables}), |_| {
+            let tables = if self.tables.is_empty() {
+                "all tables".to_owned()
+            } else {
+                format!("`{}`", self.tables.join("`, `"))
+            };
+            output::line(format!(
+                "started a snapshot of {tables}; follow it with `hermod workflow tables {id}`"
+            ));
+        });
+        Ok(())
+    }
+}
+
+/// Returns the first tables of a workflow whose status says that it has any.
+pub(super) fn first_page(
+    client: &ApiClient,
+    id: &str,
+    status: &Value,
+) -> Result<Option<Value>, CommandError> {
+    if status["source"]["tables"].is_null() {
+        return Ok(None);
+    }
+    let request = client.request(Method::GET, &["workflows", id, "tables"]);
+    Ok(Some(request.query("limit", STATUS_TABLES_MAX).send()?.body))
+}
+
+fn data(page: &Value) -> &[Value] {
+    page["data"].as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Prints a page of tables, followed by the reason for each divergence.
+pub(super) fn print(id: &str, page: &Value) {
+    let (tables, is_live) = (data(page), page["live"] == true);
+    let rows: Vec<_> = tables.iter().map(|table| row(table, is_live)).collect();
+    output::table(HEADERS, &rows);
+    let total = page["total"].as_u64().unwrap_or(0);
+    if total > tables.len() as u64 {
+        output::line(format!(
+            "{} of {total} tables; run `hermod workflow tables {id}` to see all",
+            tables.len()
+        ));
+    }
+    if !is_live {
+        output::line("\nno node answered for the workflow; this is its last stored status");
+    }
+    let reasons: Vec<_> = tables.iter().flat_map(divergence_lines).collect();
+    if !reasons.is_empty() {
+        output::line(format!("\n{}", reasons.join("\n")));
+        output::line(format!(
+            "\nhint: fix the cause, then run `hermod verify {id} --repair` or \
+             `hermod workflow snapshot {id} TABLE`"
+        ));
+    }
+}
+
+fn row(table: &Value, is_live: bool) -> [String; 8] {
+    let live = |text: String| if is_live { text } else { cell(&Value::Null) };
+    let rows = match table["rows_estimated"].as_u64() {
+        Some(estimate) if table["phase"] != "streaming" => {
+            format!("{} of about {estimate}", table["rows_copied"])
+        }
+        Some(estimate) if table["rows_copied"] == 0 => format!("about {estimate}"),
+        _ => cell(&table["rows_copied"]),
+    };
+    let lag = Duration::from_secs(table["lag_ms"].as_u64().unwrap_or(0) / 1_000);
+    let verification = &table["last_verification"];
+    let verified = match verification["outcome"].as_str() {
+        Some(outcome) => format!("{} {outcome}", time(&verification["finished_ms"])),
+        None => cell(&Value::Null),
+    };
+    let divergences = table["divergences"].as_array();
+    let diverged = match divergences.filter(|divergences| !divergences.is_empty()) {
+        None => "no",
+        Some(divergences) if divergences.iter().all(|one| one["repairing"] == true) => "repairing",
+        Some(_) => "yes",
+    };
+    [
+        name(table),
+        cell(&table["phase"]),
+        live(rows),
+        live(cell(&table["changes"])),
+        live(CompactDuration(lag).to_string()),
+        time(&table["last_schema_change"]["at_ms"]),
+        verified,
+        diverged.to_owned(),
+    ]
+}
+
+/// Returns a table's whole name, which other commands take as an argument.
+fn name(table: &Value) -> String {
+    truncate(table["name"].as_str().unwrap_or_default(), usize::MAX)
+}
+
+fn time(ms: &Value) -> String {
+    ms.as_i64()
+        .map_or_else(|| cell(&Value::Null), hermod_api::rfc3339_ms)
+}
+
+fn divergence_lines(table: &Value) -> Vec<String> {
+    let divergences = table["divergences"].as_array().into_iter().flatten();
+    let lines = divergences.map(|divergence| {
+        let sink = divergence["sink"].as_str();
+        let place = sink.map_or_else(String::new, |sink| format!(" in sink `{sink}`"));
+        let reason = divergence["reason"].as_str().unwrap_or_default();
+        let line = format!("`{}` has diverged{place}: {reason}", name(table));
+        truncate(&line, usize::MAX)
+    });
+    lines.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i12_row_and_reason_show_a_divergence() {
+        let table = json!({
+            "name": "public.orders", "phase": "snapshotting", "rows_copied": 5, "rows_estimated": 9,
+            "changes": 2, "lag_ms": 0,
+            "divergences": [{"sink": "copy", "reason": "column `a`\ncannot be added", "repairing": false}],
+        });
+        let cells = row(&table, true);
+        assert_eq!(
+            cells[..4],
+            ["public.orders", "snapshotting", "5 of about 9", "2"]
+        );
+        assert_eq!(cells[7], "yes");
+        assert_eq!(row(&table, false)[2..5], ["–"; 3]);
+        assert_eq!(
+            divergence_lines(&table),
+            ["`public.orders` has diverged in sink `copy`: column `a` cannot be added"]
+        );
+    }
+}

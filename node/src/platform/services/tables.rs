@@ -1,0 +1,113 @@
+//! Serves and changes the status of a workflow's tables, on the node that runs the workflow.
+
+use hermod_api::platform::{PlatformError, PlatformErrorKind, TablePage, TableQuery};
+use hermod_engine::{TableVerification, decode_table_statuses};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::{
+    admin::dead_letters::to_json,
+    platform::{
+        cluster::rpc::{self, NodeRuntimeRequest, NodeTableRequest},
+        context::PlatformContext,
+        scheduler::{
+            cluster_status::{self, WorkflowOwner},
+            stored_tables,
+        },
+    },
+};
+
+/// Handles a request about a workflow that runs on this node.
+pub(crate) fn handle(
+    context: &PlatformContext,
+    workflow: &str,
+    request: NodeTableRequest,
+) -> Result<Value, PlatformError> {
+    let running = context.engine.workflow(workflow).filter(|running| {
+        use hermod_engine::WorkflowRunState::{Draining, Probing, Running};
+        matches!(running.state(), Probing | Running | Draining)
+    });
+    let running = running.ok_or_else(|| {
+        PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
+    })?;
+    match request {
+        NodeTableRequest::List(query) => {
+            return to_json(&TablePage::select(running.tables(), &query, true));
+        }
+        NodeTableRequest::RecordVerifications(results) => {
+            for (table, verification) in results {
+                running.record_verification(&table, verification);
+            }
+        }
+        NodeTableRequest::MarkRepaired(tables) => {
+            let known = running.tables();
+            let is_known = |name: &String| known.iter().any(|table| table.name == *name);
+            if let Some(table) = tables.iter().find(|name| !is_known(name)) {
+                let message = format!("the workflow has no table `{table}`");
+                return Err(PlatformError::new(PlatformErrorKind::Invalid, message));
+            }
+            for table in &tables {
+                running.mark_table_repaired(table);
+            }
+        }
+    }
+    Ok(Value::Null)
+}
+
+async fn call_owner<T: DeserializeOwned>(
+    context: &PlatformContext,
+    workflow: &str,
+    request: NodeTableRequest,
+) -> Result<T, PlatformError> {
+    if let WorkflowOwner::Peer(peer) = cluster_status::owner(context, workflow).await {
+        let workflow = workflow.to_owned();
+        let request = NodeRuntimeRequest::Tables { workflow, request };
+        return rpc::call_peer(context, &peer, request).await;
+    }
+    serde_json::from_value(handle(context, workflow, request)?).map_err(|error| unavailable(&error))
+}
+
+/// Returns a page of the tables from the workflow's owner, or else from what it last stored.
+pub(crate) async fn list(
+    context: &PlatformContext,
+    workflow: &str,
+    query: &TableQuery,
+) -> Result<TablePage, PlatformError> {
+    let request = NodeTableRequest::List(query.clone());
+    if let Ok(page) = call_owner(context, workflow, request).await {
+        return Ok(page);
+    }
+    let stored = stored_tables::load(context, workflow).await;
+    let tables = match stored.map_err(|reason| unavailable(&reason))? {
+        Some(stored) => decode_table_statuses(&stored).map_err(|error| unavailable(&error))?,
+        None => Vec::new(),
+    };
+    Ok(TablePage::select(tables, query, false))
+}
+
+/// Clears the divergence of tables that a user has repaired by other means.
+pub(crate) async fn mark_repaired(
+    context: &PlatformContext,
+    workflow: &str,
+    tables: Vec<String>,
+) -> Result<(), PlatformError> {
+    call_owner(context, workflow, NodeTableRequest::MarkRepaired(tables)).await
+}
+
+/// Records the results of verifying tables, each named as at the source.
+///
+/// # Errors
+/// [`PlatformErrorKind::Conflict`] if the workflow is not running.
+pub(crate) async fn record_verifications(
+    context: &PlatformContext,
+    workflow: &str,
+    results: Vec<(String, TableVerification)>,
+) -> Result<(), PlatformError> {
+    let request = NodeTableRequest::RecordVerifications(results);
+    call_owner(context, workflow, request).await
+}
+
+fn unavailable(error: &dyn std::fmt::Display) -> PlatformError {
+    let message = format!("cannot read the status of the tables: {error}");
+    PlatformError::new(PlatformErrorKind::Unavailable, message)
+}

@@ -1,0 +1,112 @@
+//! What connectors report about individual tables (I12).
+//!
+//! A table is named as [`Message::qualified_table`] names it at the source.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{Message, Text};
+
+/// The status of one captured table.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TableReport {
+    /// The table's qualified name.
+    pub name: Text,
+    /// What the source is doing with it.
+    pub phase: TablePhase,
+    /// Number of rows that its latest snapshot has read.
+    pub rows_copied: u64,
+    /// The database's estimate of its number of rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rows_estimated: Option<u64>,
+    /// Why its copies can no longer equal it. The source keeps this in its position until the table
+    /// has been snapshotted again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diverged: Option<String>,
+}
+
+impl TableReport {
+    /// Creates the report of a table that has not diverged.
+    pub fn new(name: impl Into<Text>, phase: TablePhase) -> Self {
+        Self {
+            name: name.into(),
+            phase,
+            ..Self::default()
+        }
+    }
+}
+
+/// What a source is doing with a table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum TablePhase {
+    /// Its snapshot has yet to start.
+    Pending,
+    /// Its rows are being read.
+    Snapshotting,
+    /// Only its changes are read.
+    #[default]
+    Streaming,
+}
+
+/// Something that happened to a table, for the timeline and the table's status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TableNotice {
+    /// The table's qualified name at the source.
+    pub table: Text,
+    /// What happened.
+    pub kind: TableNoticeKind,
+    /// The details, as a lowercase phrase such as "column `total` was renamed to `amount`".
+    pub detail: String,
+}
+
+impl TableNotice {
+    /// Creates a notice.
+    pub fn new(table: impl Into<Text>, kind: TableNoticeKind, detail: impl Into<String>) -> Self {
+        Self {
+            table: table.into(),
+            kind,
+            detail: detail.into(),
+        }
+    }
+}
+
+/// The kind of a [`TableNotice`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum TableNoticeKind {
+    /// The table changed at the source, or a sink altered its target to follow.
+    SchemaChanged,
+    /// A copy can no longer equal the table.
+    Diverged,
+    /// What this connector reported as diverged is being copied again from the start.
+    Reset,
+}
+
+impl Message {
+    /// Returns `schema.table`, or `database.table` if the source has no schemas. Empty if the
+    /// message belongs to no table.
+    pub fn qualified_table(&self) -> Text {
+        let mut qualifiers = [&self.schema, &self.database].into_iter();
+        match qualifiers.find(|qualifier| !qualifier.is_empty()) {
+            Some(qualifier) if !self.table.is_empty() => {
+                format!("{qualifier}.{}", self.table).into()
+            }
+            _ => self.table.clone(),
+        }
+    }
+
+    /// Returns whether another message has the same database, schema and table.
+    #[inline]
+    pub fn has_same_table(&self, other: &Self) -> bool {
+        // `memcmp` can take 100 ns for empty strings, whose pointers are not mapped.
+        let is_same = |a: &str, b: &str| a.len() == b.len() && (a.is_empty() || a == b);
+        is_same(&self.table, &other.table)
+            && is_same(&self.schema, &other.schema)
+            && is_same(&self.database, &other.database)
+    }
+}

@@ -1,0 +1,266 @@
+//! The running workflow, and waiting for one of its sinks to catch up with the source.
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use hermod_engine::{Workflow, WorkflowRunState};
+use hermod_sdk::{
+    Position, SourceCommand, TablePhase,
+    scan::{SourceWatermark, TableSource},
+};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use crate::{interruption::Interruption, report::SharedVerification};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The pause between two reads if the workflow is not known to run. It may run elsewhere.
+const STOPPED_PAUSE: Duration = Duration::from_millis(200);
+
+/// How long a polling source must have been silent for its poll to count as complete.
+const POLL_SILENCE: Duration = Duration::from_secs(1);
+
+/// How long a source may take to notice a change that its position does not account for. PostgreSQL
+/// logs no schema changes, so its catalog is polled every 2 s, and with `synchronous_commit = off`
+/// a commit is visible up to 600 ms before it is in the log.
+pub(crate) const NOTICE_DELAY: Duration = Duration::from_secs(4);
+
+/// The workflow whose tables are verified.
+#[async_trait]
+pub trait Pipeline: Send + Sync {
+    /// Returns how far a sink has delivered, and whether a table is being snapshotted.
+    async fn status(&self, sink: &str, table: &str) -> PipelineStatus;
+
+    /// Sends a command to the source, or says why it cannot be executed.
+    async fn command(&self, command: SourceCommand) -> Result<(), String>;
+}
+
+/// Whether changes are on their way to a sink.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PipelineStatus {
+    /// The workflow is running.
+    Running(DeliveryStatus),
+    /// The workflow is not meant to run, so the copy is final.
+    Stopped,
+    /// The workflow is meant to run, but has failed, is restarting or cannot be reached.
+    Unavailable,
+}
+
+/// The progress of one sink of a running workflow.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryStatus {
+    /// Sequence numbers are comparable only within one epoch.
+    pub(crate) epoch: u64,
+    /// Sequence number of the next message to be ingested.
+    pub(crate) ingested: u64,
+    /// Sequence number of the next message to be delivered.
+    pub(crate) delivered: u64,
+    /// The encoded source position that has been delivered.
+    pub(crate) position: Option<Vec<u8>>,
+    /// While the table awaits or gets a snapshot, the number of rows that all snapshots have read.
+    pub(crate) snapshot_rows: Option<u64>,
+    pub(crate) is_source_failing: bool,
+}
+
+impl PipelineStatus {
+    /// Returns the status of a workflow that this process runs.
+    pub fn of(workflow: &Workflow, sink: &str, table: &str) -> Self {
+        let status = workflow.status();
+        let delivery = status.sinks.iter().find(|delivery| *delivery.id == *sink);
+        let delivery = match (status.state, delivery) {
+            (WorkflowRunState::Stopped | WorkflowRunState::Completed, _) => return Self::Stopped,
+            (WorkflowRunState::Failed, _) | (_, None) => return Self::Unavailable,
+            (_, Some(delivery)) => delivery,
+        };
+        let (tables, snapshot) = (workflow.tables(), workflow.source_report().snapshot);
+        let phase = tables
+            .iter()
+            .find(|own| own.name == table)
+            .and_then(|own| own.phase);
+        let is_copying = phase.map_or(snapshot.is_some(), |phase| phase != TablePhase::Streaming);
+        let copied: u64 = tables.iter().map(|table| table.rows_copied).sum();
+        let copied = copied + snapshot.map_or(0, |snapshot| snapshot.rows_done);
+        let position = workflow.delivered_position(sink);
+        Self::Running(DeliveryStatus {
+            epoch: status.epoch,
+            ingested: status.next,
+            delivered: delivery.next,
+            position: position.map(|position| position.to_bytes()),
+            snapshot_rows: is_copying.then_some(copied),
+            is_source_failing: status.source.trouble.is_some()
+                || status.state == WorkflowRunState::Probing,
+        })
+    }
+
+    /// Returns the part of the status that changes as long as waiting is worthwhile.
+    fn progress(&self) -> DeliveryStatus {
+        match self {
+            Self::Running(status) if status.snapshot_rows.is_some() => DeliveryStatus {
+                snapshot_rows: status.snapshot_rows,
+                ..DeliveryStatus::default()
+            },
+            Self::Running(status) => DeliveryStatus {
+                delivered: status.delivered,
+                position: status.position.clone(),
+                ..DeliveryStatus::default()
+            },
+            Self::Stopped | Self::Unavailable => DeliveryStatus::default(),
+        }
+    }
+}
+
+impl DeliveryStatus {
+    /// Returns a value that stays the same for as long as nothing is ingested, provided that
+    /// nothing is waiting for the sink.
+    fn idle_mark(&self) -> Option<(u64, u64)> {
+        let is_idle = self.delivered >= self.ingested && !self.is_source_failing;
+        is_idle.then_some((self.epoch, self.ingested))
+    }
+}
+
+/// Waits for the changes of one source to arrive in one sink.
+pub(crate) struct Barrier {
+    pub(crate) pipeline: Arc<dyn Pipeline>,
+    pub(crate) tables: Arc<dyn TableSource>,
+    pub(crate) verification: SharedVerification,
+    /// The source's ID, if the workflow has several and their positions are combined.
+    pub(crate) member: Option<String>,
+    pub(crate) sink: String,
+    pub(crate) stall_timeout: Duration,
+    /// The progress at which waiting was last given up, so that the next table need not wait again.
+    pub(crate) stalled_at: Option<DeliveryStatus>,
+}
+
+impl Barrier {
+    pub(crate) async fn is_stopped(&self, table: &str) -> bool {
+        self.pipeline.status(&self.sink, table).await == PipelineStatus::Stopped
+    }
+
+    /// See [`DeliveryStatus::idle_mark`].
+    pub(crate) async fn idle_mark(&self, table: &str) -> Option<(u64, u64)> {
+        match self.pipeline.status(&self.sink, table).await {
+            PipelineStatus::Running(status) => status.idle_mark(),
+            PipelineStatus::Stopped | PipelineStatus::Unavailable => None,
+        }
+    }
+
+    /// Waits until no snapshot of the table is pending.
+    pub(crate) async fn wait_for_snapshot(&mut self, table: &str) -> Result<(), Interruption> {
+        let status = self.pipeline.status(&self.sink, table).await;
+        if matches!(status, PipelineStatus::Running(status) if status.snapshot_rows.is_some()) {
+            self.pass(table).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the sink has every change that the source had committed when this was called,
+    /// and no snapshot of the table is pending.
+    pub(crate) async fn pass(&mut self, table: &str) -> Result<(), Interruption> {
+        if self.is_stopped(table).await {
+            sleep(STOPPED_PAUSE).await;
+            return Ok(());
+        }
+        let activity = format!("waiting for sink `{}` to catch up on `{table}`", self.sink);
+        self.verification.set_activity(activity);
+        match self.tables.watermark().await? {
+            SourceWatermark::Position(is_reached) => {
+                let member = self.member.clone();
+                let has_arrived = |status: &DeliveryStatus| {
+                    let position = member_position(status, member.as_deref());
+                    position.is_some_and(|position| is_reached(&position))
+                };
+                self.wait_until(table, has_arrived).await
+            }
+            SourceWatermark::Poll { interval, lag } => self.await_poll(table, interval, lag).await,
+        }
+    }
+
+    /// A polling source has no position to compare with. It has caught up once it has had time for
+    /// another poll, and then pauses.
+    async fn await_poll(
+        &mut self,
+        table: &str,
+        interval: Duration,
+        lag: Duration,
+    ) -> Result<(), Interruption> {
+        sleep(interval + lag + POLL_SILENCE).await;
+        let (silence, deadline) = (
+            POLL_SILENCE.min(interval / 2),
+            Instant::now() + self.stall_timeout,
+        );
+        let (mut last, mut is_silent) = ((None, Instant::now()), false);
+        let has_ended = |status: &DeliveryStatus| {
+            if status.idle_mark() != last.0 {
+                last = (status.idle_mark(), Instant::now());
+            }
+            is_silent = last.0.is_some() && last.1.elapsed() >= silence;
+            is_silent || Instant::now() > deadline
+        };
+        self.wait_until(table, has_ended).await?;
+        if is_silent || self.is_stopped(table).await {
+            return Ok(());
+        }
+        let reason = "the source and the sink never caught up between two polls";
+        Err(Interruption::Inconclusive(reason.to_owned()))
+    }
+
+    /// Waits without limit for a sink that lags, but not for one that makes no progress.
+    async fn wait_until(
+        &mut self,
+        table: &str,
+        mut is_done: impl FnMut(&DeliveryStatus) -> bool,
+    ) -> Result<(), Interruption> {
+        let (mut progress, mut progressed) = (None, Instant::now());
+        loop {
+            let status = self.pipeline.status(&self.sink, table).await;
+            let is_over = match &status {
+                PipelineStatus::Running(status) => {
+                    status.snapshot_rows.is_none() && is_done(status)
+                }
+                PipelineStatus::Stopped => true,
+                PipelineStatus::Unavailable => false,
+            };
+            if is_over {
+                self.stalled_at = None;
+                return Ok(());
+            }
+            let current = Some(status.progress());
+            if current != progress {
+                (progress, progressed) = (current, Instant::now());
+            }
+            if progress == self.stalled_at || progressed.elapsed() >= self.stall_timeout {
+                self.stalled_at = progress;
+                return Err(Interruption::Inconclusive(self.describe_stall(&status)));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn describe_stall(&self, status: &PipelineStatus) -> String {
+        let cause = match status {
+            PipelineStatus::Running(status) if status.snapshot_rows.is_some() => {
+                "the table's snapshot is not finished".to_owned()
+            }
+            PipelineStatus::Running(status) if status.delivered < status.ingested => {
+                format!("sink `{}` is paused or blocked", self.sink)
+            }
+            PipelineStatus::Running(_) => "the source is behind its database".to_owned(),
+            _ => "the workflow is not running properly".to_owned(),
+        };
+        format!(
+            "{cause} and has made no progress for {} s, so differences cannot be told from changes \
+             in flight; verify again once it has caught up",
+            self.stall_timeout.as_secs()
+        )
+    }
+}
+
+fn member_position(status: &DeliveryStatus, member: Option<&str>) -> Option<Position> {
+    let position = Position::from_bytes(&status.position.clone()?.into()).ok()?;
+    match member {
+        Some(member) => position.for_member(member),
+        None => Some(position),
+    }
+}

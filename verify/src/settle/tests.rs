@@ -1,0 +1,183 @@
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
+
+use async_trait::async_trait;
+use hermod_sdk::{
+    ConnectorError, Dataset, Position, SourceCommand, TypedPosition,
+    scan::{SourceWatermark, TableScan, TableSource},
+};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use serde::{Deserialize, Serialize};
+
+use super::*;
+use crate::{
+    DeliveryStatus, DifferenceKind, Pipeline, PipelineStatus, RowDifference, SharedVerification,
+    Verification, VerificationOptions,
+};
+
+#[derive(Serialize, Deserialize)]
+struct Offset(u64);
+
+impl TypedPosition for Offset {
+    const VERSION: u16 = 1;
+
+    fn covers(&self, other: &Self) -> bool {
+        self.0 >= other.0
+    }
+}
+
+/// A workflow under load. Its sink delivers one message each time it is asked, unless it is paused,
+/// and is always `lag` messages behind.
+struct BusyWorkflow {
+    delivered: AtomicU64,
+    lag: u64,
+    is_paused: bool,
+}
+
+#[async_trait]
+impl Pipeline for BusyWorkflow {
+    async fn status(&self, _: &str, _: &str) -> PipelineStatus {
+        let step = u64::from(!self.is_paused);
+        let delivered = self.delivered.fetch_add(step, Ordering::Relaxed);
+        PipelineStatus::Running(DeliveryStatus {
+            ingested: delivered + self.lag,
+            delivered,
+            position: Some(Position::encode(0, &Offset(delivered)).to_bytes()),
+            ..DeliveryStatus::default()
+        })
+    }
+
+    async fn command(&self, _: SourceCommand) -> Result<(), String> {
+        Err("no commands".to_owned())
+    }
+}
+
+#[async_trait]
+impl TableSource for BusyWorkflow {
+    async fn tables(&self) -> Result<Vec<Dataset>, ConnectorError> {
+        Ok(Vec::new())
+    }
+
+    async fn open(&self, _: &Dataset) -> Result<Option<Box<dyn TableScan>>, ConnectorError> {
+        Ok(None)
+    }
+
+    async fn watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        let end = self.delivered.load(Ordering::Relaxed) + self.lag;
+        let is_reached = move |position: &Position| position.decode::<Offset>().unwrap().0 >= end;
+        Ok(SourceWatermark::Position(Box::new(is_reached)))
+    }
+}
+
+/// Returns the source's and the copy's value of a row.
+struct Rows<F>(F);
+
+impl<F: FnMut(RowId) -> (u64, u64)> Recheck for Rows<F> {
+    async fn recheck(
+        &mut self,
+        suspects: &[&Suspect],
+    ) -> Result<HashMap<RowId, Mismatch>, Interruption> {
+        let mismatches = suspects.iter().filter_map(|suspect| {
+            let (source, copy) = (self.0)(suspect.id);
+            let mismatch = Mismatch {
+                copy_state: copy.into(),
+                rows: 1,
+                difference: RowDifference {
+                    kind: DifferenceKind::Changed,
+                    key: serde_json::Map::new(),
+                    columns: Vec::new(),
+                },
+            };
+            (source != copy).then_some((suspect.id, mismatch))
+        });
+        Ok(mismatches.collect())
+    }
+}
+
+fn workflow(lag: u64, is_paused: bool) -> Arc<BusyWorkflow> {
+    let delivered = AtomicU64::new(0);
+    Arc::new(BusyWorkflow {
+        delivered,
+        lag,
+        is_paused,
+    })
+}
+
+/// Settles the rows `0..count`, and returns those that differ.
+async fn differences(
+    workflow: &Arc<BusyWorkflow>,
+    count: RowId,
+    values: impl FnMut(RowId) -> (u64, u64),
+) -> Result<Vec<RowId>, Interruption> {
+    let verification = Verification::new("v".to_owned(), "w", VerificationOptions::default(), "me");
+    let mut barrier = Barrier {
+        pipeline: workflow.clone(),
+        tables: workflow.clone(),
+        verification: SharedVerification::new(verification),
+        member: None,
+        sink: "copy".to_owned(),
+        stall_timeout: Duration::from_secs(5),
+        stalled_at: None,
+    };
+    let suspects = (0..count).map(|id| Suspect {
+        id,
+        key: Vec::new(),
+    });
+    let verdicts = settle(&mut Rows(values), &mut barrier, "t", suspects.collect()).await?;
+    Ok(verdicts.differences.iter().map(|(row, _)| row.id).collect())
+}
+
+#[tokio::test(start_paused = true)]
+async fn i12_only_the_wrong_row_is_reported_among_rows_that_alternate() {
+    let mut random = StdRng::seed_from_u64(7);
+    let values = |row| match row {
+        0 => (1, 2),
+        _ => (random.random_range(0..2), random.random_range(0..2)),
+    };
+    let found = differences(&workflow(3, false), 10_000, values).await;
+    assert_eq!(found.unwrap(), [0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn i12_hot_row_differs_only_if_its_copy_stands_still() {
+    // Each catch-up takes 50 s, which is ten times the stall timeout.
+    let workflow = workflow(1_000, false);
+    let values = |row| {
+        let delivered = workflow.delivered.load(Ordering::Relaxed);
+        (
+            delivered + workflow.lag,
+            if row == 0 { delivered } else { 0 },
+        )
+    };
+    assert_eq!(differences(&workflow, 2, values).await.unwrap(), [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn i12_paused_sink_with_a_backlog_is_inconclusive() {
+    let error = differences(&workflow(1, true), 1, |_| (1, 2)).await;
+    let Err(Interruption::Inconclusive(reason)) = error else {
+        panic!("{error:?}");
+    };
+    assert!(reason.contains("sink `copy` is paused"), "{reason}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_read_is_enough_if_the_workflow_is_idle() {
+    let mut reads = 0;
+    let values = |_| {
+        reads += 1;
+        (1, 2)
+    };
+    let found = differences(&workflow(0, true), 1, values).await;
+    assert_eq!((found.unwrap(), reads), (vec![0], 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn i12_schema_change_that_the_source_has_yet_to_notice_is_no_difference() {
+    let noticed = tokio::time::Instant::now() + Duration::from_secs(3);
+    let values = |_| (1, u64::from(tokio::time::Instant::now() >= noticed));
+    let found = differences(&workflow(1, false), 1, values).await;
+    assert!(found.unwrap().is_empty());
+}
