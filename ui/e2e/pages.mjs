@@ -76,6 +76,8 @@ const entries = (deadLetter) => [
   ["/workflows/clicks?edge=in-real"],
   [`/workflows/payments?journey=${deadLetter.replace("/", ":")}`],
   ["/workflows/payments?tab=messages"],
+  ["/workflows/payments?tab=tables"],
+  ["/workflows/payments?tab=tables", button("Verify all"), dialog],
   ["/workflows/payments?range=12h"],
   ["/workflows/shipments?tab=versions"],
   ["/workflows/shipments?tab=versions", button(/^Compare v1/)],

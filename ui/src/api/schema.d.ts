@@ -1107,6 +1107,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/workflows/{id}/tables": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists a workflow's tables with their phase, lag, last schema change, last verification and divergence; diverged tables come first */
+        get: operations["listTables"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/tables/mark-repaired": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Clears the divergence of tables that were repaired by other means */
+        post: operations["markTablesRepaired"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/workflows/{id}/dead-letters": {
         parameters: {
             query?: never;
@@ -1288,6 +1322,41 @@ export interface paths {
         put?: never;
         /** Cancels a job between two writes and returns its progress */
         post: operations["cancelJob"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/verification": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a workflow's latest verification; the rows that differ require the Editor role */
+        get: operations["getVerification"];
+        put?: never;
+        /** Starts comparing a workflow's tables with their copies */
+        post: operations["startVerification"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/verification/cancel": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Cancels a workflow's running verification */
+        post: operations["cancelVerification"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2363,6 +2432,23 @@ export interface components {
              *     configured window if keys were evicted early. Absent if the workflow stores no keys.
              */
             idempotency_window_seconds?: number | null;
+            /** @description How many tables the workflow has, and how many of them have diverged. Absent if it has none. */
+            tables?: components["schemas"]["TableSummary"] | null;
+        };
+        /** @description How many tables a workflow has, and how many of them have diverged. */
+        TableSummary: {
+            /**
+             * Format: uint64
+             * @description Number of tables.
+             */
+            count: number;
+            /**
+             * Format: uint64
+             * @description Number of diverged tables.
+             */
+            diverged: number;
+            /** @description Names of the first few diverged tables. */
+            diverged_names?: string[];
         };
         /** @description A sink's status, as reported by its owner. */
         SinkState: {
@@ -2431,6 +2517,12 @@ export interface components {
              *     retained.
              */
             paused?: boolean;
+            /**
+             * Format: uint64
+             * @description Number of messages that a `wait` or `collect` step holds, in addition to its backlog. Absent
+             *     if there are none.
+             */
+            held?: number | null;
             /**
              * @description Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
              *     unknown.
@@ -2841,6 +2933,129 @@ export interface components {
              */
             next?: number | null;
         };
+        /** @description A page of a workflow's tables: the diverged ones first, and otherwise ordered by name. */
+        TablePage: {
+            /** @description The tables on this page. */
+            data: components["schemas"]["TableStatus"][];
+            /**
+             * Format: uint
+             * @description Number of matching tables across all pages.
+             */
+            total: number;
+            /**
+             * Format: uint
+             * @description Number of diverged tables, whether they match or not.
+             */
+            diverged: number;
+            /**
+             * @description Whether the running workflow answered. Otherwise this is what it last stored, which has no
+             *     phases, counts or lag.
+             */
+            live: boolean;
+        };
+        /** @description The status of one table of a workflow. */
+        TableStatus: {
+            /** @description The table's qualified name at the source. */
+            name: string;
+            /** @description What the source is doing with it. Absent if the source does not report that. */
+            phase?: components["schemas"]["TablePhase"] | null;
+            /**
+             * Format: uint64
+             * @description Number of rows that its latest snapshot has read.
+             */
+            rows_copied: number;
+            /**
+             * Format: uint64
+             * @description The database's estimate of its number of rows.
+             */
+            rows_estimated?: number | null;
+            /**
+             * Format: uint64
+             * @description Number of inserts, updates and deletes read in the current run.
+             */
+            changes: number;
+            /**
+             * Format: uint64
+             * @description How far the slowest sink is behind the source, in milliseconds. 0 if none of the table's
+             *     changes is waiting.
+             */
+            lag_ms: number;
+            /**
+             * Format: uint64
+             * @description Number of its changes that are open dead letters.
+             */
+            dead_letters: number;
+            /** @description Its latest schema change. */
+            last_schema_change?: components["schemas"]["TableSchemaChange"] | null;
+            /** @description Its latest verification. With several sinks, one that found differences takes precedence. */
+            last_verification?: components["schemas"]["TableVerification"] | null;
+            /** @description Why its copies may differ from it. Empty unless the table has diverged. */
+            divergences: components["schemas"]["TableDivergence"][];
+        };
+        /** @description What a source is doing with a table. */
+        TablePhase: "pending" | "snapshotting" | "streaming";
+        /** @description A schema change of a table. */
+        TableSchemaChange: {
+            /**
+             * Format: uint64
+             * @description When it was read, in milliseconds since the Unix epoch.
+             */
+            at_ms: number;
+            /** @description What changed. */
+            detail: string;
+        };
+        /** @description The result of comparing a table with its copy in one sink. */
+        TableVerification: {
+            /** @description ID of the sink. */
+            sink: string;
+            /** @description Whether the copy was equal. */
+            outcome: components["schemas"]["VerificationVerdict"];
+            /**
+             * Format: uint64
+             * @description When the comparison started, in milliseconds since the Unix epoch.
+             */
+            started_ms: number;
+            /**
+             * Format: uint64
+             * @description When it ended, in milliseconds since the Unix epoch.
+             */
+            finished_ms: number;
+            /**
+             * Format: uint64
+             * @description Number of rows compared.
+             */
+            rows: number;
+            /**
+             * Format: uint64
+             * @description Number of rows that differ.
+             */
+            differences: number;
+        };
+        /** @description Whether a verification found a copy equal to its table. */
+        VerificationVerdict: "equal" | "different" | "inconclusive";
+        /** @description A reason why a copy may differ from its table. */
+        TableDivergence: {
+            /** @description What detected it. */
+            cause: components["schemas"]["DivergenceCause"];
+            /** @description ID of the affected sink. Absent if any sink may be affected. */
+            sink?: string | null;
+            /** @description The latest explanation. */
+            reason: string;
+            /**
+             * Format: uint64
+             * @description When it was first detected, in milliseconds since the Unix epoch.
+             */
+            since_ms: number;
+            /**
+             * Format: uint64
+             * @description When it was last detected, in milliseconds since the Unix epoch.
+             */
+            latest_ms: number;
+            /** @description Whether a snapshot is under way that will repair it. */
+            repairing: boolean;
+        };
+        /** @description What detected a divergence. */
+        DivergenceCause: "source" | "sink" | "step" | "skipped" | "replay" | "dead_letters" | "verification";
         /** @description Dead letters from all nodes, ordered by sequence number within each node. */
         DeadLetterPage: {
             /** @description The dead letters. */
@@ -3136,6 +3351,184 @@ export interface components {
         Whole5: {
             /** @description The objects. */
             data: components["schemas"]["Job"][];
+        };
+        /** @description A comparison of a workflow's tables with their copies. */
+        Verification: {
+            /** @description Verification ID. */
+            id: string;
+            /** @description Workflow ID. */
+            workflow: string;
+            /** @description Current state. */
+            state: components["schemas"]["VerificationState"];
+            /** @description The result. Absent unless the state is `done`. */
+            outcome?: components["schemas"]["VerificationOutcome"] | null;
+            /** @description What is verified, and how. */
+            options: components["schemas"]["VerificationOptions"];
+            /** @description The user who started it, or `schedule`. */
+            by: string;
+            /** @description The node that runs it. Absent until one does. */
+            node?: string | null;
+            /**
+             * Format: uint64
+             * @description Start time, in milliseconds since the Unix epoch.
+             */
+            started_ms: number;
+            /**
+             * Format: uint64
+             * @description End time, in milliseconds since the Unix epoch.
+             */
+            ended_ms?: number | null;
+            /** @description What it is doing or waiting for. */
+            activity?: string | null;
+            /** @description Why it failed. */
+            message?: string | null;
+            /**
+             * Format: uint64
+             * @description Number of source rows compared.
+             */
+            rows: number;
+            /**
+             * Format: uint64
+             * @description Number of rows that differ.
+             */
+            differences: number;
+            /**
+             * Format: uint64
+             * @description Number of rows that differed and were repaired.
+             */
+            repaired: number;
+            /** @description One entry for each source table and sink. */
+            tables: components["schemas"]["TableComparison"][];
+        };
+        /** @description The state of a verification. */
+        VerificationState: "running" | "done" | "cancelled" | "failed";
+        /** @description The result of a verification. */
+        VerificationOutcome: "equal" | "different" | "inconclusive";
+        /** @description What to verify, and how. */
+        VerificationOptions: {
+            /** @description The source tables, as `table` or `schema.table`. If empty, all tables are verified. */
+            tables?: string[];
+            /** @description The IDs of the sinks. If empty, the tables of all sinks are verified. */
+            sinks?: string[];
+            /**
+             * @description Whether to copy the rows that differ again, and verify them afterward.
+             * @default false
+             */
+            repair?: boolean;
+            /**
+             * Format: uint64
+             * @description Maximum number of rows compared per second. Unlimited if omitted.
+             */
+            rows_per_second?: number | null;
+            /**
+             * Format: uint64
+             * @description How long to wait for a sink that makes no progress, in seconds, before its tables are
+             *     reported as inconclusive. Defaults to 60.
+             */
+            stall_timeout_seconds?: number | null;
+        };
+        /** @description The comparison of one source table with its copy in one sink. */
+        TableComparison: {
+            /** @description The source table, as `schema.table`. `*` stands for all tables of a source. */
+            table: string;
+            /** @description Source ID. */
+            source: string;
+            /** @description Sink ID. */
+            sink: string;
+            /** @description The target table. */
+            target?: string | null;
+            /** @description The outcome so far. */
+            outcome: components["schemas"]["TableOutcome"];
+            /**
+             * Format: uint64
+             * @description Number of source rows compared.
+             */
+            rows: number;
+            /**
+             * Format: uint64
+             * @description The database's estimate of the number of source rows.
+             */
+            rows_estimated?: number | null;
+            /**
+             * Format: uint64
+             * @description Number of rows with other values in the copy.
+             */
+            changed: number;
+            /**
+             * Format: uint64
+             * @description Number of rows that the copy lacks.
+             */
+            missing: number;
+            /**
+             * Format: uint64
+             * @description Number of rows that only the copy has.
+             */
+            extra: number;
+            /**
+             * Format: uint64
+             * @description Number of rows that differed and were repaired.
+             */
+            repaired: number;
+            /**
+             * Format: uint64
+             * @description Number of rows that were not judged because the workflow kept rewriting them.
+             */
+            in_flight: number;
+            /** @description The columns that were not compared. */
+            unchecked_columns: components["schemas"]["UncheckedColumn"][];
+            /** @description Anything else that limits the comparison. */
+            notes: string[];
+            /**
+             * @description Why the table was skipped or the comparison did not finish, or how the table as a whole
+             *     differs.
+             */
+            message?: string | null;
+            /** @description Up to 2,000 of the rows that differ. Requires the Editor role. */
+            differences: components["schemas"]["RowDifference"][];
+            /**
+             * Format: uint64
+             * @description Start time, in milliseconds since the Unix epoch.
+             */
+            started_ms?: number | null;
+            /**
+             * Format: uint64
+             * @description End time, in milliseconds since the Unix epoch.
+             */
+            ended_ms?: number | null;
+        };
+        /** @description The outcome of comparing one table. */
+        TableOutcome: "pending" | "running" | "equal" | "different" | "inconclusive" | "skipped";
+        /** @description A column that was not compared. */
+        UncheckedColumn: {
+            /** @description Its name. */
+            column: string;
+            /** @description Why it cannot be judged. */
+            reason: string;
+        };
+        /** @description A row that differs. */
+        RowDifference: {
+            /** @description How it differs. */
+            kind: components["schemas"]["DifferenceKind"];
+            /** @description Its key or, if the table has none, its first columns. */
+            key: {
+                [key: string]: unknown;
+            };
+            /** @description The columns that differ, if the kind is `changed`. */
+            columns: components["schemas"]["ColumnDifference"][];
+        };
+        /** @description How a row differs. */
+        DifferenceKind: "changed" | "missing" | "extra";
+        /**
+         * @description A column in which a row differs. Values are JSON text, cut off after 100 bytes, and are given
+         *     only for the first few columns of a row.
+         */
+        ColumnDifference: {
+            /** @description Its name in the copy. */
+            column: string;
+            /** @description The source's value after the workflow's steps, including any masking. */
+            expected?: string | null;
+            /** @description The copy's value. */
+            actual?: string | null;
         };
         /** @description A complete list that is short enough not to need pagination. */
         Whole6: {
@@ -3489,7 +3882,7 @@ export interface components {
             solved_ms?: number | null;
         };
         /** @description The condition that an alert rule checks. */
-        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog";
+        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog" | "table_diverged";
         /** @description The full set of alert rules. */
         Rules: {
             /** @description One rule per alert kind. */
@@ -3771,7 +4164,7 @@ export interface components {
             workflows?: number | null;
         };
         /** @description The kind of an event. */
-        Happened: "node_started" | "node_away" | "workflow_started" | "workflow_moved" | "workflow_taken_over" | "workflow_failed" | "workflow_completed" | "source_away" | "sink_away" | "no_room" | "workflow_published" | "workflow_switched_on" | "workflow_switched_off" | "workflow_removed" | "connection_changed" | "administered" | "alert";
+        Happened: "node_started" | "node_away" | "workflow_started" | "workflow_moved" | "workflow_taken_over" | "workflow_failed" | "workflow_completed" | "source_away" | "sink_away" | "no_room" | "workflow_published" | "workflow_switched_on" | "workflow_switched_off" | "workflow_removed" | "connection_changed" | "administered" | "alert" | "schema_changed" | "table_diverged" | "table_repaired";
         /** @description Information about this node. */
         NodeInfo: {
             /** @description The node's name in the cluster. */
@@ -4084,6 +4477,11 @@ export interface components {
             contains?: string | null;
             /** @description The sinks to resend to. Defaults to all of the workflow's sinks. */
             sinks?: string[];
+        };
+        /** @description A request to clear the divergence of tables that were repaired by other means. */
+        MarkRepairedRequest: {
+            /** @description The tables, as `schema.table`. */
+            tables: string[];
         };
         /** @description A request to replay one dead letter. */
         Replay: {
@@ -13477,6 +13875,244 @@ export interface operations {
             };
         };
     };
+    listTables: {
+        parameters: {
+            query?: {
+                /** @description Page number, starting at 1 */
+                page?: number;
+                /** @description Page size. Defaults to 100 */
+                limit?: number;
+                /** @description Only tables whose name contains this string */
+                search?: string;
+                /** @description Whether to list only diverged tables */
+                diverged?: boolean;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TablePage"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    markTablesRepaired: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MarkRepairedRequest"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     listDeadLetters: {
         parameters: {
             query?: {
@@ -14719,6 +15355,343 @@ export interface operations {
             };
             /** @description A problem document */
             422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    getVerification: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Verification"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    startVerification: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["VerificationOptions"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Verification"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    cancelVerification: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Verification"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
                 headers: {
                     [name: string]: unknown;
                 };

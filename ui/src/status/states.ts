@@ -12,6 +12,7 @@ export type Health =
   | "idle"
   | "waiting"
   | "retrying"
+  | "diverged"
   | "stalled"
   | "failed"
   | "blocked"
@@ -33,8 +34,9 @@ export interface HealthStyle {
 
 /** The appearance of every state. */
 export const HEALTH_STYLES: Readonly<Record<Health, HealthStyle>> = {
-  failed: { shape: "✕", color: "red", filled: true, urgency: 9 },
-  stalled: { shape: "◆", color: "red", filled: false, urgency: 8 },
+  failed: { shape: "✕", color: "red", filled: true, urgency: 10 },
+  stalled: { shape: "◆", color: "red", filled: false, urgency: 9 },
+  diverged: { shape: "≠", color: "red", filled: false, urgency: 8 },
   unknown: { shape: "?", color: "gray", filled: false, urgency: 7 },
   retrying: { shape: "↻", color: "yellow", filled: true, urgency: 6 },
   waiting: { shape: "▮▮", color: "yellow", filled: false, urgency: 5 },
@@ -81,8 +83,17 @@ export function failureHealth(sinceMs: number | undefined, nowMs: number): Healt
   return sinceMs !== undefined && nowMs - sinceMs < RETRY_MS ? "retrying" : "stalled";
 }
 
-/** Determines a workflow's health. */
-export function healthOf({ active, status, nowMs }: HealthInput): Health {
+/** The number of tables whose copies may differ from the source. */
+export const divergedTables = (status: Status | null | undefined) => status?.source?.tables?.diverged ?? 0;
+
+/** Determines a workflow's health. I12: it is never healthy while a table is diverged. */
+export function healthOf(input: HealthInput): Health {
+  const health = deliveryHealth(input);
+  const isHealthy = health === "running" || health === "idle" || health === "completed";
+  return isHealthy && divergedTables(input.status) > 0 ? "diverged" : health;
+}
+
+function deliveryHealth({ active, status, nowMs }: HealthInput): Health {
   if (!status) return active ? "waiting" : "stopped";
   if (status.state === "failed") return "failed";
   if (status.state === "stopped") return active ? "waiting" : "stopped";

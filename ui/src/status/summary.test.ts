@@ -49,6 +49,16 @@ describe("workflow status summary", () => {
     );
   });
 
+  test("I12: a diverged table is named in every state, and nothing is said to be safe", () => {
+    const diverged = source({ tables: { count: 9, diverged: 2, diverged_names: ["public.orders"] } });
+    const tables = "tables `public.orders` and 1 more have diverged";
+    expect(summaryOf({ source: diverged })).toBe(`Diverged: ${tables}; no backlog`);
+    expect(healthOf(input({ source: diverged, state: "completed" }))).toBe("diverged");
+    const stalled = summaryOf({ source: diverged, sinks: [sink("a", 3, "unreachable")] });
+    expect(stalled).toContain(`Stalled: ${tables}; sink a failing`);
+    expect(stalled).not.toContain("no data lost");
+  });
+
   test("uses a sink's display name", () => {
     const named = { ...input({ sinks: [sink("orders_pg", 1, "unreachable")] }), nameOf: () => "Big orders" };
     expect(summarize(named).detail).toMatch(/^sink “Big orders” failing for 4 min 0 s: unreachable/);

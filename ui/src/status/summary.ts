@@ -1,7 +1,14 @@
 import { ago, formatDuration } from "../format/time";
 import { summaryText as text } from "../text/summary";
 import { causes, withErrorKind } from "./causes";
-import { healthOf, waitingMessages, type HealthInput, type Health, type Status } from "./states";
+import {
+  divergedTables,
+  healthOf,
+  waitingMessages,
+  type HealthInput,
+  type Health,
+  type Status,
+} from "./states";
 
 /** A one-line status summary of a workflow, for whoever is on call. */
 export interface StatusSummary {
@@ -20,13 +27,21 @@ export const HEALTH_LABELS: Readonly<Record<Health, string>> = text.labels;
  */
 export function summarize(input: HealthInput): StatusSummary {
   const kind = healthOf(input);
-  return { health: kind, label: HEALTH_LABELS[kind], detail: detail(kind, input) };
+  const parts = [describeDivergence(input.status), detail(kind, input)];
+  return { health: kind, label: HEALTH_LABELS[kind], detail: parts.filter(Boolean).join("; ") };
+}
+
+/** Names the diverged tables, which no state may hide. Empty if there are none. */
+function describeDivergence(status: Status | null | undefined): string {
+  const tables = status?.source?.tables;
+  return tables?.diverged ? text.diverged(tables.diverged_names ?? [], tables.diverged) : "";
 }
 
 /** Describes the backlog. Empty if no sink has reported its cursor. */
 function describeBacklog(status: Status | null | undefined): string[] {
   const waiting = status ? waitingMessages(status) : undefined;
-  return waiting === undefined ? [] : [text.backlog(waiting)];
+  if (waiting === undefined) return [];
+  return [divergedTables(status) > 0 ? text.pending(waiting) : text.backlog(waiting)];
 }
 
 /** Describes the failing source or sink, the duration and the error. */
@@ -62,6 +77,8 @@ function detail(kind: Health, input: HealthInput): string {
     case "stalled":
     case "retrying":
       return sentence((status && describeFailure(status, input)) ?? text.reconnecting);
+    case "diverged":
+      return sentence();
     case "idle": {
       const newest = status?.source?.newest_ms;
       return withDeadLetters(

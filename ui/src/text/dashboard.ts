@@ -16,6 +16,7 @@ export const dashboardText = {
       idle: "is idle",
       waiting: "is waiting",
       retrying: "is retrying",
+      diverged: "needs repair",
       stalled: "is stalled",
       failed: "has failed",
       blocked: "is blocked",

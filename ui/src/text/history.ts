@@ -23,6 +23,9 @@ export const EVENT_STYLES: Readonly<Record<Kind, { readonly shape: string; reado
   connection_changed: { shape: "✎", color: "blue" },
   administered: { shape: "✎", color: "gray" },
   alert: { shape: "!", color: "yellow" },
+  schema_changed: { shape: "✎", color: "blue" },
+  table_diverged: { shape: "≠", color: "red" },
+  table_repaired: { shape: "✓", color: "teal" },
 };
 
 /** Audit log actions, as the verb between a user and the affected object. */
@@ -30,6 +33,7 @@ const AUDIT_VERBS: Readonly<Record<string, string>> = {
   "workflow.migrate": "migrated the buffer of",
   "workflow.drain": "started draining",
   "workflow.snapshot": "requested a snapshot for",
+  "workflow.mark_repaired": "marked tables as repaired in",
   "worker.register": "registered worker",
   "worker.drain": "started draining worker",
   "worker.resume": "resumed worker",
@@ -96,6 +100,12 @@ export function describeEvent(
       return `${by} ${AUDIT_VERBS[text] ?? `performed ${text} on`} ${part || workflow}`;
     case "alert":
       return `Alert firing ${durationText()}${reasonSuffix}`;
+    case "schema_changed":
+      return `Schema of ${part}${workflowSuffix} changed${reasonSuffix}`;
+    case "table_diverged":
+      return `Table ${part}${workflowSuffix} diverged${reasonSuffix}`;
+    case "table_repaired":
+      return `Table ${part}${workflowSuffix} no longer diverged${reasonSuffix}`;
   }
 }
 

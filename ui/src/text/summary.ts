@@ -9,6 +9,7 @@ export const summaryText = {
     idle: "Idle",
     waiting: "Waiting",
     retrying: "Retrying",
+    diverged: "Diverged",
     stalled: "Stalled",
     failed: "Failed",
     blocked: "Blocked",
@@ -18,6 +19,13 @@ export const summaryText = {
     unknown: "Unknown",
   },
   backlog: (count: number) => (count > 0 ? `${messages(count)} pending, no data lost` : "no backlog"),
+  /** The backlog, without a claim that nothing is lost. */
+  pending: (count: number) => (count > 0 ? `${messages(count)} pending` : "no backlog"),
+  diverged: (names: readonly string[], count: number) => {
+    const more = count > names.length ? ` and ${count - names.length} more` : "";
+    const tables = `${names.map((name) => `\`${name}\``).join(", ")}${more}`;
+    return count === 1 ? `table ${tables} has diverged` : `tables ${tables} have diverged`;
+  },
   inFlight: (count: number) => `${messages(count)} in flight`,
   allDelivered: "no backlog, no data lost",
   /** The failing source or sink, how many others are failing, for how long, and the error. */

@@ -58,6 +58,10 @@ export const workflowText = {
         title: "Database → broker",
         hint: "Stream existing rows, then every change, to Kafka, NATS, Redis, RabbitMQ or MQTT.",
       },
+      outboxNats: {
+        title: "Transactional outbox → NATS",
+        hint: "Publish the events that an application writes to an outbox table, one subject per aggregate type.",
+      },
       databaseMongodb: {
         title: "Database → MongoDB",
         hint: "Sync each table to a collection: an initial snapshot, then every change.",
@@ -223,7 +227,7 @@ export const workflowText = {
     syntax: "Invalid JSON",
     done: (id: string) => `Imported ${id}`,
   },
-  tab: { live: "Live", messages: "Messages", versions: "Versions", text: "JSON" },
+  tab: { live: "Live", tables: "Tables", messages: "Messages", versions: "Versions", text: "JSON" },
   facts: {
     title: "Status",
     enabled: "Enabled",

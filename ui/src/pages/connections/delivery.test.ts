@@ -41,5 +41,5 @@ test("a connector's own batch size is shown as the default", () => {
     ["batch.messages", "65536"],
     ["batch.bytes", "8388608"],
   ]);
-  for (const [key, value] of sizes) expect(tableRow(key)).toContain(`${value} for the \`file\` sink`);
+  for (const [key, value] of sizes) expect(tableRow(key)).toContain(`${value} for \`file\``);
 });

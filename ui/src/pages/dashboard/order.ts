@@ -1,7 +1,7 @@
 import type { Member } from "../../api/cluster";
 import type { SummarizedWorkflow } from "../../app/summaries";
 import { isNearlyFull, usedFraction, type Disk } from "../../status/disk";
-import { HEALTH_STYLES, waitingMessages, type Status } from "../../status/states";
+import { divergedTables, HEALTH_STYLES, waitingMessages, type Status } from "../../status/states";
 
 /** The dashboard's workflow groups. */
 export interface Groups {
@@ -26,11 +26,12 @@ export function slowest(rates: Readonly<Record<string, number>> | undefined): nu
   return values.length === 0 ? undefined : Math.min(...values);
 }
 
-/** Whether a workflow needs attention, because of its health or its open dead letters. */
+/** Whether a workflow needs attention, because of its health, dead letters or diverged tables. */
 export function needsAttention(summarized: SummarizedWorkflow): boolean {
   return (
     HEALTH_STYLES[summarized.statusSummary.health].urgency >= ATTENTION_URGENCY ||
-    (statusOf(summarized)?.dead_letters ?? 0) > 0
+    (statusOf(summarized)?.dead_letters ?? 0) > 0 ||
+    divergedTables(statusOf(summarized)) > 0
   );
 }
 

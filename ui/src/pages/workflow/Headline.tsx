@@ -2,9 +2,12 @@ import { Group, Paper, Stack, Text } from "@mantine/core";
 import type { Workflow } from "../../api/workflows";
 import { useSummarized } from "../../app/summaries";
 import type { Graph } from "../../editor/graph";
+import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { causes, type BlockingError } from "../../status/causes";
 import { HealthBadge } from "../../status/HealthBadge";
+import { divergedTables } from "../../status/states";
+import { tablesText } from "../../text/tables";
 import { Causes } from "./Causes";
 import { DeadLetterSummary } from "./DeadLetterSummary";
 import { useWorkflowNavigation } from "./useWorkflowNavigation";
@@ -33,6 +36,16 @@ export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph
           </Text>
         </Group>
         {status && workflow.active && <Causes causes={causes(status)} onShow={show} />}
+        {divergedTables(status) > 0 && (
+          <LinkAnchor
+            size="sm"
+            to="/workflows/$id"
+            params={{ id: workflow.id }}
+            search={{ tab: "tables", diverged: true }}
+          >
+            {tablesText.showDiverged(divergedTables(status))}
+          </LinkAnchor>
+        )}
         {status?.dead_letters ? (
           <DeadLetterSummary workflow={workflow.id} deadLetters={status.dead_letters} />
         ) : null}

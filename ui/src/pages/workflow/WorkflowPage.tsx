@@ -25,6 +25,7 @@ import { LiveView } from "./LiveView";
 import { TABS, type Tab, type WorkflowSearch } from "./search";
 
 const Messages = lazy(() => import("./messages/Messages").then((module) => ({ default: module.Messages })));
+const Tables = lazy(() => import("./tables/Tables").then((module) => ({ default: module.Tables })));
 const Versions = lazy(() => import("./Versions").then((module) => ({ default: module.Versions })));
 const TextEdit = lazy(() => import("./TextEdit").then((module) => ({ default: module.TextEdit })));
 
@@ -54,6 +55,7 @@ function WorkflowDetails({ loaded, search }: { loaded: LoadedWorkflow; search: W
   const graph = useMemo(() => graphOf(loaded.document), [loaded.document]);
   const liveVersion = useLive((live) => live.metricsByWorkflow[id]?.status.version);
   const { tab = "live" } = search;
+  const hasTables = status?.source?.tables != null || tab === "tables";
   const show = (next: Tab) =>
     void navigate({
       to: "/workflows/$id",
@@ -76,7 +78,7 @@ function WorkflowDetails({ loaded, search }: { loaded: LoadedWorkflow; search: W
         keepMounted={false}
       >
         <Tabs.List mb="md">
-          {TABS.map((tab) => (
+          {TABS.filter((tab) => tab !== "tables" || hasTables).map((tab) => (
             <Tabs.Tab key={tab} value={tab}>
               {text.tab[tab]}
             </Tabs.Tab>
@@ -87,6 +89,11 @@ function WorkflowDetails({ loaded, search }: { loaded: LoadedWorkflow; search: W
             <SourceEndpoints workflow={loaded.view} document={loaded.document} />
             <SavedVersionProblems loaded={loaded} />
           </LiveView>
+        </Tabs.Panel>
+        <Tabs.Panel value="tables">
+          <Suspense fallback={<Loading />}>
+            <Tables loaded={loaded} search={search} />
+          </Suspense>
         </Tabs.Panel>
         <Tabs.Panel value="messages">
           <Suspense fallback={<Loading />}>

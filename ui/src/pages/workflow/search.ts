@@ -1,7 +1,7 @@
 import { stringParam } from "../../app/searchParams";
 import { historySearch, type HistorySearch } from "../../history/range";
 
-export const TABS = ["live", "messages", "versions", "text"] as const;
+export const TABS = ["live", "tables", "messages", "versions", "text"] as const;
 export type Tab = (typeof TABS)[number];
 
 /** The page's URL state. */
@@ -20,6 +20,10 @@ export interface WorkflowSearch extends HistorySearch {
   /** The traced message: a dead letter as `NODE:NUMBER`, or any message by ID. */
   journey?: string;
   message?: string;
+  /** The text filter for tables, whether only diverged ones are listed, and the page. */
+  table?: string;
+  diverged?: boolean;
+  page?: number;
   /** The graph display mode, if selected. */
   view?: "picture" | "table";
 }
@@ -33,6 +37,7 @@ const positive = (value: unknown): number | undefined => {
 export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSearch {
   const tab = TABS.find((tab) => tab === search["tab"] && tab !== "live");
   const [from, to, since, until] = ["from", "to", "since", "until"].map((name) => positive(search[name]));
+  const page = positive(search["page"]);
   const view = (["picture", "table"] as const).find((item) => item === search["view"]);
   const { journey, ...rest } = {
     ...stringParam(search, "node"),
@@ -40,6 +45,7 @@ export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSea
     ...stringParam(search, "contains"),
     ...stringParam(search, "message"),
     ...stringParam(search, "journey"),
+    ...stringParam(search, "table"),
   };
   return {
     ...rest,
@@ -49,6 +55,8 @@ export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSea
     ...(to === undefined ? {} : { to }),
     ...(since === undefined ? {} : { since }),
     ...(until === undefined ? {} : { until }),
+    ...(page === undefined ? {} : { page }),
+    ...(search["diverged"] === true ? { diverged: true } : {}),
     ...(view ? { view } : {}),
     ...(journey !== undefined && parseDeadLetterRef(journey) ? { journey } : {}),
   };

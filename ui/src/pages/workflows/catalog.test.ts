@@ -38,6 +38,14 @@ test("a wizard template uses the user's input, and database changes include thei
   }
 });
 
+test("the outbox template routes events through an outbox step", () => {
+  const template = WIZARD_TEMPLATES.find(({ key }) => key === "outboxNats");
+  const connector = { type: "nats", config: {} };
+  expect(wizardBundle({ id: "mine", name: "mine" }, connector, connector, template?.steps)).toMatchObject({
+    workflow: { nodes: [{ type: "source" }, { type: "outbox" }, { type: "sink" }] },
+  });
+});
+
 test("prefilled settings can be removed", () => {
   const choice = { types: ["postgres"], defaults: () => ({ table: "orders" }) };
   expect(withDefaults({ type: "postgres" }, choice, "mine").config).toEqual({ table: "orders" });

@@ -103,6 +103,7 @@ function inheritedHealth(workflowHealth: Health, isReached: boolean): Health {
   switch (workflowHealth) {
     case "failed":
       return "stopped";
+    case "diverged":
     case "stalled":
     case "retrying":
     case "blocked":

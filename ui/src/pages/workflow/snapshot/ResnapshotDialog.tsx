@@ -15,7 +15,7 @@ export function ResnapshotDialog({
   onClose,
 }: {
   id: string;
-  /** The source's configured tables. Whole-schema entries cannot be selected individually. */
+  /** The source's configured tables. Patterns cannot be selected individually. */
   tables: readonly string[];
   onClose: () => void;
 }) {
@@ -43,7 +43,7 @@ export function ResnapshotDialog({
         onChange={(event) => setTable(event.currentTarget.value)}
         data={[
           { value: "", label: text.allTables },
-          ...tables.filter((name) => !name.endsWith(".*")).map((name) => ({ value: name, label: name })),
+          ...tables.filter((name) => !name.includes("*")).map((name) => ({ value: name, label: name })),
         ]}
       />
     </Confirm>

@@ -74,7 +74,7 @@ export function TemplateWizard({
   const unavailable = [source, sink].find(
     (connection) => !connectors.some(({ type }) => type === connection.type),
   );
-  const bundleText = printExact(wizardBundle({ id, name: name.trim() || id }, source, sink));
+  const bundleText = printExact(wizardBundle({ id, name: name.trim() || id }, source, sink, template.steps));
   const check = useMutation({
     mutationFn: async (): Promise<CheckResult> => {
       const errors: { side: Side; error: unknown }[] = [];

@@ -14,6 +14,11 @@ export interface ConnectorOptions {
   readonly extraFields?: readonly string[];
 }
 
+interface TemplateStep {
+  readonly id: string;
+  readonly type: string;
+}
+
 /** A template that connects two systems, whose source and sink are configured and tested. */
 export interface WizardTemplate {
   readonly key: string;
@@ -22,6 +27,8 @@ export interface WizardTemplate {
   readonly name: string;
   readonly source: ConnectorOptions;
   readonly sink: ConnectorOptions;
+  /** The steps between the source and the sink. */
+  readonly steps?: readonly TemplateStep[];
 }
 
 const DATABASES = ["postgres", "mysql", "sqlite", "yugabyte"];
@@ -72,6 +79,13 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
     types: BROKERS,
     defaults: () => FULL_MESSAGE,
   }),
+  {
+    ...wizardTemplate("outboxNats", "outbox-to-nats", CDC, {
+      types: ["nats"],
+      defaults: () => ({ subject: "{table}" }),
+    }),
+    steps: [{ id: "outbox", type: "outbox" }],
+  },
   wizardTemplate("databaseMongodb", "database-to-mongodb", CDC, {
     types: ["mongodb"],
     defaults: () => ({ collection: "{table}" }),
@@ -105,8 +119,12 @@ export interface ConfiguredConnector {
 }
 
 /** Builds the bundle from the user's input. */
-export const wizardBundle = (workflow: Named, source: ConfiguredConnector, sink: ConfiguredConnector): Json =>
-  bundle(workflow, { ...source }, { ...sink });
+export const wizardBundle = (
+  workflow: Named,
+  source: ConfiguredConnector,
+  sink: ConfiguredConnector,
+  steps: readonly TemplateStep[] = [],
+): Json => bundle(workflow, { ...source }, { ...sink }, ...steps);
 
 /** A source or sink whose connector has been selected. */
 export interface SelectedConnector {
