@@ -98,6 +98,22 @@ async fn parquet_columns_use_source_column_types() {
     assert_eq!(rows, [text, text, r#"{"id":"a"}"#]);
 }
 
+#[tokio::test]
+async fn i12_json_null_stays_distinct_from_null() {
+    let columns = ["a", "b"].map(|name| Column::new(name, ColumnKind::Json));
+    let types = RowMetadata::new(RowSchema::new(columns.to_vec()));
+    let row = |nulls: &[u16]| {
+        let types = types.clone().with_json_nulls(nulls.iter().copied());
+        Message::new("1", r#"{"a":null,"b":null}"#).with_row(types)
+    };
+    let read = through_parquet(&[row(&[]), row(&[1]), row(&[0, 1])]).await;
+    let nulls: Vec<_> = read
+        .iter()
+        .map(|row| row.row().unwrap().json_nulls())
+        .collect();
+    assert_eq!(nulls, [&[][..], &[1], &[0, 1]]);
+}
+
 /// Returns the schema of each file, as the Parquet library prints it.
 fn file_schemas(bucket: &str) -> Vec<String> {
     let server = S3TestServer::shared();

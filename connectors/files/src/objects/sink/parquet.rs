@@ -15,7 +15,7 @@ use std::{
     sync::Arc,
 };
 
-use hermod_sdk::{Column, ColumnKind, parse_json};
+use hermod_sdk::{Column, ColumnKind};
 use parquet::{
     basic::{Compression, ZstdLevel},
     column::writer::ColumnWriter,
@@ -30,13 +30,14 @@ use parquet::{
     },
     schema::types::Type,
 };
-use serde_json::{Map, Value};
+use serde_json::Value;
 use tempfile::SpooledTempFile;
 
 use cell::ParquetCell;
 use inference::InferredKind;
+use row::BufferedRow;
 pub(super) use row::line;
-use shred::{ColumnEntry, field_schema, leaf_count, shred};
+use shred::{ColumnEntry, field_schema, json_null, leaf_count, shred};
 
 /// Maximum number of rows and bytes in a row group, which is held in memory (I9).
 const MAX_GROUP_ROWS: usize = 100_000;
@@ -73,17 +74,14 @@ pub(super) fn write(
 }
 
 /// Reads the next row.
-fn read_row(text: &mut BufReader<SpooledTempFile>) -> Result<Option<Map<String, Value>>> {
+fn read_row(text: &mut BufReader<SpooledTempFile>) -> Result<Option<BufferedRow>> {
     let mut line = Vec::new();
     if text.read_until(b'\n', &mut line)? == 0 {
         return Ok(None);
     }
-    match parse_json(&line) {
-        Ok(Value::Object(row)) => Ok(Some(row)),
-        _ => Err(ParquetError::General(
-            "a row is not a JSON object".to_owned(),
-        )),
-    }
+    let row = BufferedRow::parse(&line);
+    let error = || ParquetError::General("a row is not a JSON object".to_owned());
+    row.map(Some).ok_or_else(error)
 }
 
 /// A field of the rows, and what is known about its type.
@@ -110,7 +108,7 @@ fn resolve_columns(
     let mut indexes: HashMap<String, usize> = names.zip(0..).collect();
     let mut fields: Vec<FieldCandidate> = declared.into_iter().map(candidate).collect();
     while let Some(row) = read_row(text)? {
-        for (name, value) in &row {
+        for (name, value) in &row.fields {
             let index = indexes.get(name).copied().unwrap_or(fields.len());
             if index == fields.len() {
                 indexes.insert(name.clone(), index);
@@ -162,13 +160,20 @@ impl RowGroupBuffer {
         }
     }
 
-    fn push(&mut self, columns: &[Column], row: &Map<String, Value>) -> Result<()> {
+    fn push(&mut self, columns: &[Column], row: &BufferedRow) -> Result<()> {
         self.rows += 1;
         let mut leaf = 0;
         for column in columns {
-            let value = row.get(&*column.name).unwrap_or(&Value::Null);
-            shred(column, value, leaf, &mut |entry| self.add(entry))
-                .map_err(ParquetError::General)?;
+            let value = row.fields.get(&*column.name).unwrap_or(&Value::Null);
+            let is_marked = row.json_nulls.iter().any(|name| *name == *column.name);
+            match (is_marked && value.is_null())
+                .then(|| json_null(column, leaf))
+                .flatten()
+            {
+                Some(entry) => self.add(entry),
+                None => shred(column, value, leaf, &mut |entry| self.add(entry))
+                    .map_err(ParquetError::General)?,
+            }
             leaf += leaf_count(column);
         }
         Ok(())

@@ -14,7 +14,6 @@ use std::{
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, ErrorKind, Message, RowMetadata, RowSchema};
 use parquet::{errors::Result, file::reader::FileReader};
-use serde_json::Value;
 use tempfile::{SpooledData, SpooledTempFile, spooled_tempfile};
 
 use assembly::RowPart;
@@ -84,9 +83,7 @@ impl ParquetRowReader {
         let Some(file) = &mut self.file else {
             return Ok(None);
         };
-        let row = file.read_row()?;
-        let types = RowMetadata::new(Arc::clone(&file.row_schema));
-        Ok(row.map(|row| Message::new("", row).with_row(types)))
+        file.read_row()
     }
 }
 
@@ -107,7 +104,7 @@ impl OpenParquetFile {
         })
     }
 
-    fn read_row(&mut self) -> Result<Option<Value>> {
+    fn read_row(&mut self) -> Result<Option<Message>> {
         while self.rows_left <= 0 {
             if self.next_group == self.reader.num_row_groups() {
                 return Ok(None);
@@ -123,7 +120,12 @@ impl OpenParquetFile {
             self.next_group += 1;
         }
         self.rows_left -= 1;
-        self.row.read(&mut self.cursors).map(Some)
+        let mut json_nulls = self.row.documents(&mut self.cursors)?;
+        let row = self.row.read(&mut self.cursors)?;
+        let columns = self.row_schema.columns();
+        json_nulls.retain(|index| row[&*columns[usize::from(*index)].name].is_null());
+        let types = RowMetadata::new(Arc::clone(&self.row_schema)).with_json_nulls(json_nulls);
+        Ok(Some(Message::new("", row).with_row(types)))
     }
 }
 

@@ -1,13 +1,45 @@
 //! Turns a message into the line that is buffered for a Parquet file.
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowMetadata};
+use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowMetadata, parse_json};
 use serde_json::{Map, Value};
 
 use super::shred::shred;
 
-/// Returns a message's row as one line of JSON, or the reason that it cannot be written.
+/// A buffered row.
+pub(super) struct BufferedRow {
+    pub(super) fields: Map<String, Value>,
+    /// The names of the columns whose `null` is a JSON value rather than NULL.
+    pub(super) json_nulls: Vec<String>,
+}
+
+impl BufferedRow {
+    /// Parses the result of [`line`].
+    pub(super) fn parse(mut line: &[u8]) -> Option<Self> {
+        let mut json_nulls = Vec::new();
+        if line.starts_with(b"[") {
+            let (names, rest) = line.split_at(line.iter().position(|byte| *byte == b'\t')?);
+            (json_nulls, line) = (serde_json::from_slice(names).ok()?, &rest[1..]);
+        }
+        match parse_json(line) {
+            Ok(Value::Object(fields)) => Some(Self { fields, json_nulls }),
+            _ => None,
+        }
+    }
+}
+
+/// Returns a message's row as one line, or the reason that it cannot be written. If it has JSON
+/// nulls, an array of their column names and a tab precede the object.
 pub(in crate::objects::sink) fn line(message: &Message) -> Result<Bytes, String> {
+    let object = object(message)?;
+    let Some(row) = message.row().filter(|row| !row.json_nulls().is_empty()) else {
+        return Ok(object);
+    };
+    let names = Value::from(column_names(row, row.json_nulls())).to_string();
+    Ok([names.as_bytes(), b"\t", &object].concat().into())
+}
+
+fn object(message: &Message) -> Result<Bytes, String> {
     let mut row = message.clone();
     if message.operation == Operation::Delete && message.payload.is_empty() {
         let before = message.before.clone();
@@ -44,7 +76,8 @@ pub(in crate::objects::sink) fn line(message: &Message) -> Result<Bytes, String>
 /// files of a table have the same columns.
 fn change_fields(message: &Message, fields: &Map<String, Value>) -> Map<String, Value> {
     let row = message.row();
-    let unchanged = row.map(unchanged_names).filter(|names| !names.is_empty());
+    let unchanged = row.map(|row| column_names(row, row.unchanged()).join(","));
+    let unchanged = unchanged.filter(|names| !names.is_empty());
     let change = [
         ("_operation", Value::from(message.operation.name())),
         (
@@ -65,9 +98,8 @@ fn change_fields(message: &Message, fields: &Map<String, Value>) -> Map<String, 
     named.collect()
 }
 
-fn unchanged_names(row: &RowMetadata) -> String {
+fn column_names<'a>(row: &'a RowMetadata, indexes: &[u16]) -> Vec<&'a str> {
     let columns = row.shape().columns();
-    let indexes = row.unchanged().iter();
-    let names = indexes.filter_map(|index| Some(&*columns.get(usize::from(*index))?.name));
-    names.collect::<Vec<&str>>().join(",")
+    let name = |index: &u16| Some(&*columns.get(usize::from(*index))?.name);
+    indexes.iter().filter_map(name).collect()
 }

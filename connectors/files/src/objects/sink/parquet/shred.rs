@@ -92,6 +92,17 @@ pub(super) fn shred(
     shred_field(column, value, at, emit).map_err(|problem| format!("column `{problem}"))
 }
 
+/// Returns the entry for a JSON `null`, if the column stores JSON text.
+pub(super) fn json_null(column: &Column, leaf: usize) -> Option<ColumnEntry> {
+    let is_json = column.kind == ColumnKind::Json && !column.list && !is_struct(column);
+    is_json.then(|| ColumnEntry {
+        leaf,
+        definition: 1,
+        repetition: 0,
+        cell: Some(ParquetCell::Bytes(b"null".to_vec())),
+    })
+}
+
 /// The error is the field's path, a backtick, and the problem.
 fn shred_field(
     column: &Column,

@@ -218,6 +218,25 @@ impl RowPart {
         }
     }
 
+    /// Returns the indexes of the JSON columns that are not NULL in the next row.
+    pub(super) fn documents(&self, cursors: &mut [ColumnCursor]) -> Result<Vec<u16>> {
+        let (PartShape::Struct(fields), mut indexes) = (&self.shape, Vec::new()) else {
+            return Ok(Vec::new());
+        };
+        for ((_, part), index) in fields.iter().zip(0..=u16::MAX) {
+            let (definition, content) = match &part.shape {
+                PartShape::Optional(definition, inner) => (*definition, &inner.shape),
+                required => (0, required),
+            };
+            if matches!(content, PartShape::Leaf(leaf) if leaf.is_json())
+                && cursors[part.leaves.start].levels()?.definition >= definition
+            {
+                indexes.push(index);
+            }
+        }
+        Ok(indexes)
+    }
+
     /// Consumes the one entry that each column has for a null or an empty list.
     fn skip(&self, cursors: &mut [ColumnCursor]) -> Result<()> {
         let mut cursors = cursors[self.leaves.clone()].iter_mut();

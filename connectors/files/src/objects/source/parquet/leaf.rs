@@ -144,6 +144,10 @@ impl LeafType {
         })
     }
 
+    pub(super) fn is_json(self) -> bool {
+        self.kind == ColumnKind::Json
+    }
+
     fn bytes(self, bytes: &[u8]) -> Option<Value> {
         Some(match self.kind {
             ColumnKind::Text => str::from_utf8(bytes).ok()?.into(),

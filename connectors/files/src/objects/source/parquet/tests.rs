@@ -5,6 +5,8 @@ use parquet::{
 };
 use serde_json::json;
 
+use serde_json::Value;
+
 use super::*;
 
 /// Writes a file with one primitive column, and returns its rows and the column's description.
