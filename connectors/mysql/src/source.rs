@@ -15,6 +15,7 @@ mod catalog;
 pub(crate) mod codec;
 mod config;
 mod connector;
+mod dropped;
 mod output;
 mod position;
 mod schema;

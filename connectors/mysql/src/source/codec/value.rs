@@ -45,6 +45,8 @@ pub(crate) enum BinlogValueEncoding {
     Set(u8, Vec<Box<[u8]>>),
     /// Size of the length prefix in bytes.
     Text(u8, MysqlCharset),
+    /// Like `Text`, but trailing spaces are padding.
+    Char(u8, MysqlCharset),
     CompressedText(u8, MysqlCharset),
     /// Size of the length prefix in bytes, and the length to which the server pads values with
     /// zeros.
@@ -75,6 +77,13 @@ impl BinlogValueEncoding {
             Self::Text(prefix, charset) => {
                 charset.write(out, read_length_prefixed(reader, *prefix)?);
             }
+            Self::Char(prefix, charset) => {
+                charset.write(out, read_length_prefixed(reader, *prefix)?);
+                // A session with `PAD_CHAR_TO_FULL_LENGTH` logs the padding.
+                out.pop();
+                while out.pop_if(|byte| *byte == b' ').is_some() {}
+                out.push(b'"');
+            }
             _ => return self.write_uncommon(out, reader),
         }
         Ok(false)
@@ -86,7 +95,7 @@ impl BinlogValueEncoding {
         reader: &mut BinlogCursor<'_>,
     ) -> Result<bool, BinlogParseError> {
         match self {
-            Self::Signed(_) | Self::Unsigned(_) | Self::Text(..) => {}
+            Self::Signed(_) | Self::Unsigned(_) | Self::Text(..) | Self::Char(..) => {}
             Self::Float => number::float(out, f32::from_le_bytes(reader.array()?)),
             Self::Double => number::double(out, f64::from_le_bytes(reader.array()?)),
             Self::Decimal(length, scale) => number::decimal(out, reader, *length, *scale)?,
@@ -176,7 +185,11 @@ impl BinlogValueEncoding {
                     .fold(0, |value, byte| value << 8 | u64::from(*byte));
                 number::unsigned(out, bits);
             }
-            Self::Enum(..) | Self::Set(..) | Self::Text(..) | Self::CompressedText(..) => {
+            Self::Enum(..)
+            | Self::Set(..)
+            | Self::Text(..)
+            | Self::Char(..)
+            | Self::CompressedText(..) => {
                 write_json_string(out, text);
             }
             Self::Uuid | Self::Inet6 | Self::Inet4 => write_json_string(out, text),

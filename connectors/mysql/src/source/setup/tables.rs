@@ -15,6 +15,10 @@ use crate::source::{
     snapshot::repair::MAX_REPAIR_KEYS,
 };
 
+const ALL_TABLES: &str = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES \
+     WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+     AND TABLE_SCHEMA NOT IN ('mysql', 'performance_schema', 'sys')";
+
 /// Queues snapshots of tables that have rows or columns which were not captured when the position
 /// was stored, and records the current selection in the position.
 pub(crate) async fn queue_new_tables(
@@ -37,14 +41,23 @@ pub(crate) async fn queue_new_tables(
         .copy
         .as_ref()
         .is_some_and(|snapshot| !snapshot.keyless && snapshot.only.is_none());
+    let was_captured = |database: &str, name: &str| {
+        !patterns.excludes(database, name)
+            && (scope.fingerprint_contains(&previous, database, name)
+                || patterns.includes(database, name))
+    };
+    for row in session.rows(ALL_TABLES).await? {
+        let table = (row.text(0), row.text(1));
+        if was_captured(&table.0, &table.1) && !scope.contains(&table.0, &table.1) {
+            position.remember_dropped(&table.0, &table.1);
+        }
+    }
     if previous.is_empty() || is_initial_snapshot || !snapshots_new_tables {
         return Ok(());
     }
     for found in catalog::list_tables(session, scope, charsets).await? {
         let (database, name) = (&found.database, &found.name);
-        let was_captured = !patterns.excludes(database, name)
-            && (scope.fingerprint_contains(&previous, database, name)
-                || patterns.includes(database, name));
+        let was_captured = was_captured(database, name);
         let mut columns = found.columns.iter().filter(|column| !column.is_key);
         if was_captured
             && columns.all(|column| patterns.includes_column(database, name, &column.name))
@@ -55,10 +68,13 @@ pub(crate) async fn queue_new_tables(
             table = found.quoted_name(),
             "new table or column captured; queuing a snapshot"
         );
+        // I12: rows that were deleted while it was not captured must not remain in the sinks.
+        let has_old_rows = position.forget_dropped(&found.table_name())
+            || (!was_captured && position.may_have_dropped(database));
         position.queue_snapshot(MysqlSnapshotRequest {
             // Sinks already have its rows, which they cannot match without a key.
-            automatic: was_captured,
-            ..MysqlSnapshotRequest::following(found.table_name(), false)
+            automatic: was_captured || has_old_rows,
+            ..MysqlSnapshotRequest::following(found.table_name(), has_old_rows)
         });
     }
     Ok(())

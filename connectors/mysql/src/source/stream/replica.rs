@@ -234,7 +234,9 @@ pub(crate) fn classify_stream_error(
     .iter()
     .any(|phrase| text.to_lowercase().contains(phrase))
     {
-        return ConnectorError::gap(message);
+        let remedy = "set `snapshot: when_needed` to copy the tables again, and keep the binlog for \
+                      longer with `binlog_expire_logs_seconds`";
+        return ConnectorError::gap(message).with_remedy(remedy);
     }
     ConnectorError::new(ErrorKind::Unavailable, message)
 }

@@ -266,3 +266,24 @@ async fn excluded_columns_and_tables_are_snapshotted_once_they_are_included() {
     mirror.assert_exact("t", "");
     mirror.assert_exact("t_old", "");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_table_that_is_included_again_loses_the_rows_deleted_in_between() {
+    let mut mirror = Mirror::start(SourceServer::shared(), KEYED).await;
+    mirror.config = json!({"exclude_tables": ["t"]});
+    mirror.change_while_stopped("DO 1").await;
+    mirror.change("DELETE FROM t WHERE id = 1").await;
+    mirror.config = json!({});
+    assert!(has_truncate(&mirror.change_while_stopped("DO 1").await));
+    mirror.assert_exact("t", "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_char_padding_of_the_writing_session_is_removed() {
+    let table = "CREATE TABLE t (id char(4) PRIMARY KEY, c char(6) CHARSET utf16, v varchar(6))";
+    let mut mirror = Mirror::start(SourceServer::shared(), table).await;
+    let sql = "SET sql_mode = 'PAD_CHAR_TO_FULL_LENGTH'; INSERT INTO t VALUES ('a', ' é', 'b ')";
+    let inserted = mirror.change(sql).await;
+    let row = inserted.last().unwrap();
+    assert_eq!(payload(row), r#"{"id":"a","c":" é","v":"b "}"#);
+}

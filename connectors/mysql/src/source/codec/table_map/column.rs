@@ -242,7 +242,7 @@ fn string_column(
         ),
         type_code::STRING => (
             MysqlCdcType::Char(max_chars),
-            BinlogValueEncoding::Text(prefix, charset),
+            BinlogValueEncoding::Char(prefix, charset),
         ),
         _ if is_binary => (
             MysqlCdcType::Varbinary(bytes),

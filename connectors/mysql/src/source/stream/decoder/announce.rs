@@ -83,7 +83,7 @@ impl BinlogDecoder {
             columns: columns.cloned().collect(),
             is_from_binlog: true,
         };
-        self.forget_dropped(table);
+        self.position.forget_dropped(table);
         self.reconcile(table, &schema, None);
         self.schemas.entry(table).schema = Some(schema);
         let mut altered = self.position.altered.iter_mut();

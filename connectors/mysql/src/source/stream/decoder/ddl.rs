@@ -10,14 +10,6 @@ use crate::source::{
     stream::statement::{CreateMode, TableChange},
 };
 
-/// Number of dropped tables and databases that the position remembers.
-const MAX_DROPPED: usize = 100;
-
-/// Hashes the name of a table, or of a database if `table` is empty.
-fn hash_name(database: &str, table: &str) -> u32 {
-    crc32fast::hash(format!("{database}\0{table}").as_bytes())
-}
-
 impl BinlogDecoder {
     /// Handles the DDL statement at offset `start`.
     pub(super) fn handle_ddl(
@@ -67,7 +59,7 @@ impl BinlogDecoder {
         let changes = tables.map(TableChange::Drop).collect();
         self.handle_ddl(event, start, changes)?;
         // If the source was stopped at the time, it does not know all the tables.
-        self.remember_dropped(hash_name(database, ""));
+        self.position.remember_dropped(database, "");
         self.windows.invalidate_all();
         let warning = format!("database `{database}` was dropped; sinks keep its rows");
         self.warn(start, &warning);
@@ -155,14 +147,12 @@ impl BinlogDecoder {
         if !self.begin_change(table) {
             return;
         }
-        let was_dropped = self.forget_dropped(table);
+        let was_dropped = self.position.forget_dropped(table);
         let is_new = was_dropped || mode != CreateMode::IfMissing;
         if !is_new && self.schemas.has_schema(table) {
             return;
         }
-        let database = hash_name(&table.0, "");
-        let may_be_dropped =
-            self.position.dropped_more || self.position.dropped.contains(&database);
+        let may_be_dropped = self.position.may_have_dropped(&table.0);
         let has_old_rows = was_dropped || is_new && may_be_dropped;
         // `CREATE TABLE … SELECT` is read again when the source resumes in the middle of its rows.
         let replaces = has_old_rows && mode != CreateMode::Replace && self.resume_after == (0, 0);
@@ -250,7 +240,7 @@ impl BinlogDecoder {
         if moves_on || !self.begin_change(to) {
             return;
         }
-        self.forget_dropped(to);
+        self.position.forget_dropped(to);
         // No sink has its rows under the new name, and another table may have had that name.
         let reason = format!("table `{}` was renamed to this name", qualified_name(from));
         self.update_pending(start, to, |pending| {
@@ -273,7 +263,7 @@ impl BinlogDecoder {
         self.position
             .again
             .retain(|queued| !queued.is_for(database, name));
-        self.remember_dropped(hash_name(database, name));
+        self.position.remember_dropped(database, name);
         let warning = format!("table `{database}.{name}` {detail}; sinks keep its rows");
         self.warn(start, &warning);
         let detail = format!("the table {detail}");
@@ -284,22 +274,5 @@ impl BinlogDecoder {
             self.position.diverged.retain(|(other, _)| other != table);
         }
         self.notify(table, TableNoticeKind::SchemaChanged, detail);
-    }
-
-    fn remember_dropped(&mut self, hash: u32) {
-        let dropped = &mut self.position.dropped;
-        dropped.retain(|other| *other != hash);
-        if dropped.len() >= MAX_DROPPED {
-            dropped.remove(0);
-            self.position.dropped_more = true;
-        }
-        dropped.push(hash);
-    }
-
-    /// Records that a table exists. Returns whether it was remembered as dropped.
-    pub(super) fn forget_dropped(&mut self, (database, table): &TableName) -> bool {
-        let (hash, count) = (hash_name(database, table), self.position.dropped.len());
-        self.position.dropped.retain(|other| *other != hash);
-        self.position.dropped.len() < count
     }
 }
