@@ -142,7 +142,8 @@ impl<'a> CdcFixture<'a> {
     }
 }
 
-/// Reads exactly `count` messages, and returns them with the last position.
+/// Reads exactly `count` messages, and returns them with the last position. The events that
+/// announce empty tables do not count.
 async fn read(source: &mut PostgresCdcSource, count: usize) -> (Vec<Message>, Position) {
     let (mut messages, mut position) = (Vec::new(), None);
     while messages.len() < count {
@@ -159,7 +160,8 @@ async fn read(source: &mut PostgresCdcSource, count: usize) -> (Vec<Message>, Po
         });
         match result.unwrap_or_else(|error| panic!("{}", error.report())) {
             ReadOutcome::Batch(batch) => {
-                messages.extend(batch.messages);
+                let is_kept = |message: &Message| !message.id.ends_with(":schema");
+                messages.extend(batch.messages.into_iter().filter(is_kept));
                 position = Some(batch.position);
             }
             ReadOutcome::End => panic!("CDC ended unexpectedly"),

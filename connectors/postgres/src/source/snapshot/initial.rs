@@ -6,14 +6,17 @@
 //! the original LSN, so rows that changed in between are emitted twice and the stream's version
 //! wins. See [`visible_in_snapshot`].
 
+mod session;
+
 use std::{
-    collections::VecDeque,
+    collections::{HashMap, VecDeque},
     hash::{BuildHasher as _, RandomState},
+    mem::replace,
     sync::{Arc, OnceLock},
 };
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
-use hermod_sdk::{ConnectorError, ErrorKind, Operation, TableEvent, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, TableEvent, Text};
 use tokio::{
     sync::{
         Mutex,
@@ -23,6 +26,8 @@ use tokio::{
     task::JoinSet,
 };
 
+use self::session::PgSnapshotSession;
+pub(super) use self::session::parse_ctid;
 use super::{lock_waits, tracker::PgSnapshotTracker};
 use crate::{
     quote::literal,
@@ -31,18 +36,8 @@ use crate::{
             PgCatalog,
             tables::{PgSnapshotUnit, PublishedProjection, load_projection, snapshot_units},
         },
-        client::{
-            auth::PgSessionMode,
-            connect::PgCdcEndpoint,
-            connection::{LONG_READ_TIMEOUT, PgWireConnection, READ_TIMEOUT},
-        },
-        codec::{
-            copy_row::PgCopyRow,
-            encoder::{
-                FetchedValues, RowChangeContext as Row, RowMessageEncoder, table_event_message,
-            },
-            relation::PgTableSchema,
-        },
+        client::connect::PgCdcEndpoint,
+        codec::{encoder::table_event_message, relation::PgTableSchema},
         output::{CdcStopReason, PgCdcOutput},
         position::{PgCdcOffset, PostgresSnapshotState, SnapshotRowOffset, lsn::Lsn, pending},
         progress::SnapshotProgressChannel,
@@ -53,12 +48,6 @@ use crate::{
 
 /// Number of pages per range (8 MiB).
 const RANGE_PAGES: u32 = 1024;
-/// Number of rows per chunk.
-const CHUNK_ROWS: usize = 512;
-/// Size at which a chunk is sent even if it has fewer rows.
-const CHUNK_BYTES: usize = 512 << 10;
-/// SQLSTATE of a lock timeout.
-const LOCK_NOT_AVAILABLE: &str = "55P03";
 /// Maximum read-ahead of a session, in chunks and in bytes.
 const READ_AHEAD_CHUNKS: usize = 16;
 const READ_AHEAD_BYTES: u32 = 16 << 20;
@@ -80,6 +69,13 @@ struct SnapshotPageRange {
 
 /// A chunk of rows in order. An empty chunk marks the end of a range.
 type SnapshotRowsResult = Result<PositionedMessages<PgCdcOffset>, ConnectorError>;
+
+/// Output that waits for its turn.
+enum PendingOutput {
+    Rows(ByteQueueReceiver<SnapshotRowsResult>),
+    /// A table has been read. If it had no rows, an event at this offset lets sinks create it.
+    TableEnd(Arc<PgTableSchema>, SnapshotRowOffset),
+}
 
 /// Parameters of an initial snapshot.
 pub(crate) struct InitialSnapshotPlan<'a> {
@@ -118,6 +114,8 @@ pub(crate) async fn run(
         let mut units = leaves.iter();
         units.any(|unit| unit.published.id == table && unit.leaf <= state.table)
     };
+    let last_leaves = leaves.iter().map(|unit| (unit.published.id, unit.leaf));
+    let last_leaves: HashMap<u32, u32> = last_leaves.collect();
     let mut truncated = Vec::new();
     let mut pending = VecDeque::new();
     let mut held_back = PositionedMessages::default();
@@ -128,19 +126,12 @@ pub(crate) async fn run(
         if is_reloaded_later(plan, catalog, output, (unit, &projection.table), &state).await? {
             continue;
         }
-        let has_key = !projection.table.key.is_empty();
-        let start = SnapshotRowOffset {
-            table: unit.leaf,
-            filenode: unit.filenode,
-            // Rows without a key are read only at their original location, so their positions stay
-            // comparable.
-            read_id: if has_key { read_id } else { 0 },
-            ..SnapshotRowOffset::default()
-        };
+        let start = start_of(unit, &projection.table, read_id);
         let id = unit.published.id;
         if state.replaces && !is_started(id) && !truncated.contains(&id) {
             truncated.push(id);
-            pending.push_back(queue_truncate(plan, &projection.table, start).await);
+            let truncate = queue_truncate(plan, &projection.table, start).await;
+            pending.push_back(PendingOutput::Rows(truncate));
         }
         let filenode = Arc::new(OnceLock::new());
         if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
@@ -159,7 +150,7 @@ pub(crate) async fn run(
                 fixed_position,
                 rows,
             };
-            pending.push_back(chunks);
+            pending.push_back(PendingOutput::Rows(chunks));
             if range_tx.send(range).await.is_err() {
                 // All sessions have stopped; the oldest pending range has the error.
                 while !pending.is_empty() {
@@ -172,11 +163,26 @@ pub(crate) async fn run(
                 drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
             }
         }
+        if last_leaves.get(&id) == Some(&unit.leaf) && !is_started(id) {
+            pending.push_back(PendingOutput::TableEnd(projection.table, start));
+        }
     }
     while !pending.is_empty() {
         drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
     }
     finish(plan, held_back, output).await
+}
+
+/// Returns the offset before a unit's first row.
+fn start_of(unit: &PgSnapshotUnit, table: &PgTableSchema, read_id: u32) -> SnapshotRowOffset {
+    SnapshotRowOffset {
+        table: unit.leaf,
+        filenode: unit.filenode,
+        // Rows without a key are read only at their original location, so their positions stay
+        // comparable.
+        read_id: if table.key.is_empty() { 0 } else { read_id },
+        ..SnapshotRowOffset::default()
+    }
 }
 
 /// Restarts the table being copied if it was rewritten, because its rows have moved.
@@ -269,24 +275,30 @@ async fn is_rewritten(
 /// Forwards all rows of the oldest pending range. The last chunk is held back, because it may end
 /// the snapshot.
 async fn drain(
-    pending: &mut VecDeque<ByteQueueReceiver<SnapshotRowsResult>>,
+    pending: &mut VecDeque<PendingOutput>,
     held_back: &mut PositionedMessages<PgCdcOffset>,
     (output, tracker): (&mut PgCdcOutput, &mut PgSnapshotTracker<'_>),
 ) -> Result<(), CdcStopReason> {
-    if let Some(mut chunks) = pending.pop_front() {
-        loop {
+    match pending.pop_front() {
+        Some(PendingOutput::Rows(mut chunks)) => loop {
             // I6: an unfinished range must not be mistaken for an empty one.
             let messages = chunks.recv().await.ok_or_else(session_lost)??;
             if messages.is_empty() {
-                break;
+                return Ok(());
             }
             tracker.count(&messages);
-            output
-                .forward(std::mem::replace(held_back, messages))
-                .await?;
+            output.forward(replace(held_back, messages)).await?;
+        },
+        Some(PendingOutput::TableEnd(table, offset)) if !tracker.has_rows(table.id) => {
+            let id = format!("{}/{}:schema", output.base().slot.since, table.id);
+            let event = TableEvent::schema_change(&table.row_schema);
+            let mut messages = PositionedMessages::default();
+            let message = table_event_message(&table, id.into(), event);
+            messages.push(message, PgCdcOffset::Snapshot(offset));
+            Ok(output.forward(replace(held_back, messages)).await?)
         }
+        _ => Ok(()),
     }
-    Ok(())
 }
 
 /// Attaches the stream's start position to the last row.
@@ -402,196 +414,4 @@ fn visible_in_snapshot(txid_snapshot: &Text) -> Option<String> {
     Some(format!(
         "({xid} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({xid}, {txid_snapshot}))"
     ))
-}
-
-/// A snapshot session. I11: it locks one table for one range at a time, and releases the lock as
-/// soon as another session waits for it.
-struct PgSnapshotSession {
-    endpoint: PgCdcEndpoint,
-    connection: PgWireConnection,
-    /// The statements that start each transaction, always with the same exported snapshot.
-    begin: String,
-    /// PIDs of the backends that block other sessions.
-    blockers: watch::Receiver<Vec<u32>>,
-    id_prefix: String,
-    copy_row: PgCopyRow,
-    encoder: RowMessageEncoder,
-}
-
-impl PgSnapshotSession {
-    async fn open(
-        plan: &InitialSnapshotPlan<'_>,
-        blockers: watch::Receiver<Vec<u32>>,
-    ) -> Result<Self, ConnectorError> {
-        let snapshot = literal(plan.snapshot);
-        // Rows must be returned in physical order.
-        let begin = format!(
-            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT {snapshot}; \
-             SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0"
-        );
-        Ok(Self {
-            endpoint: plan.endpoint.clone(),
-            connection: plan.endpoint.connect(PgSessionMode::Sql).await?,
-            begin,
-            blockers,
-            id_prefix: plan.start_lsn.to_string(),
-            copy_row: PgCopyRow::default(),
-            encoder: RowMessageEncoder::default(),
-        })
-    }
-
-    /// Starts a transaction and locks the range's table. Verifies that all ranges of the table use
-    /// the same filenode and that its rows are visible.
-    async fn lock_table(&mut self, range: &SnapshotPageRange) -> Result<u32, ConnectorError> {
-        let (leaf_name, table) = (&range.leaf_name, range.start.table);
-        // If ALTER TABLE rewrote the table after the snapshot was exported, the snapshot sees none
-        // of its rows, and the snapshot's view of the catalog has a different filenode. After
-        // VACUUM FULL the rows are still visible. Source: PostgreSQL manual, "Caveats" of
-        // concurrency control.
-        let sql = format!(
-            "{begin}; LOCK TABLE ONLY {leaf_name} IN ACCESS SHARE MODE; SELECT pg_relation_filenode({table}), \
-             CASE WHEN {name}::regclass::oid <> {table} THEN true \
-             WHEN (SELECT relfilenode FROM pg_class WHERE oid = {table}) <> pg_relation_filenode({table}) \
-             AND pg_relation_size({table}) > 0 THEN NOT EXISTS (SELECT FROM ONLY {leaf_name}) ELSE false END",
-            begin = self.begin,
-            name = literal(leaf_name)
-        );
-        let row = loop {
-            match self.connection.query(&sql).await {
-                // The session holds no other lock, so waiting blocks no one.
-                Err(error) if error.code() == Some(LOCK_NOT_AVAILABLE) => {
-                    tracing::info!(table = leaf_name, "snapshot is waiting for a table lock");
-                    self.connection.query("ROLLBACK").await?;
-                }
-                rows => break rows?.into_iter().next(),
-            }
-        };
-        let row = row.and_then(|row| <[_; 2]>::try_from(row).ok());
-        let [filenode, is_hidden] = row.ok_or_else(session_lost)?;
-        let filenode = filenode
-            .and_then(|filenode| filenode.parse().ok())
-            .ok_or_else(session_lost)?;
-        if is_hidden.as_deref() == Some("f") && *range.filenode.get_or_init(|| filenode) == filenode
-        {
-            return Ok(filenode);
-        }
-        let message = format!(
-            "the table {leaf_name} was rewritten during the snapshot and will be read again from the start"
-        );
-        Err(ConnectorError::new(ErrorKind::Unavailable, message))
-    }
-
-    async fn run(mut self, range_rx: Arc<Mutex<mpsc::Receiver<SnapshotPageRange>>>) {
-        loop {
-            let range = range_rx.lock().await.recv().await;
-            let Some(range) = range else {
-                return;
-            };
-            if let Err(error) = self.read(&range).await {
-                // Ignore the send error if the receiver is gone.
-                range.rows.send(Err(error), 0).await.ok();
-                return;
-            }
-        }
-    }
-
-    async fn read(&mut self, range: &SnapshotPageRange) -> Result<(), ConnectorError> {
-        let mut last = None;
-        loop {
-            let (messages, is_complete) = self.read_after(range, &mut last).await?;
-            let bytes = messages.bytes();
-            if !messages.is_empty() && range.rows.send(Ok(messages), bytes).await.is_err() {
-                return Ok(());
-            }
-            if is_complete {
-                range
-                    .rows
-                    .send(Ok(PositionedMessages::default()), 0)
-                    .await
-                    .ok();
-                return Ok(());
-            }
-        }
-    }
-
-    /// Reads the rows of a range that follow the `last` one read, and releases the lock. Returns
-    /// the rows not yet sent, and whether the range is complete.
-    async fn read_after(
-        &mut self,
-        range: &SnapshotPageRange,
-        last: &mut Option<(u32, u16)>,
-    ) -> Result<(PositionedMessages<PgCdcOffset>, bool), ConnectorError> {
-        let filenode = self.lock_table(range).await?;
-        if range.fixed_position.is_some() {
-            self.connection.read_timeout = LONG_READ_TIMEOUT;
-        }
-        self.connection.copy_out(&range.statement).await?;
-        let mut messages = PositionedMessages::with_capacity(CHUNK_ROWS);
-        let (mut id_prefix, mut page) = (String::new(), None);
-        while let Some(row) = self.connection.next_copy_row().await? {
-            let end = memchr::memchr2(b'\t', b'\n', &row).unwrap_or(row.len());
-            let (row_page, item) = parse_ctid(&row[..end]).ok_or_else(session_lost)?;
-            if Some((row_page, item)) <= *last {
-                continue;
-            }
-            *last = Some((row_page, item));
-            if page != Some(row_page) {
-                page = Some(row_page);
-                id_prefix = format!("{}/{}.{row_page}", self.id_prefix, range.start.table);
-            }
-            self.copy_row
-                .parse_line(row.get(end + 1..).unwrap_or_default());
-            let context = Row {
-                table: &range.table,
-                id_prefix: &id_prefix,
-                number: item.into(),
-                time_ms: None,
-            };
-            let tuple = self.copy_row.tuple();
-            let message = self.encoder.encode_row(
-                context,
-                Operation::Snapshot,
-                tuple,
-                None,
-                &FetchedValues::new(),
-            );
-            let offset = range.fixed_position.unwrap_or(SnapshotRowOffset {
-                page: row_page,
-                row: item,
-                ..range.start
-            });
-            let offset = PgCdcOffset::Snapshot(SnapshotRowOffset { filenode, ..offset });
-            messages.push(message, offset);
-            if messages.len() >= CHUNK_ROWS || messages.bytes() >= CHUNK_BYTES {
-                let pid = self.connection.backend_pid();
-                let permit = tokio::select! {
-                    biased;
-                    true = lock_waits::until_blocking(&mut self.blockers, pid) => None,
-                    permit = range.rows.reserve(messages.bytes()) => Some(permit.map_err(|_| session_lost())?),
-                };
-                let Some(permit) = permit else {
-                    tracing::info!(
-                        table = range.leaf_name,
-                        "snapshot is releasing its table lock for DDL"
-                    );
-                    // Closing the session is the only way to abort a COPY.
-                    self.connection = self.endpoint.connect(PgSessionMode::Sql).await?;
-                    return Ok((messages, false));
-                };
-                let chunk =
-                    std::mem::replace(&mut messages, PositionedMessages::with_capacity(CHUNK_ROWS));
-                permit.send(Ok(chunk));
-            }
-        }
-        self.connection.read_timeout = READ_TIMEOUT;
-        self.connection.query("COMMIT").await?;
-        Ok((messages, true))
-    }
-}
-
-/// Parses a `ctid` such as `(12,5)` into page and item number.
-pub(super) fn parse_ctid(text: &[u8]) -> Option<(u32, u16)> {
-    let text = std::str::from_utf8(text).ok()?;
-    let (page, row) = text.strip_prefix('(')?.strip_suffix(')')?.split_once(',')?;
-    Some((page.parse().ok()?, row.parse().ok()?))
 }

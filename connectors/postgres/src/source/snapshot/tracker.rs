@@ -1,5 +1,6 @@
 //! Progress reporting for the initial snapshot.
 
+use std::collections::HashSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
@@ -25,6 +26,8 @@ pub(crate) struct PgSnapshotTracker<'a> {
     /// Pages that were read before the snapshot was resumed.
     resumed_pages: u64,
     rows: u64,
+    /// OIDs of the published tables that have had rows in this run.
+    with_rows: HashSet<u32>,
 }
 
 impl<'a> PgSnapshotTracker<'a> {
@@ -54,6 +57,7 @@ impl<'a> PgSnapshotTracker<'a> {
             pages,
             resumed_pages: 0,
             rows: 0,
+            with_rows: HashSet::new(),
         };
         tracker.resumed_pages = tracker.advance_to(state.table, state.page);
         tracker.publish(tracker.resumed_pages);
@@ -70,10 +74,16 @@ impl<'a> PgSnapshotTracker<'a> {
             if let Some(unit) = self.units.get(self.progress.tables_done as usize)
                 && offset.row > 0
             {
+                self.with_rows.insert(unit.published.id);
                 self.statuses
                     .count_rows(unit.published.id, messages.len(), false);
             }
         }
+    }
+
+    /// Returns whether rows of a published table have been counted.
+    pub(crate) fn has_rows(&self, table: u32) -> bool {
+        self.with_rows.contains(&table)
     }
 
     /// Returns the number of pages before the given one, and updates the number of completed

@@ -68,3 +68,29 @@ async fn dropped_unique_index_is_announced_before_the_row_that_violates_it() {
     );
     source.close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_snapshot_announces_the_tables_without_rows() {
+    let tables = "CREATE TABLE empty (id int PRIMARY KEY); \
+        CREATE TABLE emptied (id int PRIMARY KEY); INSERT INTO emptied VALUES (1); DELETE FROM emptied; \
+        CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY LIST (id); \
+        CREATE TABLE one PARTITION OF parts FOR VALUES IN (1); \
+        CREATE TABLE two PARTITION OF parts FOR VALUES IN (2); INSERT INTO parts VALUES (1); \
+        CREATE TABLE last (id int PRIMARY KEY); INSERT INTO last VALUES (1)";
+    let fixture = CdcFixture::new(shared(), &["empty", "emptied", "parts", "last"], tables);
+    let mut source = fixture.open(None).await.unwrap();
+    let mut read = Vec::new();
+    while read.len() < 4 {
+        let result = tokio::time::timeout(super::TIMEOUT, source.read(super::LIMIT)).await;
+        if let hermod_sdk::ReadOutcome::Batch(batch) = result.unwrap().unwrap() {
+            read.extend(batch.messages);
+        }
+    }
+    let describe = |it: &Message| format!("{} {}", it.table, it.table_event().is_some());
+    let read: Vec<_> = read.iter().map(describe).collect();
+    assert_eq!(
+        read,
+        ["empty true", "emptied true", "parts false", "last false"]
+    );
+    source.close().await.unwrap();
+}
