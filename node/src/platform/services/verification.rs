@@ -9,7 +9,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use hermod_api::platform::verification::{self, SUMMARY_KEY_PREFIX};
 use hermod_engine::{VerificationSchedule, WorkflowRunState};
-use hermod_storage::{ObjectKind, ReadConsistency, StoreObject};
+use hermod_storage::{ObjectKind, ReadConsistency, StoreObject, registry::AuditAction};
 use hermod_verify::{Verification, VerificationOptions, VerificationState};
 use prometheus::{IntGaugeVec, Opts};
 use tokio::time::sleep;
@@ -177,7 +177,13 @@ impl VerificationService {
             (options.repair, options.rows_per_second) =
                 (schedule.repair, Some(schedule.rows_per_second));
             let started = Verification::new(format!("scheduled-{now_ms}"), id, options, "schedule");
-            let transaction = verification::save(&started, last.map(|(_, object)| object.version));
+            let mut transaction =
+                verification::save(&started, last.map(|(_, object)| object.version));
+            if schedule.repair {
+                // A repair writes to the targets.
+                let audit = AuditAction::of_node("workflow.verify").with("repair", true);
+                transaction = transaction.record(audit.draft_of("workflow", id));
+            }
             if let Err(error) = self.context.registry().commit(transaction).await {
                 tracing::debug!(workflow = id, %error, "cannot start the scheduled verification");
             }
