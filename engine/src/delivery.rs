@@ -25,6 +25,7 @@ mod rate_limit;
 mod reauthenticating;
 mod shutdown;
 mod stop_conditions;
+mod superseded;
 mod tables;
 mod unconfirmed;
 mod writer;
@@ -238,6 +239,7 @@ impl SinkDelivery {
             let Some(mut sink) = self.open().await? else {
                 return Ok(());
             };
+            self.check_committed(sink.committed()).await?;
             self.reconcile_offset(&mut *sink).await?;
             if self
                 .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
@@ -408,7 +410,7 @@ impl SinkDelivery {
                     stack.push(second);
                     stack.push(first);
                 }
-                BatchWriteEnd::Probe(first, rest) => {
+                BatchWriteEnd::Split(first, rest) => {
                     stack.push(rest);
                     stack.push(first);
                     continue;

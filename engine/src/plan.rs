@@ -138,6 +138,11 @@ pub struct SinkPlan {
     pub delivery: DeliveryPlan,
 }
 
+/// Returns whether a sink keeps the latest state of each row, rather than a log of changes.
+pub(crate) fn stores_rows(sink: &dyn SinkFactory) -> bool {
+    !sink.terms().appends && sink.repeats() >= hermod_sdk::DeliveryGuarantee::Idempotent
+}
+
 impl WorkflowPlan {
     /// Returns the push sources.
     pub fn pushed(&self) -> Vec<SourceOpener> {

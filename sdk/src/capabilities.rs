@@ -98,6 +98,8 @@ pub struct SinkCapabilities {
     /// Whether several writers may be open at once, each handling its own keys. The sequence
     /// numbers in one writer's token then imply nothing about the other writers.
     pub lanes: bool,
+    /// Whether the target keeps the earlier versions of its rows, also across a truncate.
+    pub keeps_history: bool,
 }
 
 /// Limits on unflushed data for a sink with deferred confirmation. Written messages count as
@@ -132,6 +134,7 @@ impl SinkCapabilities {
             confirms_later: None,
             appends: false,
             lanes: false,
+            keeps_history: false,
         }
     }
 
@@ -153,6 +156,13 @@ impl SinkCapabilities {
     #[must_use]
     pub const fn appending(mut self) -> Self {
         self.appends = true;
+        self
+    }
+
+    /// Declares that the target keeps the earlier versions of its rows.
+    #[must_use]
+    pub const fn with_history(mut self) -> Self {
+        self.keeps_history = true;
         self
     }
 

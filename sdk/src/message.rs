@@ -70,6 +70,20 @@ impl MessageMetadata {
     /// [`Message::with_unreadable`].
     pub const UNREADABLE: &'static str = "_hermod_unreadable";
 
+    /// Key for the ID of the source that captured a change, if the workflow has several that capture
+    /// tables. Those may have the same names on different servers.
+    pub const SOURCE: &'static str = "_hermod_source";
+
+    /// Replaces [`Self::SOURCE`] for the first such source, which may once have been the only one.
+    pub const FIRST_SOURCE: &'static str = "_hermod_first_source";
+
+    /// Returns the value of [`Self::SOURCE`] or [`Self::FIRST_SOURCE`].
+    #[inline]
+    pub fn source(&self) -> Option<&Text> {
+        self.get(Self::SOURCE)
+            .or_else(|| self.get(Self::FIRST_SOURCE))
+    }
+
     /// Returns the value for `name`.
     pub fn get(&self, name: &str) -> Option<&Text> {
         self.pairs

@@ -55,7 +55,7 @@ pub enum TablePhase {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TableNotice {
-    /// The table's qualified name at the source.
+    /// The table's qualified name at the source. Empty if every table has diverged in a sink.
     pub table: Text,
     /// What happened.
     pub kind: TableNoticeKind,

@@ -1,8 +1,8 @@
-//! Warns if the rows of several source tables are stored under their keys in one place (I12).
+//! Reports if the rows of several source tables are stored under their keys in one place (I12).
 
 use std::collections::{HashMap, HashSet};
 
-use hermod_sdk::{Batch, Message, Operation, Text};
+use hermod_sdk::{Batch, Message, Operation, TableNotice, TableNoticeKind, Text};
 
 /// Maximum number of source tables that are tracked (I9).
 const TABLES_MAX: usize = 10_000;
@@ -10,15 +10,25 @@ const TABLES_MAX: usize = 10_000;
 /// The source tables that a sink has seen since it was opened.
 #[derive(Default)]
 pub(crate) struct SharedTargets {
-    seen: HashSet<(Text, Text, Text)>,
+    is_intended: bool,
+    /// The database, schema and name of each, and its source's label.
+    seen: HashSet<(Text, Text, Text, Option<Text>)>,
+    pub(crate) notices: Vec<TableNotice>,
     /// The first source table of each collection or index.
     owners: HashMap<Text, Text>,
 }
 
 impl SharedTargets {
-    /// Logs each source table whose target already has another. `key` is the configuration key that
+    pub(crate) fn new(is_intended: bool) -> Self {
+        Self {
+            is_intended,
+            ..Self::default()
+        }
+    }
+
+    /// Marks both tables as diverged if a target already has another. `key` is the configuration key that
     /// names the target.
-    pub(crate) fn warn(
+    pub(crate) fn check(
         &mut self,
         batch: &Batch,
         key: &str,
@@ -26,12 +36,16 @@ impl SharedTargets {
     ) {
         for message in batch.records.iter().map(|record| &record.message) {
             if let Some((target, owner)) = self.find_owner(message, &target_of) {
-                tracing::warn!(
-                    "{key} `{target}` gets the rows of both `{owner}` and `{}`, which overwrite each \
-                     other if their keys are equal; use `{{database}}`, `{{schema}}` and `{{table}}` \
-                     in `{key}` or `id`",
-                    message.qualified_table()
+                let table = message.qualified_table();
+                let detail = format!(
+                    "{key} `{target}` gets the rows of both `{owner}` and `{table}`, which overwrite \
+                     each other if their keys are equal; use `{{database}}`, `{{schema}}` and \
+                     `{{table}}` in `{key}` or `id`, or set `merge_tables` if this is intended"
                 );
+                for table in [owner, table].into_iter().filter(|table| !table.is_empty()) {
+                    let notice = TableNotice::new(table, TableNoticeKind::Diverged, &detail);
+                    self.notices.push(notice);
+                }
             }
         }
     }
@@ -43,11 +57,12 @@ impl SharedTargets {
         target_of: impl Fn(&Message) -> Option<Text>,
     ) -> Option<(Text, Text)> {
         let is_row = message.operation != Operation::Event && message.key.is_some();
-        if !is_row || self.seen.len() >= TABLES_MAX {
+        if self.is_intended || !is_row || self.seen.len() >= TABLES_MAX {
             return None;
         }
         let (database, schema) = (message.database.clone(), message.schema.clone());
-        if !self.seen.insert((database, schema, message.table.clone())) {
+        let (table, source) = (message.table.clone(), message.metadata.source().cloned());
+        if !self.seen.insert((database, schema, table, source)) {
             return None;
         }
         let target = target_of(message)?;

@@ -56,6 +56,7 @@ pub mod origins;
 mod payload;
 pub mod read_back;
 mod schema_event;
+mod sharing;
 pub mod store;
 pub mod table;
 pub mod table_sink;

@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hermod_sdk::Text;
+use hermod_sdk::{Message, Text};
 use hermod_wal::Batch;
 
-use super::{APPROVAL, DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState};
+use super::{
+    APPROVAL, DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
+    WAITS,
+};
 use crate::{
     observe::tables::{TABLES_MAX, is_table_change},
     storage::{keys, log::LogError},
@@ -27,9 +30,43 @@ impl DeadLetter {
     fn is_missing_change(&self) -> bool {
         is_table_change(&self.message) && *self.kind != *APPROVAL
     }
+
+    /// Returns whether this is a change to a truncate's table that one sink failed before it.
+    fn precedes(&self, truncate: &Message, sink: &Text) -> bool {
+        let (own_ms, truncate_ms) = (self.message.ingest_time_ms, truncate.ingest_time_ms);
+        // I3: only a message that waits for another is stored before its turn.
+        let is_earlier = own_ms < truncate_ms || (own_ms == truncate_ms && *self.kind != *WAITS);
+        self.state == DeadLetterState::Open
+            && matches!(&self.origin, DeadLetterOrigin::Sink(origin) if origin == sink)
+            && self.is_missing_change()
+            && self.message.has_same_table(truncate)
+            && is_earlier
+    }
 }
 
 impl DeadLetterQueue {
+    /// Discards the changes that a sink failed before it applied a truncate, and returns their count.
+    pub(crate) async fn discard_before(
+        &self,
+        truncate: &Message,
+        sink: &Text,
+    ) -> Result<u64, DeadLetterError> {
+        let _guard = self.lock_updates().await;
+        let ((mut from, end), mut count) = (self.bounds(), 0);
+        while from < end {
+            let mut dead_letters = self.list(from, SCAN_CHUNK)?;
+            from = dead_letters.last().map_or(end, |last| last.seq + 1);
+            dead_letters.retain(|dead_letter| dead_letter.precedes(truncate, sink));
+            if !dead_letters.is_empty() {
+                self.mark(&dead_letters, DeadLetterState::Discarded).await?;
+                self.key_queues.on_closed(&dead_letters);
+                count += dead_letters.len() as u64;
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(count)
+    }
+
     /// Returns the discarded changes that the tables' status does not reflect yet.
     pub(crate) fn discarded_changes(&self) -> DiscardedChanges {
         let register = self.log.log().register(&keys::discarded(&self.workflow));

@@ -1,7 +1,8 @@
 //! Records what a sink writer does that makes a copy differ from its table (I12).
 
 use hermod_sdk::{
-    ColumnChange, DeliveryGuarantee, Message, Sink, SinkRecord, TableEvent, TableEventKind,
+    ColumnChange, CommittedOffset, DeliveryGuarantee, Message, Sink, SinkRecord, TableEvent,
+    TableEventKind,
 };
 
 use super::SinkDelivery;
@@ -9,6 +10,7 @@ use crate::{
     dead_letter::DeadLetterEntry,
     graph::DIVERGED_REASON,
     observe::tables::{SaveUrgency, is_table_change, status::DivergenceCause},
+    plan::stores_rows,
     primitives::stop::StopReason,
 };
 
@@ -23,7 +25,9 @@ impl SinkDelivery {
         self.tables.tracker.apply_notices(Some(&self.id), &notices);
         // After the notices, because the reset for such a truncate repairs nothing.
         self.record_unfollowed(records, TableEventKind::Truncate);
-        self.save_divergences().await
+        self.save_divergences().await?;
+        self.discard_superseded(records, &notices).await;
+        Ok(())
     }
 
     /// I12: a divergence is durable before the cursor passes the message that caused it.
@@ -49,9 +53,39 @@ impl SinkDelivery {
         }
     }
 
-    /// Returns whether the sink keeps the latest state of each row, rather than a log of changes.
     fn stores_rows(&self) -> bool {
-        !self.factory.terms().appends && self.factory.repeats() >= DeliveryGuarantee::Idempotent
+        stores_rows(&*self.factory)
+    }
+
+    /// Returns whether the sink's target holds tables together with their committed offset.
+    fn commits_tables(&self) -> bool {
+        self.factory.repeats() == DeliveryGuarantee::Transactional
+            && self.stores_rows()
+            && self
+                .factory
+                .terms()
+                .events
+                .contains(&TableEventKind::Truncate)
+    }
+
+    /// Marks all tables as diverged if a sink that was just opened has lost what it had committed.
+    pub(super) async fn check_committed(
+        &self,
+        found: &[CommittedOffset],
+    ) -> Result<(), StopReason> {
+        if !self.commits_tables() {
+            return Ok(());
+        }
+        self.tables.tracker.check_committed(&self.id, found);
+        self.save_divergences().await
+    }
+
+    /// Records that the sink has written all of these records.
+    pub(super) fn record_committed(&self, records: &[SinkRecord]) {
+        if let Some(last) = records.last().filter(|_| self.commits_tables()) {
+            let tracker = &self.tables.tracker;
+            tracker.record_committed(&self.id, &self.context.stream, last.seq);
+        }
     }
 
     /// Records an event that is skipped because the sink does not support it.
@@ -92,7 +126,7 @@ impl SinkDelivery {
     pub(super) fn track_dead_letters(&self, entries: &[DeadLetterEntry]) {
         for entry in entries {
             if is_table_change(&entry.message) {
-                self.tables.tracker.track(&entry.message);
+                self.tables.tracker.track_dead_letter(&entry.message);
             }
         }
     }

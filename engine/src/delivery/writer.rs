@@ -19,8 +19,9 @@ pub(super) enum BatchWriteEnd {
     Done(ProgressMark),
     /// The sink rejected the whole batch and wrote none of it.
     Rejected(PendingBatch),
-    /// The sink was unreachable. Probe it with the first batch before sending the second.
-    Probe(PendingBatch, PendingBatch),
+    /// The first batch must be written before the second, for example to probe a sink that was
+    /// unreachable.
+    Split(PendingBatch, PendingBatch),
     /// The sink failed and lost the messages it had accepted but not confirmed.
     Lost,
 }
@@ -80,6 +81,10 @@ impl SinkDelivery {
             .set_oldest_in_flight(self.sink_lane(), batch.oldest_ms());
         self.quarantine(&mut batch).await?;
         loop {
+            match self.split_after_truncate(batch) {
+                (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
+                (unsplit, None) => batch = unsplit,
+            }
             self.enforce_key_order(&mut batch).await?;
             self.drop_skipped(&mut batch);
             if batch.is_empty() {
@@ -92,7 +97,7 @@ impl SinkDelivery {
             }
             if let Some((_, probe_size)) = &probe {
                 match batch.split_leading(*probe_size) {
-                    (first, Some(rest)) => return Ok(BatchWriteEnd::Probe(first, rest)),
+                    (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
                     (unsplit, None) => batch = unsplit,
                 }
             }
@@ -101,6 +106,7 @@ impl SinkDelivery {
             let outcome = match result {
                 Ok(SinkWriteResult::All) => {
                     self.record_confirmed(messages, batch.oldest_ms());
+                    self.record_committed(batch.records());
                     batch.clear();
                     AttemptOutcome::Progress
                 }

@@ -15,10 +15,10 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, ErrorPolicy, Message, Position, PositionError, PreflightFinding,
-    ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch, SourceCapabilities, SourceCommand,
-    SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput, TableNotice, TableReport,
-    Text,
+    ConnectorError, ErrorKind, ErrorPolicy, Message, MessageMetadata, Position, PositionError,
+    PreflightFinding, ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch, SourceCapabilities,
+    SourceCommand, SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput,
+    TableNotice, TableReport, Text,
 };
 
 use crate::primitives::{backoff::Backoff, retry_log::RetryLog};
@@ -59,6 +59,12 @@ impl MergedSourceFactory {
         member_position.or_else(|| position.without_members().filter(|_| index == 0))
     }
 
+    /// Returns the indexes of the members that read database tables.
+    fn members_with_tables(&self, cx: &SourceContext) -> Vec<usize> {
+        let has_tables = |index: &usize| self.members[*index].factory.table_source(cx).is_some();
+        (0..self.members.len()).filter(has_tables).collect()
+    }
+
     /// Compares positions member by member.
     fn compare(
         &self,
@@ -88,7 +94,13 @@ impl SourceFactory for MergedSourceFactory {
         cx: SourceContext,
     ) -> MemberOpenFuture<'_, Box<dyn Source>> {
         Box::pin(async move {
+            let with_tables = self.members_with_tables(&cx);
             let members = self.members.iter().enumerate().map(|(index, member)| {
+                let label_key = match with_tables[..] {
+                    [first, _, ..] if first == index => Some(MessageMetadata::FIRST_SOURCE),
+                    [_, _, ..] if with_tables.contains(&index) => Some(MessageMetadata::SOURCE),
+                    _ => None,
+                };
                 let position = position
                     .as_ref()
                     .and_then(|combined| self.position_of(index, combined));
@@ -96,7 +108,10 @@ impl SourceFactory for MergedSourceFactory {
                     source: member.id.clone(),
                     ..cx.clone()
                 };
-                MergedMemberReader::new(member.clone(), position, context)
+                MergedMemberReader {
+                    label_key,
+                    ..MergedMemberReader::new(member.clone(), position, context)
+                }
             });
             let merged: Box<dyn Source> = Box::new(MergedSource {
                 members: members.collect(),
@@ -191,6 +206,9 @@ enum MemberReaderState {
 struct MergedMemberReader {
     member: MergedSourceMember,
     context: SourceContext,
+    /// The metadata key under which its messages carry its ID, so that sinks can tell its tables from
+    /// another member's (I12).
+    label_key: Option<&'static str>,
     /// Position to resume from.
     position: Option<Position>,
     state: MemberReaderState,
@@ -209,6 +227,7 @@ impl MergedMemberReader {
         let mut reader = Self {
             member,
             context,
+            label_key: None,
             position,
             state: MemberReaderState::Ended,
             backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
@@ -318,6 +337,9 @@ impl MergedMemberReader {
         for message in &mut messages {
             message.position = message.position.as_ref().map(|position| position.under(id));
             message.set_resume_point(Some(StepOutput::new(self.member.source_step.clone(), "")));
+            if let Some(key) = self.label_key {
+                message.metadata.set(Text::from_static(key), id.clone());
+            }
         }
         SourceBatch {
             messages,

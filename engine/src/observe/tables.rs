@@ -2,6 +2,7 @@
 //! diverged from it (I12).
 
 mod entry;
+mod sinks;
 mod state;
 pub(crate) mod status;
 mod stored;
@@ -99,6 +100,9 @@ impl TableTracker {
             let (table, detail) = (&*notice.table, notice.detail.as_str());
             let mut state = self.lock();
             match notice.kind {
+                TableNoticeKind::Diverged if table.is_empty() => {
+                    state.diverge_all(cause, sink, detail);
+                }
                 TableNoticeKind::Diverged => state.diverge(table, cause, sink, detail),
                 TableNoticeKind::Reset => state.begin_repair(table, sink, detail),
                 _ => state.record_schema_change(table, sink, detail),
@@ -111,9 +115,18 @@ impl TableTracker {
         self.lock().diverge(table, cause, Some(sink), reason);
     }
 
-    /// Starts tracking the table of a message, if it is not known yet.
-    pub(crate) fn track(&self, message: &Message) {
-        self.lock().entry(&message.qualified_table());
+    /// Records that a message becomes a dead letter, before it is counted.
+    pub(crate) fn track_dead_letter(&self, message: &Message) {
+        if let Some(entry) = self.lock().entry(&message.qualified_table()) {
+            entry.has_had_dead_letters = true;
+        }
+    }
+
+    /// Returns whether the table of a message may have open dead letters.
+    pub(crate) fn may_have_dead_letters(&self, message: &Message) -> bool {
+        let state = self.lock();
+        let entry = state.tables.get(&*message.qualified_table());
+        entry.is_some_and(|entry| entry.has_had_dead_letters || entry.record.dead_letters > 0)
     }
 
     /// Records that a sink is about to receive an event that changes the table's existing rows.

@@ -223,3 +223,39 @@ async fn i4_outage_does_not_let_rows_overtake_a_table_event() {
     assert_eq!(workflow.status().dead_letters, Some(0));
     crash(workflow).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_applied_truncate_supersedes_only_the_dead_letters_of_its_table() {
+    for (keeps_history, is_applied, open) in [(false, true, 1), (true, true, 2), (false, false, 2)]
+    {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open_log(dir.path());
+        let mut capabilities = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
+        capabilities.keeps_history = keeps_history;
+        let sink = table_sink(&[]).with_capabilities(capabilities);
+        let (state, mut reject) = (sink.state.clone(), reject("bad"));
+        sink.set_responder(move |message| {
+            if is_applied && message.id == "event" {
+                let reset = TableNotice::new("orders", TableNoticeKind::Reset, "truncated");
+                state.notices.lock().unwrap().push(reset);
+            }
+            reject(message)
+        });
+        let rejected = source(vec![row("bad"), row("bad").with_table("items")]);
+        let plan = scripted_plan(&rejected, &sink);
+        let first = engine(Some(&log)).start(plan).await.unwrap();
+        wait_until("both are counted", || causes(&first).len() == 2).await;
+        first.drain(Duration::from_secs(5)).await;
+
+        let snapshot = vec![event(TableEvent::truncate_before_snapshot()), row("2")];
+        let source = ScriptedSource::new([source_batch(snapshot, position_at(2))]);
+        let plan = scripted_plan(&source, &sink);
+        let second = engine(Some(&log)).start(plan).await.unwrap();
+        wait_until("the snapshot is written", || sink.ids() == ["event", "2"]).await;
+        let queue = second.dead_letters().unwrap();
+        assert_eq!(queue.count(), open, "{keeps_history} {is_applied}");
+        let last = queue.get(queue.bounds().1 - 1).unwrap();
+        assert_eq!(last.message.table, "items");
+        crash(second).await;
+    }
+}

@@ -51,6 +51,11 @@ pub struct ElasticsearchOptions {
     #[serde(default)]
     #[schemars(example = "{payload.customer}")]
     pub id: Option<String>,
+    /// Whether the rows of several source tables are meant to share an index under their keys, as
+    /// shards do. Otherwise, such tables are marked as diverged.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub merge_tables: bool,
     /// The document contents: `payload` writes the payload, which must be a JSON object, and `json`
     /// writes the whole message as a JSON object.
     #[serde(default)]
@@ -133,6 +138,7 @@ impl ElasticsearchOptions {
             index: index.into(),
             operation: ElasticsearchOperation::default(),
             id: None,
+            merge_tables: false,
             format: OutputFormat::default(),
             time: None,
             username: None,

@@ -4,7 +4,8 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, OutputFormat, PreflightFinding, RecordOutcome, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
+    TargetScan,
 };
 
 use super::{
@@ -38,9 +39,13 @@ pub struct ElasticsearchSink {
 
 #[async_trait]
 impl Sink for ElasticsearchSink {
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        std::mem::take(&mut self.shared_targets.notices)
+    }
+
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.shared_targets
-            .warn(batch, "index", |row| self.mapper.keyed_index(row));
+            .check(batch, "index", |row| self.mapper.keyed_index(row));
         if let Some(mappings) = &mut self.mappings {
             mappings.prepare(&self.client, &self.mapper, batch).await?;
         }
@@ -103,7 +108,7 @@ impl SinkConnector for ElasticsearchSink {
             && !mapper.is_append_only();
         Ok(Self {
             mappings: maps_fields.then(FieldMappings::default),
-            shared_targets: SharedTargets::default(),
+            shared_targets: SharedTargets::new(options.merge_tables),
             client: ElasticsearchClient::new(&options)?,
             sender: BulkSender::new(&options),
             versioner: has_versions.then(|| DocumentVersioner::new(&cx)),

@@ -13,7 +13,7 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, ReadBack, RecordOutcome, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
 };
 
 use super::{client::MongodbConnection, config::MongodbConnectOptions};
@@ -54,9 +54,13 @@ impl MongodbSink {
 
 #[async_trait]
 impl Sink for MongodbSink {
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        std::mem::take(&mut self.shared_targets.notices)
+    }
+
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.shared_targets
-            .warn(batch, "collection", |row| self.mapper.keyed_collection(row));
+            .check(batch, "collection", |row| self.mapper.keyed_collection(row));
         // A canceled write leaves an unread response on the connection.
         self.connection.take_if(|connection| !connection.is_ready());
         let was_open = self.connection.is_some();
@@ -113,7 +117,7 @@ impl SinkConnector for MongodbSink {
             connect_options: config.server.connect_options()?,
             mapper: mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
             connection: None,
-            shared_targets: SharedTargets::default(),
+            shared_targets: SharedTargets::new(config.merge_tables),
         })
     }
 

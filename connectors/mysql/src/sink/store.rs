@@ -11,7 +11,7 @@ use hermod_connectors_sql::{
         coalesce::{SqlStatementKind, SqlWriteStep},
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
-        origins::TableOriginSet,
+        origins::{OtherWriter, TableOriginSet},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::{ColumnWritability, SqlTargetTable},
     },
@@ -431,6 +431,13 @@ impl SqlSinkConnection for MysqlSinkConnection {
 
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
         offset_table::rewind(self, cx, last).await
+    }
+
+    async fn other_writers(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<OtherWriter>, ConnectorError> {
+        offset_table::other_writers(self, cx).await
     }
 
     async fn record_origins(

@@ -2,7 +2,10 @@
 
 use bytes::Bytes;
 use hermod_connectors_kit::offset::{LockedSqlOffset, fenced, from_db_integer, to_db_integer};
-use hermod_connectors_sql::sink::{error::SqlTransactionError, origins::TableOriginSet};
+use hermod_connectors_sql::sink::{
+    error::SqlTransactionError,
+    origins::{FENCE_ROWS, OtherWriter, TableOriginSet},
+};
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, SinkOwnership, Text,
 };
@@ -232,6 +235,21 @@ pub(crate) async fn record_origins(
     }
     transaction.commit().await.map_err(connector_error)?;
     Ok(merged)
+}
+
+/// Reads the origins that other sinks have recorded.
+pub(crate) async fn other_writers(
+    client: &Client,
+    table: &str,
+    cx: &SinkContext,
+) -> Result<Vec<OtherWriter>, ConnectorError> {
+    let select = format!("SELECT workflow, sink, position FROM {table} WHERE {FENCE_ROWS}");
+    let rows = client.query(&select, &[]).await.map_err(connector_error)?;
+    let writer = |row: &Row| {
+        let (workflow, sink) = (row.try_get(0).ok()?, row.try_get(1).ok()?);
+        OtherWriter::from_row(cx, workflow, sink, row.try_get(2).ok()?)
+    };
+    Ok(rows.iter().filter_map(writer).collect())
 }
 
 /// Reads the table state that is stored under a key. Empty if there is none.

@@ -21,7 +21,7 @@ use hermod_connectors_sql::{
         coalesce::{SqlStatementKind, SqlWriteStep},
         config::SqlWriteSettings,
         error::SqlTransactionError,
-        origins::TableOriginSet,
+        origins::{OtherWriter, TableOriginSet},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
     },
@@ -404,6 +404,13 @@ impl SqlSinkConnection for PgStoreConnection {
 
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
         offsets::rewind(&self.client, &self.offset_table, cx, last).await
+    }
+
+    async fn other_writers(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<OtherWriter>, ConnectorError> {
+        offsets::other_writers(&self.client, &self.offset_table, cx).await
     }
 
     async fn record_origins(

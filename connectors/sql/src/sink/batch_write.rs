@@ -48,6 +48,8 @@ pub(crate) struct SqlSinkState {
     pub(crate) batch_limit: AdaptiveBatchLimit,
     dropped_fields: DroppedFieldLog,
     pub(crate) notices: TableNotices,
+    /// The offset that the target has confirmed since the sink was opened.
+    pub(crate) confirmed: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,6 +120,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             }
             start += count;
             if start == total {
+                self.state.confirmed = self.state.confirmed.max(Some(batch.token.last));
                 return Ok(SinkWriteResult::All);
             }
         }
@@ -130,6 +133,10 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let mut committed = None;
         if self.highest_seq.is_none_or(|highest| first <= highest) {
             committed = read_committed(&mut *self.store, self.cx, batch).await?;
+            if committed < self.state.confirmed {
+                self.state.confirmed = committed;
+                self.state.notices.rolled_back();
+            }
         }
         *self.highest_seq = (*self.highest_seq)
             .max(committed)
@@ -374,6 +381,7 @@ fn has_same_mapping(one: &Message, other: &Message) -> bool {
         && other.table_event().is_none()
         && schema_id(one) == schema_id(other)
         && one.has_same_table(other)
+        && one.metadata.source() == other.metadata.source()
 }
 
 /// Resolves the tables of the records that can be written in one transaction. These include at least

@@ -16,7 +16,7 @@ use super::{
     isolation::UnwritableTables,
     mapping::SqlTableMapping,
     naming::{find_target, table_candidates},
-    origins::{TableOriginSet, origin},
+    origins::{OtherWriter, TableOrigin, TableOriginSet, origin},
     store::SqlSinkConnection,
     target::{KnownTable, TableManager, no_row_schema_error},
 };
@@ -28,8 +28,8 @@ const MAPPINGS_MAX: usize = 10_000;
 /// Minimum time after a failure before tables are looked up again, in case a user has fixed one.
 const RECHECK_AFTER: Duration = Duration::from_secs(10);
 
-/// The database, schema and name of a source table, and the ID of a row schema.
-type MappingKey = (Text, Text, Text, u64);
+/// The database, schema and name of a source table, its source's label, and the ID of a row schema.
+type MappingKey = (Text, Text, Text, Option<Text>, u64);
 
 /// Per-connection cache of the target's tables.
 #[derive(Default)]
@@ -43,6 +43,7 @@ pub(crate) struct SqlTableCatalog {
     mappings: HashMap<MappingKey, ResolvedTableMapping>,
     /// The source-to-target table pairs, including those that are yet to be recorded.
     pub(crate) origins: TableOriginSet,
+    pub(crate) other_writers: Vec<OtherWriter>,
     has_read_origins: bool,
     unrecorded_origins: TableOriginSet,
     /// Whether the cache may hold a problem that a user can fix.
@@ -94,17 +95,19 @@ impl SqlTableCatalog {
 
     /// Removes the mappings and rejections of a message's source table.
     pub(crate) fn forget_source(&mut self, source: &Message) {
-        self.mappings.retain(|(database, schema, table, _), _| {
+        self.mappings.retain(|(database, schema, table, ..), _| {
             (database, schema, table) != (&source.database, &source.schema, &source.table)
         });
     }
 
-    pub(crate) fn add_origin(&mut self, known: &KnownTable, source: &Message) {
-        let pair = origin(&known.table.sql, source);
-        if !self.origins.contains(pair) {
+    /// Adds an origin, and returns whether it is new.
+    pub(crate) fn add_origin(&mut self, pair: TableOrigin) -> bool {
+        let is_new = !self.origins.contains(pair);
+        if is_new {
             self.origins.insert(pair);
             self.unrecorded_origins.insert(pair);
         }
+        is_new
     }
 
     /// Starts a write. Empties the cache if it is time to look at tables again that had a problem.
@@ -150,6 +153,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             message.database.clone(),
             message.schema.clone(),
             message.table.clone(),
+            message.metadata.source().cloned(),
             message.row().map_or(0, |row| row.shape().id()),
         );
         if let Some(cached) = self.catalog.mappings.get(&key) {
@@ -192,10 +196,13 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         Ok(Some(Err(error.report())))
     }
 
-    /// Records new origins, and reads those that other nodes have recorded.
-    async fn sync_origins(&mut self) -> Result<(), ConnectorError> {
+    /// Records new origins, and reads those that other nodes and other sinks have recorded.
+    pub(crate) async fn sync_origins(&mut self) -> Result<(), ConnectorError> {
         let new = std::mem::take(&mut self.catalog.unrecorded_origins);
         self.catalog.origins = self.store.record_origins(self.cx, &new).await?;
+        if self.settings.route.has_table() {
+            self.catalog.other_writers = self.store.other_writers(self.cx).await?;
+        }
         self.catalog.has_read_origins = true;
         Ok(())
     }
@@ -237,12 +244,12 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 return Ok((name.clone(), Some(known.clone())));
             }
         }
-        let choice = find_target(
-            &mut *self.store,
-            self.settings,
-            &self.catalog.origins,
-            source,
-        );
+        if !self.catalog.origins.has_source(source) && self.settings.route.has_table() {
+            // Another sink may have taken the name in the meantime.
+            self.sync_origins().await?;
+        }
+        let origins = self.catalog.origins_for_naming(source);
+        let choice = find_target(&mut *self.store, self.settings, &origins, source);
         let choice = choice.await.map_err(TableResolveError::Table)?;
         if let Some(taken) = &choice.instead_of {
             let warning = format!(
@@ -264,12 +271,6 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             }
         };
         Ok((choice.name, known))
-    }
-
-    /// Returns whether a table may also hold rows of source tables other than a message's.
-    pub(crate) fn is_shared(&self, known: &KnownTable, source: &Message) -> bool {
-        let pair = origin(&known.table.sql, source);
-        self.catalog.origins.is_shared(pair)
     }
 
     async fn resolve_row(
@@ -298,15 +299,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 return Err(error.into());
             }
         };
-        self.catalog.add_origin(&known, message);
-        if settings.route.has_table() && !settings.merge_tables && self.is_shared(&known, message) {
-            let warning = format!(
-                "table `{name}` holds rows of several source tables, which overwrite each other if \
-                 their keys are equal; use `{{database}}` or `{{schema}}` in `table`, or set \
-                 `merge_tables` if this is intended"
-            );
-            self.notices.warn(message, &warning);
-        }
+        self.claim(&mut known, message).await?;
         let columns = columns.unwrap_or_default();
         let lost = self
             .lost_columns(&known, message, columns, is_first)
@@ -335,11 +328,12 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         self.sync_origins().await?;
         let (name, known) = self.find(message).await?;
         self.catalog.unwritable.remove(&name);
-        let Some(known) = known else {
+        let Some(mut known) = known else {
             // A missing table is already empty, and has thus lost no rows.
             self.clear_state(&name).await?;
             return Ok(None);
         };
+        self.record_source(&mut known, message).await?;
         let obstacle = if !self.settings.applies_truncate() {
             "`on_delete` is not `delete`"
         } else if !self.is_shared(&known, message) {

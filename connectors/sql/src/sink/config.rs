@@ -127,13 +127,18 @@ pub struct SqlWriteSettings {
 impl SqlWriteSettings {
     /// Returns the sink capabilities that follow from these settings.
     pub fn terms(&self) -> SinkCapabilities {
-        if self.mapping == SqlMapping::Auto {
-            SinkCapabilities::new()
-                .supporting(&[TableEventKind::Truncate, TableEventKind::SchemaChange])
+        let events: &[TableEventKind] = if self.mapping == SqlMapping::Auto {
+            &[TableEventKind::Truncate, TableEventKind::SchemaChange]
         } else if self.supports_truncate() {
-            SinkCapabilities::new().supporting(&[TableEventKind::Truncate])
+            &[TableEventKind::Truncate]
         } else {
-            SinkCapabilities::new()
+            &[]
+        };
+        let capabilities = SinkCapabilities::new().supporting(events);
+        if self.history.is_some() {
+            capabilities.with_history()
+        } else {
+            capabilities
         }
     }
 

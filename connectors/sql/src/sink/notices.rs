@@ -55,6 +55,15 @@ impl TableNotices {
         }
     }
 
+    /// Reports that the target no longer has transactions that it had committed.
+    pub(crate) fn rolled_back(&mut self) {
+        let detail = "the target lacks changes that it had committed, so it was restored from a \
+                      backup or failed over";
+        tracing::error!("{detail}");
+        let detail = format!("{detail}; run `hermod verify --repair`");
+        self.push(Text::new(), TableNoticeKind::Diverged, detail);
+    }
+
     /// Logs once a problem that may well be intended.
     pub(crate) fn warn(&mut self, source: &Message, detail: &str) {
         let table = source.qualified_table();

@@ -9,7 +9,7 @@ use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, SinkOwnership, Text,
 };
 
-use super::origins::TableOriginSet;
+use super::origins::{FENCE_ROWS, OtherWriter, TableOriginSet};
 use crate::hex::decode_hex;
 
 /// A result row with every value as text.
@@ -208,6 +208,23 @@ pub async fn record_origins<C: SqlTextClient>(
     }
     client.query_as_text("COMMIT").await?;
     Ok(origins)
+}
+
+/// Reads the origins that other sinks have recorded.
+pub async fn other_writers<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+) -> Result<Vec<OtherWriter>, ConnectorError> {
+    let select = format!(
+        "SELECT CAST(workflow AS CHAR), CAST(sink AS CHAR), HEX(position) FROM {} WHERE {FENCE_ROWS}",
+        client.offset_table_name()
+    );
+    let writer = |row: SqlTextRow| {
+        let [workflow, sink, origins] = <[Option<String>; 3]>::try_from(row).ok()?;
+        OtherWriter::from_row(cx, workflow?, sink?, &decode_hex(&origins?)?)
+    };
+    let rows = client.query_as_text(&select).await?;
+    Ok(rows.into_iter().filter_map(writer).collect())
 }
 
 fn table_state_predicate(client: &impl SqlTextClient, cx: &SinkContext, key: &str) -> String {

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use hermod_sdk::{ConnectorError, ErrorKind, Message, fingerprint};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, SinkContext, fingerprint};
 
 /// A target table and a source table, each identified by a hash of its name.
 pub type TableOrigin = (u64, u64);
@@ -20,6 +20,44 @@ const FORMAT_VERSION: u8 = 1;
 /// The set of source-to-target table pairs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TableOriginSet(BTreeSet<TableOrigin>);
+
+/// Another sink that uses the same offset table.
+#[derive(Clone, Debug)]
+pub struct OtherWriter {
+    /// The ID of its workflow.
+    pub workflow: String,
+    /// Its own ID.
+    pub sink: String,
+    /// The origins in its fence row.
+    pub origins: TableOriginSet,
+}
+
+impl OtherWriter {
+    /// Decodes a fence row. Returns `None` for the asking sink's own, and for one that is unreadable,
+    /// which is its owner's to report.
+    pub fn from_row(
+        cx: &SinkContext,
+        workflow: String,
+        sink: String,
+        bytes: &[u8],
+    ) -> Option<Self> {
+        let is_own = workflow == *cx.workflow && sink == *cx.sink;
+        let origins = TableOriginSet::from_bytes(bytes).ok().filter(|_| !is_own)?;
+        Some(Self {
+            workflow,
+            sink,
+            origins,
+        })
+    }
+
+    /// Returns a hash of its workflow and ID.
+    pub(crate) fn id(&self) -> u64 {
+        fingerprint(format!("{}\0{}", self.workflow, self.sink).as_bytes())
+    }
+}
+
+/// Selects the fence rows that have origins, as opposed to offsets and table states.
+pub const FENCE_ROWS: &str = "stream = '' AND position IS NOT NULL AND sink NOT LIKE 'table:%'";
 
 /// Returns the origin for a message's source table and the quoted name of its target table.
 pub(crate) fn origin(table: &str, message: &Message) -> TableOrigin {
@@ -81,6 +119,11 @@ impl TableOriginSet {
             .filter(|(_, other)| *other != source)
             .take(2)
             .count()
+    }
+
+    /// Returns whether any source table feeds the target table.
+    pub(crate) fn has_target(&self, origin: TableOrigin) -> bool {
+        self.contains(origin) || self.other_sources(origin) > 0
     }
 
     /// Returns whether the target table may also hold rows from another source table.

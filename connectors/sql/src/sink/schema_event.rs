@@ -125,7 +125,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 let record = event.record(&self.batch.token.stream, 0, &[]);
                 let columns = event.shape.columns();
                 let mut known = self.create(&name, source, columns, Some(record)).await?;
-                self.catalog.add_origin(&known, source);
+                self.claim(&mut known, source).await?;
                 return self.finish_event(&mut known, event).await;
             }
             None => return Ok(()),
@@ -134,11 +134,11 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             .catalog
             .origins
             .contains(origin(&known.table.sql, source));
-        let is_shared = self.is_shared(&known, source);
-        if !is_origin && (is_shared || !is_intended) {
+        if !is_origin && (!is_intended || self.is_shared(&known, source)) {
             return Ok(());
         }
-        self.catalog.add_origin(&known, source);
+        self.claim(&mut known, source).await?;
+        let is_shared = self.is_shared(&known, source);
         if (is_shared || settings.ignores_schema_changes())
             && let Some(change) = event.change_to_rows()
         {

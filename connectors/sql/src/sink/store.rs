@@ -5,8 +5,11 @@ use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_sdk::{Batch, CommittedOffset, ConnectorError, IndexDefinition, Position, SinkContext};
 
 use super::{
-    alteration::TableAlteration, coalesce::SqlWriteStep, error::SqlTransactionError,
-    origins::TableOriginSet, table::SqlTargetTable,
+    alteration::TableAlteration,
+    coalesce::SqlWriteStep,
+    error::SqlTransactionError,
+    origins::{OtherWriter, TableOriginSet},
+    table::SqlTargetTable,
 };
 use crate::name::SqlTableName;
 
@@ -142,6 +145,10 @@ pub trait SqlSinkConnection: Send + 'static {
         cx: &SinkContext,
         new: &TableOriginSet,
     ) -> Result<TableOriginSet, ConnectorError>;
+
+    /// Reads the origins that other sinks have recorded in the same offset table.
+    async fn other_writers(&mut self, cx: &SinkContext)
+    -> Result<Vec<OtherWriter>, ConnectorError>;
 
     /// Starts a transaction and locks the stream's offset row.
     async fn begin(

@@ -166,7 +166,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let mut session = self.take_session().await?;
         let rewound = timeout(self.timeout, session.store.rewind(&self.cx, last)).await;
         rewound.map_err(|_| timed_out("rewinding the sink's offset", self.timeout))??;
-        self.session = Some(session);
+        (self.session, self.state.confirmed) = (Some(session), last);
         Ok(())
     }
 }

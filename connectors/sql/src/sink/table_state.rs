@@ -35,6 +35,13 @@ pub(crate) struct TableState {
     pub(crate) sequences: Vec<String>,
     /// Unique indexes that were copied from the source.
     pub(crate) indexes: Vec<String>,
+    /// The IDs of the workflow's sources that have written to it. One is empty while it is the only
+    /// source that captures tables.
+    pub(crate) sources: Vec<String>,
+    /// The other sinks that wrote to an earlier table of this name, by [`OtherWriter::id`].
+    ///
+    /// [`OtherWriter::id`]: super::origins::OtherWriter::id
+    pub(crate) former_writers: Vec<u64>,
     /// The last schema change event.
     pub(crate) event: Option<SchemaEventRecord>,
     /// The IDs of the latest events whose column changes were applied completely, oldest first.

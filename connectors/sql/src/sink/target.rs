@@ -17,6 +17,7 @@ use super::{
     error::SqlTransactionError,
     naming::column_names,
     notices::TableNotices,
+    sharing::add_source,
     store::SqlSinkConnection,
     table::SqlTargetTable,
     table_state::{SchemaEventRecord, TableState, has_name, insert_name},
@@ -106,7 +107,7 @@ fn mark_inferred(columns: &mut [Column], state: &mut TableState, settings: &SqlW
 
 /// Returns whether a message changes a table that was copied before, unlike the start of a snapshot
 /// or an entry of a log.
-fn follows_earlier_rows(message: &Message) -> bool {
+pub(crate) fn follows_earlier_rows(message: &Message) -> bool {
     match message.table_event() {
         Some(TableEvent::SchemaChange { changes, .. }) => !changes.is_empty(),
         Some(_) => false,
@@ -234,6 +235,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let is_lost = self.catalog.origins.has_source(source)
             && !(earlier.columns.is_empty() && earlier.inferred.is_empty());
         state.event = event;
+        add_source(&mut state.sources, source);
         if settings.mapping == SqlMapping::Auto {
             // This also replaces the state of an earlier table with the same name.
             let (key, bytes) = (TableState::key(self.cx, name), state.to_bytes());
@@ -247,7 +249,13 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             self.notices.diverged(source, detail);
         }
         let known = self.describe_and_load(name).await;
-        known.map_err(TableResolveError::Table)
+        let mut known = known.map_err(TableResolveError::Table)?;
+        if settings.mapping == SqlMapping::Auto {
+            let mut state = known.state.clone();
+            state.former_writers = self.former_writers(&known, source);
+            self.save_state(&mut known, state).await?;
+        }
+        Ok(known)
     }
 
     /// Changes a table regardless of `on_schema_change`. Returns whether that had any effect.

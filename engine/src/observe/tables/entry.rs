@@ -20,6 +20,8 @@ pub(super) struct TableEntry {
     pub(super) is_unseen: bool,
     /// Dead letters that a run with another buffer left open. They may be on another node.
     pub(super) inherited_dead_letters: u64,
+    /// Whether a sink has dead-lettered one of its changes in this run.
+    pub(super) has_had_dead_letters: bool,
     pub(super) changes: u64,
     /// Ingest time of the newest message, and how old its change was by then.
     pub(super) newest_ms: i64,

@@ -11,7 +11,7 @@ use super::{
         DivergenceCause, TableSchemaChange, TableTimelineEntry, TableTimelineKind,
         TableVerification, VerificationVerdict,
     },
-    stored::{StoredTables, TableRecord},
+    stored::{ConfirmedOffset, StoredTables, TableRecord},
 };
 use crate::primitives::clock;
 
@@ -27,7 +27,12 @@ pub(super) struct TrackerState {
     stream: String,
     pub(super) tables: BTreeMap<String, TableEntry>,
     /// Whether the source lists its tables, as far as this or an earlier run has seen.
-    is_listed: bool,
+    pub(super) is_listed: bool,
+    pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
+    /// When a change of an offset in `sinks` last counted as a revision, and whether one has
+    /// happened since.
+    pub(super) offsets_touched_ms: i64,
+    pub(super) has_newer_offsets: bool,
     /// Number of listings in this run.
     listings: u64,
     /// Whether the latest listing has a table whose snapshot has not finished.
@@ -50,7 +55,7 @@ impl TrackerState {
     }
 
     pub(super) fn restore(&mut self, stored: StoredTables) {
-        self.is_listed = stored.is_listed;
+        (self.is_listed, self.sinks) = (stored.is_listed, stored.sinks);
         let has_moved = stored.stream != self.stream;
         for (name, record) in stored.tables {
             for divergence in record.divergences.iter().filter(|_| !record.is_retired) {
@@ -85,6 +90,7 @@ impl TrackerState {
         StoredTables {
             stream: self.stream.clone(),
             is_listed: self.is_listed,
+            sinks: self.sinks.clone(),
             tables: tables
                 .map(|(name, entry)| (name.clone(), entry.record.clone()))
                 .collect(),
@@ -111,7 +117,7 @@ impl TrackerState {
         Some(entry)
     }
 
-    fn touch(&mut self, urgency: SaveUrgency) {
+    pub(super) fn touch(&mut self, urgency: SaveUrgency) {
         self.revision += 1;
         if urgency == SaveUrgency::Now {
             self.urgent_revision = self.revision;
@@ -177,6 +183,19 @@ impl TrackerState {
             self.announce_divergence(table, sink, reason);
         } else {
             self.touch(SaveUrgency::Eventually);
+        }
+    }
+
+    /// Marks every table that the source captures as diverged in one sink.
+    pub(super) fn diverge_all(&mut self, cause: DivergenceCause, sink: Option<&str>, reason: &str) {
+        let captured = self.current().filter(|(_, entry)| entry.record.is_captured);
+        let captured = captured.map(|(name, entry)| (name.clone(), entry.is_unseen));
+        for (table, is_unseen) in captured.collect::<Vec<_>>() {
+            self.diverge(&table, cause, sink, reason);
+            // This is no sign that the table is still part of the workflow.
+            if let Some(entry) = self.tables.get_mut(&table) {
+                entry.is_unseen = is_unseen;
+            }
         }
     }
 
@@ -382,7 +401,9 @@ impl TrackerState {
             }
             match (previous, count) {
                 (0, _) => self.announce_divergence(&table, None, DEAD_LETTERS_REASON),
-                (_, 0) => self.announce_repair(&table, "its dead letters were replayed"),
+                (_, 0) => {
+                    self.announce_repair(&table, "its dead letters were replayed or superseded");
+                }
                 _ => self.touch(SaveUrgency::Eventually),
             }
         }

@@ -1,5 +1,7 @@
 //! The table status that outlives a run, stored as zstd-compressed JSON.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +23,15 @@ pub(super) struct StoredTables {
     /// Whether the source lists its tables in its report.
     pub(super) is_listed: bool,
     pub(super) tables: Vec<(String, TableRecord)>,
+    /// The workflow's sinks, and for a database the offset that it is known to have committed.
+    pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
+}
+
+/// An offset that a sink's target has committed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ConfirmedOffset {
+    pub(super) stream: String,
+    pub(super) seq: u64,
 }
 
 /// What is stored about one table.

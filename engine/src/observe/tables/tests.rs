@@ -181,3 +181,55 @@ fn i9_stored_status_is_bounded_and_keeps_every_divergence() {
     assert_eq!(tables.len(), 5_000);
     assert!(tables.iter().all(|table| table.divergences.len() == 1));
 }
+
+/// Returns a tracker that continues from an earlier one, with a table that the source lists.
+fn restarted(earlier: Option<&TableTracker>, sinks: &[&str]) -> TableTracker {
+    let stored = earlier.map(|tracker| tracker.encode().unwrap().0);
+    let tracker = TableTracker::new("w", "s", stored.as_deref());
+    let sinks: Vec<Text> = sinks.iter().map(|sink| Text::from(*sink)).collect();
+    tracker.set_sinks(&sinks, |index| sinks[index] != "log");
+    tracker.apply_listing(&[TableReport::new("t", hermod_sdk::TablePhase::Streaming)]);
+    tracker
+}
+
+fn diverged_sinks(tracker: &TableTracker) -> Vec<String> {
+    let divergences = tracker.statuses(None).remove(0).divergences;
+    divergences.into_iter().filter_map(|one| one.sink).collect()
+}
+
+#[test]
+fn i12_sink_that_is_added_later_has_diverged() {
+    let first = restarted(None, &["a"]);
+    assert_eq!(diverged_sinks(&first), [""; 0]);
+    let second = restarted(Some(&first), &["a", "b", "log"]);
+    assert_eq!(diverged_sinks(&second), ["b"]);
+    let without_a = restarted(Some(&first), &["log"]);
+    assert_eq!(diverged_sinks(&restarted(Some(&without_a), &["a"])), ["a"]);
+}
+
+#[test]
+fn i12_target_that_lacks_its_last_commit_has_diverged() {
+    let offset = |stream: &str, last| hermod_sdk::CommittedOffset {
+        stream: stream.into(),
+        epoch: 1,
+        last,
+        position: None,
+    };
+    for (found, is_diverged) in [
+        (vec![offset("other", 1), offset("s", 7)], false),
+        (vec![offset("s", 9)], false),
+        (vec![offset("s", 6), offset("other", 9)], true),
+        (Vec::new(), true),
+    ] {
+        let first = restarted(None, &["a"]);
+        first.check_committed("a", &[]);
+        first.record_committed("a", "s", 7);
+        let second = restarted(Some(&first), &["a"]);
+        second.check_committed("a", &found);
+        assert_eq!(
+            !diverged_sinks(&second).is_empty(),
+            is_diverged,
+            "{found:?}"
+        );
+    }
+}

@@ -5,10 +5,12 @@ use std::{
     time::Duration,
 };
 
+use hermod_sdk::Text;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Pipeline, PipelineShared, Workflow};
 use crate::{
+    RowSteps,
     buffer::table_store::{TableStorage, TableStore},
     dead_letter::{DeadLetterQueue, tables::DeadLetterCensus},
     observe::tables::{
@@ -17,7 +19,7 @@ use crate::{
             DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification,
         },
     },
-    plan::WorkflowPlan,
+    plan::{SinkPlan, WorkflowPlan, stores_rows},
     primitives::stop::StopReason,
     runtime::takeover::WorkflowTakeover,
     storage::log::{DataLog, LogError},
@@ -49,7 +51,20 @@ pub(super) fn open(
         (None, None) => TableStorage::Nowhere,
     };
     let stream = takeover.buffer.stream();
-    Arc::new(TableStore::open(&plan.id, stream, storage))
+    let store = TableStore::open(&plan.id, stream, storage);
+    let sinks: Vec<Text> = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
+    // A source without a position starts with a snapshot.
+    let needs_history =
+        |index: usize| takeover.position.is_some() && copies_all_tables(plan, &plan.sinks[index]);
+    store.tracker.set_sinks(&sinks, needs_history);
+    Arc::new(store)
+}
+
+/// Returns whether a sink stores rows by key, and receives them from every source.
+fn copies_all_tables(plan: &WorkflowPlan, sink: &SinkPlan) -> bool {
+    let mut sources = plan.graph.nodes.iter().filter(|step| step.kind == "source");
+    stores_rows(&*sink.factory)
+        && sources.all(|source| matches!(RowSteps::new(plan, &source.id, &sink.id), Ok(Some(_))))
 }
 
 /// Updates and saves the status until the future is dropped.
@@ -120,6 +135,7 @@ impl Pipeline {
             return;
         }
         advance_repairs(&self.shared);
+        self.shared.tables.tracker.include_offsets();
         let saved = self.shared.tables.save(SaveUrgency::Eventually);
         if !matches!(timeout(LAST_SAVE_TIMEOUT, saved).await, Ok(Ok(()))) {
             let workflow = &self.shared.plan.id;

@@ -77,6 +77,11 @@ pub struct MongodbSinkConfig {
     #[serde(default)]
     #[schemars(example = "{payload.customer}")]
     pub id: Option<String>,
+    /// Whether the rows of several source tables are meant to share a collection under their keys, as
+    /// shards do. Otherwise, such tables are marked as diverged.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub merge_tables: bool,
     /// The type of document IDs: `text`, `number`, `object_id`, or `auto` to use the type of the
     /// key columns and fall back to a string.
     #[serde(default)]
@@ -109,6 +114,7 @@ impl MongodbSinkConfig {
             collection: default_collection(),
             operation: MongodbOperation::default(),
             id: None,
+            merge_tables: false,
             id_type: MongodbIdType::default(),
             document: MongodbDocumentLayout::default(),
             format: OutputFormat::default(),

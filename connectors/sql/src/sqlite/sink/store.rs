@@ -21,7 +21,7 @@ use crate::{
         coalesce::{SqlStatementKind, SqlWriteStep},
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
-        origins::TableOriginSet,
+        origins::{OtherWriter, TableOriginSet},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
         target::end_transaction,
@@ -238,6 +238,13 @@ impl SqlSinkConnection for SqliteSinkConnection {
 
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
         offset_table::rewind(self, cx, last).await
+    }
+
+    async fn other_writers(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<OtherWriter>, ConnectorError> {
+        offset_table::other_writers(self, cx).await
     }
 
     async fn record_origins(
