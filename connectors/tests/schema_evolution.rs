@@ -406,6 +406,22 @@ async fn check_swapped_table(target: &mut Target<'_>) {
     assert_eq!(target.sql("SELECT b FROM swapped WHERE a IS NULL"), "2");
 }
 
+/// A snapshot that is ahead of the source's log has no schema change event before it.
+async fn check_unannounced_key(target: &mut Target<'_>) {
+    let keyless = [integer("id", 32), integer("n", 32)];
+    let values = json!({"id": 7, "n": 7});
+    let twin = row("ahead", &keyless, Operation::Snapshot, &values);
+    target.write(&[numbered("ahead", 1)]).await;
+    target.sink.take_notices();
+    target.write(std::slice::from_ref(&twin)).await;
+    assert_eq!(diverged_tables(target), "ahead");
+    let truncate = Message::of_table("t", TableEvent::truncate_before_snapshot());
+    let snapshot = [truncate.with_table("ahead"), twin.clone(), twin];
+    target.write(&snapshot).await;
+    assert_eq!(target.sql("SELECT id FROM ahead"), "7 7");
+    assert_eq!(diverged_tables(target), "");
+}
+
 /// Returns the tables that were reported as diverged since the last call.
 fn diverged_tables(target: &mut Target<'_>) -> String {
     let notices = target.sink.take_notices().into_iter();
@@ -472,6 +488,7 @@ async fn check_all(target: &mut Target<'_>) {
     check_keyless_table(target).await;
     check_documents(target).await;
     check_names(target).await;
+    check_unannounced_key(target).await;
     check_damaged_tables(target).await;
     sharing::check_all(target).await;
 }

@@ -5,7 +5,7 @@
 //! schema decides, because only it reflects all of the workflow's steps. But a script may give a column
 //! another type in each row, or none, so the event's columns stand in for those.
 
-use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message};
+use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, Operation};
 
 use super::{
     alteration::TableAlteration,
@@ -111,8 +111,7 @@ fn has_outdated_key(known: &KnownTable, columns: &[Column]) -> bool {
     };
     let has_old_key = is_same_set(&table.key, &old_key)
         || (old_key.is_empty() && table.key.iter().all(is_surrogate));
-    known.state.expects_change
-        && !previous.is_empty()
+    !previous.is_empty()
         && has_old_key
         && key_indexes(table, columns).is_none_or(|key| !is_same_set(&key, &old_key))
 }
@@ -164,7 +163,11 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let is_shared = self.is_shared(known, source);
         let may_alter = !is_shared && !settings.ignores_schema_changes();
         let has_key = uses_source_key(settings);
-        let is_key_outdated = has_key && has_outdated_key(known, &columns);
+        let has_other_key = has_key && has_outdated_key(known, &columns);
+        if has_other_key && may_alter {
+            self.notice_new_key(known, source, is_first).await?;
+        }
+        let is_key_outdated = has_other_key && known.state.expects_change;
         let is_key_partial = has_key && has_partial_key(known, &columns);
         let is_pending = known.state.expects_change || !known.state.outdated.is_empty();
         if may_alter && (is_pending || is_key_partial) {
@@ -212,6 +215,33 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             complete_columns(&mut state, columns);
         }
         Ok(self.save_state(known, state).await?)
+    }
+
+    /// Handles a row with another key that no event has announced. A snapshot can be ahead of its
+    /// source's log, and thus of the event.
+    async fn notice_new_key(
+        &mut self,
+        known: &mut KnownTable,
+        source: &Message,
+        is_first: bool,
+    ) -> Result<(), TableResolveError> {
+        if known.state.expects_change || source.operation != Operation::Snapshot {
+            return Ok(());
+        }
+        if !is_first {
+            return Err(TableResolveError::Deferred);
+        }
+        if self.store.is_empty(&known.table).await? {
+            let mut state = known.state.clone();
+            state.expects_change = true;
+            return Ok(self.save_state(known, state).await?);
+        }
+        let detail = format!(
+            "the source's key is no longer that of table `{}`; request a snapshot",
+            known.name
+        );
+        self.notices.diverged(source, detail);
+        Ok(())
     }
 
     /// Widens the columns that were widened at the source. Any other change of type has to wait
