@@ -93,6 +93,10 @@ fn hex_expression(dialect: Dialect, column: &str, class: ValueClass) -> String {
 
 /// Removes the differences in notation between the databases.
 fn normalize(hex: &str, class: ValueClass) -> String {
+    // MySQL does not pad the digits of a number, which a column may still hold before its type changes.
+    if hex.len() % 2 == 1 {
+        return format!("the number 0x{hex}");
+    }
     let digits = (0..hex.len()).step_by(2);
     let bytes = digits.map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap());
     let text = String::from_utf8(bytes.collect());
