@@ -93,4 +93,31 @@ mod tests {
         assert_eq!(find("west", "accounts"), Some(expected));
         assert_eq!(find("west", "accounts"), None);
     }
+
+    #[test]
+    fn i12_both_tables_diverge_unless_they_are_merged_on_purpose() {
+        let record = |(table, seq): (&str, u64)| {
+            let row = Message::new("1", "{}").with_operation(Operation::Create);
+            let message = row.with_key("1").with_table(table.to_owned());
+            hermod_sdk::SinkRecord { seq, message }
+        };
+        let batch = Batch {
+            records: ["a", "b", "b"].into_iter().zip(0..).map(record).collect(),
+            token: hermod_sdk::BatchToken {
+                stream: "s".into(),
+                epoch: 1,
+                first: 0,
+                last: 2,
+                position: None,
+            },
+        };
+        for (is_intended, expected) in [(false, &["a", "b"][..]), (true, &[])] {
+            let mut targets = SharedTargets::new(is_intended);
+            targets.check(&batch, "index", |_| Some("all".into()));
+            let notices = targets.notices.iter();
+            let diverged = notices.filter(|notice| notice.kind == TableNoticeKind::Diverged);
+            let tables: Vec<&str> = diverged.map(|notice| &*notice.table).collect();
+            assert_eq!(tables, expected);
+        }
+    }
 }
