@@ -1,9 +1,10 @@
 //! Brings a table's types, constraints and key in line with the rows that arrive (I12).
 //!
 //! A column is widened as soon as a value needs it. Anything else happens at the first row after the
-//! source has announced a schema change, and only to the parts that changed at the source. The row's
-//! schema decides, because only it reflects all of the workflow's steps. But a script may give a column
-//! another type in each row, or none, so the event's columns stand in for those.
+//! source has announced a schema change, or at the first snapshot row with another key, and only to
+//! the parts that changed at the source. The row's schema decides, because only it reflects all of the
+//! workflow's steps. But a script may give a column another type in each row, or none, so the event's
+//! columns are used for those.
 
 use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, Operation};
 
