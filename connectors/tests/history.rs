@@ -118,11 +118,7 @@ async fn sqlite_keeps_row_history() {
         format!("CAST(strftime('%s', {time}) - 1767225600 AS TEXT)")
     });
     check_row_history(&mut sink, || {
-        let output = std::process::Command::new("sqlite3")
-            .arg(&path)
-            .arg(&sql)
-            .output()
-            .unwrap();
+        let output = crate::sqlite::run_sqlite(&path, &sql);
         let rows = String::from_utf8(output.stdout).unwrap();
         rows.trim_end().replace('\n', " ")
     })

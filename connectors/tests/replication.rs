@@ -127,11 +127,8 @@ async fn replicates_database_to_each_sql_sink_with_minimal_config() {
         maria.sql(portable_query).replace('\t', "|"),
         source.sql(portable_query)
     );
-    let output = std::process::Command::new("sqlite3")
-        .arg(&file)
-        .arg(portable_query)
-        .output();
-    let output = String::from_utf8(output.unwrap().stdout).unwrap();
+    let output = crate::sqlite::run_sqlite(&file, portable_query);
+    let output = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.trim_end(), source.sql(portable_query));
     drop(cdc);
     for sink in &mut sinks {

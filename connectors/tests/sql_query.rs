@@ -6,7 +6,7 @@ mod matrix;
 mod order;
 mod values;
 
-use std::{path::Path, process::Command, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use hermod_sdk::{
     ConnectorError, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext,
@@ -122,8 +122,7 @@ pub(crate) fn sqlite_url(file: &Path) -> String {
 
 /// Runs SQL on a file with the `sqlite3` CLI and returns the rows on one line.
 pub(crate) fn sqlite(file: &Path, sql: &str) -> String {
-    let output = Command::new("sqlite3").arg(file).arg(sql).output();
-    let output = output.expect("`sqlite3` can be run");
+    let output = crate::sqlite::run_sqlite(file, sql);
     assert!(output.status.success(), "{output:?}");
     let rows = String::from_utf8(output.stdout).unwrap();
     rows.trim_end().replace('\n', " ")

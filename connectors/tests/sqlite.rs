@@ -5,7 +5,7 @@ mod rejections;
 use std::{
     io::{Read as _, Write as _},
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{Command, Output, Stdio},
     sync::Arc,
 };
 
@@ -32,6 +32,13 @@ fn factory(path: &Path, mut overrides: Value) -> Arc<dyn SinkFactory> {
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
+/// Runs SQL with the CLI. Like any client of a file that others use, it waits for their locks.
+pub(super) fn run_sqlite(file: &Path, sql: &str) -> Output {
+    let mut command = Command::new("sqlite3");
+    command.args(["-cmd", ".timeout 30000"]).arg(file).arg(sql);
+    command.output().expect("`sqlite3` can be run")
+}
+
 /// A database file in a temporary directory.
 pub(super) struct TempSqliteFile(TempDir);
 
@@ -51,8 +58,7 @@ impl TempSqliteFile {
 
     /// Runs SQL on the file and returns the rows on one line.
     pub(super) fn sql(&self, sql: &str) -> String {
-        let output = Command::new("sqlite3").arg(self.path()).arg(sql).output();
-        let output = output.expect("`sqlite3` can be run");
+        let output = run_sqlite(&self.path(), sql);
         assert!(output.status.success(), "{output:?}");
         let rows = String::from_utf8(output.stdout).unwrap();
         rows.trim_end().replace('\n', " ")

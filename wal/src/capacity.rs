@@ -198,7 +198,7 @@ pub(crate) fn run(shared: &Arc<SharedLogState>) {
         let elapsed = started.elapsed();
         quota::refresh(shared);
         let writers_are_waiting =
-            quota::protect_compaction(shared, schedule == ReclaimSchedule::Now);
+            quota::grant_write_credit(shared, schedule == ReclaimSchedule::Now);
         // While the log grows, the writer seals one segment for each file created here.
         shared.indexes.save(false);
         let supply = top_up(shared);

@@ -343,7 +343,7 @@ impl LogSegmentWriter {
         if out_of_space {
             publish_capacity(&self.shared);
         }
-        if self.shared.state().trimmed {
+        if self.shared.state().needs_capacity_thread() {
             self.shared.pool.wake();
         }
         if self.active.end > self.active.header.capacity / 4 {

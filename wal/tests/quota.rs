@@ -1,7 +1,13 @@
 //! Quotas shared by several streams.
 
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use hermod_wal::disk::{
+    Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode, NativeDisk,
+};
 use hermod_wal::{AppendError, Batch, Log, LogOptions, QuotaGroup, Seq, StreamId};
 
 use crate::basics::{open, small_options_in};
@@ -47,8 +53,58 @@ fn group_shares_its_limit_and_dependent_streams_cannot_block_it() {
     write(&log, a, 2000).unwrap();
 }
 
+/// A disk on which the capacity thread is slow to prepare files, so that the writer outruns it.
+#[derive(Debug)]
+struct SlowPrefillDisk(NativeDisk);
+
+impl Disk for SlowPrefillDisk {
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>> {
+        let is_capacity_thread = std::thread::current().name() == Some("wal-room");
+        if is_capacity_thread && access == FileAccessMode::Fill {
+            std::thread::sleep(Duration::from_millis(500));
+        }
+        self.0.open(path, access)
+    }
+    fn create_dir(&self, dir: &Path) -> io::Result<()> {
+        self.0.create_dir(dir)
+    }
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
+        self.0.list(dir)
+    }
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
+        self.0.lock(path)
+    }
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.0.rename(from, to)
+    }
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.0.link(from, to)
+    }
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        self.0.remove(path)
+    }
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        self.0.sync_dir(dir)
+    }
+    fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
+        self.0.space(dir)
+    }
+    fn entropy(&self) -> u64 {
+        self.0.entropy()
+    }
+}
+
 #[test]
 fn i13_group_at_default_quota_never_blocks_the_rest_of_the_log() {
+    write_past_a_stuck_group(Arc::new(NativeDisk));
+}
+
+#[test]
+fn i13_fast_writer_leaves_room_for_late_compaction() {
+    write_past_a_stuck_group(Arc::new(SlowPrefillDisk(NativeDisk)));
+}
+
+fn write_past_a_stuck_group(disk: Arc<dyn Disk>) {
     let dir = tempfile::tempdir().unwrap();
     let options = LogOptions {
         quota_bytes: Some(32 << 20),
@@ -56,7 +112,7 @@ fn i13_group_at_default_quota_never_blocks_the_rest_of_the_log() {
         reserve_bytes: 2 << 20,
         ..small_options_in(&dir)
     };
-    let log = Log::open(options).unwrap();
+    let log = Log::open_on(options, disk).unwrap();
     let [stuck, healthy] = ["stuck", "healthy"].map(|name| {
         let mut group = QuotaGroup::default();
         group.streams = vec![log.stream(name).unwrap()];

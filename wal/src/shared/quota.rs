@@ -56,11 +56,15 @@ pub(crate) fn set_group(shared: &SharedLogState, group: QuotaGroup) {
     let default = default_quota(shared, capacity(shared));
     let group = Arc::new(group);
     let mut state = shared.state();
-    state.default_quota = Some(default);
+    let is_first = state.default_quota.replace(default).is_none();
     for id in group.streams.iter().chain(&group.dependent_streams) {
         if let Some(stream) = state.streams.get_mut(id) {
             stream.quota_group = Some(Arc::clone(&group));
         }
+    }
+    drop(state);
+    if is_first {
+        grant_write_credit(shared, false);
     }
 }
 
@@ -131,23 +135,27 @@ pub(crate) fn refresh(shared: &SharedLogState) {
     }
 }
 
-/// Throttles appends while compaction needs the last free segments, and returns whether it does.
-/// Otherwise a fast writer could take them, and a group at its quota would permanently pin all
-/// garbage behind it.
-pub(crate) fn protect_compaction(shared: &SharedLogState, is_compacting: bool) -> bool {
-    let is_needed = is_compacting && shared.state().default_quota.is_some();
-    let should_throttle = is_needed && {
-        let capacity = capacity(shared);
-        let sizes = shared.pool.sizes;
-        let reserve_bytes = u64::from(sizes.reserve_bytes) * sizes.reserve_max as u64;
-        let segment_bytes = u64::from(sizes.segment_bytes);
-        let state = shared.state();
-        let live_bytes: u64 = state.live.values().map(|pin| pin.bytes).sum();
-        let unused =
-            capacity.saturating_sub(live_bytes + reserve_bytes) / segment_bytes * segment_bytes;
-        let active = state.active.as_ref();
-        unused + active.map_or(0, |active| active.remaining_bytes() as u64) < segment_bytes * 5 / 2
-    };
-    shared.state().compaction_has_priority = should_throttle;
-    should_throttle
+/// Sets how much writers may append until the next call, and returns whether they must wait.
+///
+/// Compaction needs the last free segments. If a fast writer took them while the capacity thread
+/// was busy, a group at its quota would permanently pin all garbage behind it. So those segments are
+/// handed out in small portions, and not at all during compaction.
+pub(crate) fn grant_write_credit(shared: &SharedLogState, is_compacting: bool) -> bool {
+    if shared.state().default_quota.is_none() {
+        return false;
+    }
+    let capacity = capacity(shared);
+    let sizes = shared.pool.sizes;
+    let reserve_bytes = u64::from(sizes.reserve_bytes) * sizes.reserve_max as u64;
+    let segment_bytes = u64::from(sizes.segment_bytes);
+    let mut state = shared.state();
+    let live_bytes: u64 = state.live.values().map(|pin| pin.bytes).sum();
+    let unused =
+        capacity.saturating_sub(live_bytes + reserve_bytes) / segment_bytes * segment_bytes;
+    let active = state.active.as_ref();
+    let free = unused.saturating_add(active.map_or(0, |active| active.remaining_bytes() as u64));
+    let surplus = free.saturating_sub(state.pending_bytes() as u64 + segment_bytes * 5 / 2);
+    let portion = if is_compacting { 0 } else { segment_bytes / 8 };
+    state.write_credit = surplus.max(portion);
+    state.write_credit == 0
 }

@@ -113,8 +113,9 @@ pub(crate) struct LogMemoryState {
     pub(crate) remaining_capacity: Option<u64>,
     /// Set once a quota group exists.
     pub(crate) default_quota: Option<DefaultGroupQuota>,
-    /// Whether compaction needs the remaining space, so that ordinary batches must wait.
-    pub(crate) compaction_has_priority: bool,
+    /// Bytes that ordinary batches may take before they must wait for the capacity thread, which
+    /// may need the remaining space for compaction.
+    pub(crate) write_credit: u64,
     pub(crate) capacity_waiters: Vec<(u64, LogWakeSignal)>,
     pub(crate) next_waiter: u64,
     pub(crate) counts: LogCounters,
@@ -170,7 +171,7 @@ impl LogMemoryState {
             index: SegmentIndex::default(),
             remaining_capacity: None,
             default_quota: None,
-            compaction_has_priority: false,
+            write_credit: u64::MAX,
             capacity_waiters: Vec::new(),
             next_waiter: 0,
             counts: LogCounters::default(),
@@ -242,8 +243,13 @@ impl LogMemoryState {
     /// Returns whether backpressure has ended, so that capacity waiters should be woken.
     pub(crate) fn has_capacity(&self) -> bool {
         self.phase != LogPhase::Full
-            && !self.compaction_has_priority
+            && self.write_credit > 0
             && self.tail.pending_bytes <= self.limits.pending / 2
+    }
+
+    /// Returns whether there may be segments to reclaim, or writers have run out of credit.
+    pub(crate) fn needs_capacity_thread(&self) -> bool {
+        self.trimmed || self.write_credit == 0
     }
 
     pub(crate) fn take_capacity_waiters(&mut self) -> Vec<LogWakeSignal> {

@@ -40,10 +40,16 @@ impl LogMemoryState {
     /// Validates a batch and assigns its LSN and its records' sequence numbers. On error, nothing
     /// has changed.
     pub(crate) fn append(&mut self, batch: Batch) -> Result<AcceptedBatch, AppendError> {
-        if self.compaction_has_priority && self.phase == LogPhase::Open && !batch.reserved {
+        if batch.reserved {
+            return self.accept(batch);
+        }
+        if self.write_credit == 0 && self.phase == LogPhase::Open {
             return Err(AppendError::Busy);
         }
-        self.accept(batch)
+        let bytes = batch.bytes() as u64;
+        let accepted = self.accept(batch)?;
+        self.write_credit = self.write_credit.saturating_sub(bytes);
+        Ok(accepted)
     }
 
     fn accept(&mut self, mut batch: Batch) -> Result<AcceptedBatch, AppendError> {
