@@ -1,18 +1,14 @@
 //! The `Source` implementation of `postgres_cdc`.
 
-use std::{
-    hash::{BuildHasher as _, RandomState},
-    sync::Arc,
-    time::Duration,
-};
+mod registration;
+
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
 use hermod_sdk::{
-    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
-    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceBatch, SourceCapabilities, SourceCommand, SourceConnector,
-    SourceContext, SourceGauge, SourceReport, TableEvent, TableNotice, Text,
+    ConnectorError, ErrorKind, Message, Position, ReadLimit, ReadOutcome, Source, SourceBatch,
+    SourceCommand, SourceContext, SourceGauge, SourceReport, TableEvent, TableNotice, Text,
 };
 use tokio::{
     sync::{
@@ -41,7 +37,6 @@ use super::{
     queue::{ByteQueueReceiver, queue},
     schema::{SchemaTracker, channel::LayoutChannel, status::TableStatuses},
     scope::CaptureScope,
-    setup, slot,
     snapshot::{incremental::ResnapshotChannels, repair::RowRepair},
     stream::{
         replication::PgReplicationTask,
@@ -554,133 +549,4 @@ impl Source for PostgresCdcSource {
 fn tables_changed() -> ConnectorError {
     let message = "a table was created or replaced, or its children or replica identity changed; reconnecting to update the publication";
     ConnectorError::new(ErrorKind::Unavailable, message)
-}
-
-/// Returns the default name of the slot and the publication: the workflow and source names,
-/// restricted to the characters allowed in a slot name.
-fn default_object_name(cx: &SourceContext) -> String {
-    const BYTES_MAX: usize = 63;
-    let full_name = format!("hermod_{}_{}", cx.workflow, cx.source);
-    let sanitize = |c: char| {
-        if c.is_ascii_lowercase() || c.is_ascii_digit() {
-            c
-        } else {
-            '_'
-        }
-    };
-    let name: String = full_name
-        .to_ascii_lowercase()
-        .chars()
-        .map(sanitize)
-        .collect();
-    if name == full_name && name.len() <= BYTES_MAX {
-        return name;
-    }
-    // Append a hash, so that names that differ only in replaced or truncated characters do not
-    // collide.
-    let hash = <sha2::Sha256 as sha2::Digest>::digest(full_name.as_bytes());
-    let suffix = u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
-    format!("{}_{suffix:08x}", &name[..name.len().min(BYTES_MAX - 9)])
-}
-
-impl PostgresCdcConfig {
-    pub(crate) fn replication_task(
-        &self,
-        cx: &SourceContext,
-    ) -> Result<PgReplicationTask, ConnectorError> {
-        let default_name = || default_object_name(cx);
-        Ok(PgReplicationTask {
-            endpoint: PgCdcEndpoint::from_config(self)?,
-            slot: self.slot_name.clone().unwrap_or_else(default_name),
-            publication: self.publication_name.clone().unwrap_or_else(default_name),
-            scope: Arc::new(CaptureScope::from_config(self)?),
-            snapshot: self.snapshot,
-            replaces: false,
-            sessions: self.snapshot_connections.into(),
-            is_failover: self.failover,
-            idle_interval: Duration::from_millis(self.heartbeat_ms.max(100)),
-            has_heartbeat: self.heartbeat_ms > 0,
-            retained_bytes_max: self.retained_bytes_max,
-            // Watermarks of earlier runs are also in the WAL, and are replayed after a restart.
-            run_id: format!("{:016x}", RandomState::new().hash_one(&cx.workflow)),
-        })
-    }
-}
-
-#[async_trait]
-impl SourceConnector for PostgresCdcSource {
-    const SPEC: ConnectorSpec = ConnectorSpec {
-        kind: "postgres_cdc",
-        title: "PostgreSQL CDC",
-        summary: "Takes a snapshot of PostgreSQL tables, then streams their changes through logical replication.",
-        stability: ConnectorStability::Experimental,
-        locality: ConnectorLocality::Any,
-        confirms: SinkDurability::Durable,
-        repeats: DeliveryGuarantee::AtLeastOnce,
-        rereadable: true,
-        partial: false,
-    };
-    const VERIFIED: Option<&'static str> = Some("PostgreSQL 14, 15 and 18");
-    type Config = PostgresCdcConfig;
-    type At = PostgresCdcPosition;
-
-    async fn open(
-        config: Self::Config,
-        position: Option<Position>,
-        cx: SourceContext,
-    ) -> Result<Self, ConnectorError> {
-        match Self::open_at(&config, position, &cx).await {
-            Err(error) => Err(setup::with_remedies(&config, error).await),
-            result => result,
-        }
-    }
-
-    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let result = async {
-            let endpoint = PgCdcEndpoint::from_config(config)?;
-            let mut connection = endpoint
-                .connect(super::client::auth::PgSessionMode::Replication)
-                .await?;
-            slot::identify(&mut connection).await.map(|_| ())
-        };
-        match result.await {
-            Err(error) => Err(setup::with_remedies(config, error).await),
-            result => result,
-        }
-    }
-
-    fn terms(_: &Self::Config) -> SourceCapabilities {
-        SourceCapabilities::of(&Self::SPEC).with_transactions()
-    }
-
-    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        setup::inspect(config).await
-    }
-
-    async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        setup::tables(config).await
-    }
-
-    async fn sample(
-        config: &Self::Config,
-        dataset: &Dataset,
-        messages: usize,
-    ) -> Result<Vec<Message>, ConnectorError> {
-        setup::sample(config, dataset, messages).await
-    }
-
-    /// Returns only the slot. The address and publication may change while the slot stays in use,
-    /// which must not make it look orphaned. Publications record the slot that they were created
-    /// for.
-    fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
-        let slot = config
-            .slot_name
-            .clone()
-            .unwrap_or_else(|| default_object_name(cx));
-        Some(format!("slot `{slot}`").into())
-    }
-
-    async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
-        setup::remove(config, cx).await
-    }
 }

@@ -108,10 +108,21 @@ impl SchemaTracker {
         let tables = before_additions.as_ref().unwrap_or(&layout.tables);
         let plans = baseline.map(|baseline| baseline.plans(tables, &layout.invisible));
         let mut plans = plans.unwrap_or_default();
+        let unfinished = position.unfinished();
+        // A table that was dropped during its snapshot may have had the name of an added one.
+        let is_published = |id: &u32| {
+            let mut tables = tables.values();
+            tables.any(|table| table.id == *id || table.partition(*id).is_some())
+        };
+        let has_lost_table = !unfinished.keys().all(is_published);
         for added in &publication.backfills {
-            plans.remove(&added.table);
+            // If an earlier run has sent some of the table, the targets must learn of its changes.
+            let is_new = plans.get(&added.table).is_none_or(|plan| plan.is_new);
+            if added.replaces || is_new && !unfinished.contains_key(&added.table) {
+                plans.remove(&added.table);
+            }
             let mut detail = "the table was added; it is snapshotted";
-            if added.replaces {
+            if added.replaces || has_lost_table {
                 position.reload(added.table, |_| false);
                 detail =
                     "the table was replaced, or not captured for a while; it is snapshotted again";

@@ -2,7 +2,7 @@
 
 use hermod_sdk::{ConnectorError, nearest};
 
-use super::DEFAULT_SCHEMA;
+use crate::source::scope::DEFAULT_SCHEMA;
 use crate::{
     quote::{self, PgTableName, literal, table},
     source::catalog::PgCatalog,

@@ -27,7 +27,7 @@ pub(crate) struct SchemaPlan {
     /// Partitions that came with their own rows, and need a backfill.
     pub(crate) attached: Vec<u32>,
     /// Whether the table was not captured before. It is then read whatever the policy.
-    is_new: bool,
+    pub(super) is_new: bool,
     /// Each change as a lowercase phrase. Empty if nothing has changed.
     pub(crate) descriptions: Vec<String>,
 }

@@ -17,6 +17,14 @@ async fn open_replica(fixture: &CdcFixture<'_>) -> (PostgresCdcSource, UpsertRep
     (source, replica, position)
 }
 
+async fn stop_while_streaming(fixture: &CdcFixture<'_>) -> Position {
+    let (mut source, _, _) = open_replica(fixture).await;
+    fixture.run("INSERT INTO t VALUES (8)");
+    let (_, position) = read_until(&mut source, |row| is_insert_of(row, "8")).await;
+    source.close().await.unwrap();
+    position
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn i12_dropped_table_stays_diverged_and_a_misspelled_one_is_rejected() {
     let mut fixture = CdcFixture::new(shared(), &["t", "u"], TABLES);
@@ -163,5 +171,36 @@ async fn partition_has_no_events_of_its_own() {
     fixture.run("ALTER TABLE t ADD n int; INSERT INTO t VALUES (9)");
     let (messages, _) = read_until(&mut source, |row| is_insert_of(row, "9")).await;
     assert!(messages.iter().all(|it| &*it.table == "t"), "{messages:?}");
+    source.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_new_table_replaces_the_rows_of_one_that_had_its_name_while_the_source_was_stopped() {
+    let fixture = CdcFixture::new(shared(), &["*"], TABLES);
+    let position = stop_while_streaming(&fixture).await;
+    fixture.run("ALTER TABLE t RENAME TO v; INSERT INTO v VALUES (9)");
+    fixture.run("DROP TABLE v; CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (3)");
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (messages, _) = read_until(&mut source, |row| row.key.as_deref() == Some(b"3")).await;
+    assert!(messages.iter().any(|row| is_insert_of(row, "9")));
+    let event = messages[messages.len() - 2].table_event();
+    assert_eq!(event, Some(&TableEvent::truncate_before_snapshot()));
+    source.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_added_table_that_is_altered_before_its_acknowledgment_is_replaced() {
+    let fixture = CdcFixture::new(shared(), &["*"], TABLES);
+    let position = stop_while_streaming(&fixture).await;
+    fixture.run("CREATE TABLE v (id int PRIMARY KEY, a int); INSERT INTO v VALUES (3, 1)");
+    let is_row = |row: &Message| row.key.as_deref() == Some(b"3");
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (_, position) = read_until(&mut source, is_row).await;
+    source.close().await.unwrap();
+    fixture.run("ALTER TABLE v ALTER a TYPE uuid USING NULL");
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (messages, _) = read_until(&mut source, is_row).await;
+    let event = messages[messages.len() - 2].table_event();
+    assert_eq!(event, Some(&TableEvent::truncate_before_snapshot()));
     source.close().await.unwrap();
 }

@@ -61,11 +61,30 @@ impl PgoutputDecoder {
         }
         // A partition's rows arrive under its root's name, so it has no target of its own.
         if !table.is_ignored && !is_partition {
+            self.reload_successor(&table);
             let definition = self.without_dropped_indexes(&table).await?;
             self.announce(&table, changes, definition);
         }
         self.tables.insert(id, Arc::new(table));
         Ok(())
+    }
+
+    /// Makes the first snapshot of a table replace the rows that the stream is about to send under
+    /// its name, for an earlier table.
+    fn reload_successor(&mut self, earlier: &PgTableSchema) {
+        let is_successor = |id: &u32| {
+            self.schemas.known.get(id).is_some_and(|known| {
+                let layout = &known.layout;
+                *id != earlier.id
+                    && (&*layout.schema, &*layout.name) == (&*earlier.schema, &*earlier.name)
+            })
+        };
+        let mut base = self.output.base().clone();
+        let mut unfinished = base.unfinished().into_iter();
+        if let Some((id, _)) = unfinished.find(|(id, replaces)| !replaces && is_successor(id)) {
+            base.reload(id, |_| false);
+            self.update_queue(base);
+        }
     }
 
     /// Returns a table's definition if it has lost a unique index, which its next row may violate.
