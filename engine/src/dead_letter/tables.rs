@@ -32,10 +32,12 @@ impl DeadLetter {
     }
 
     /// Returns whether this is a change to a truncate's table that one sink failed before it.
-    fn precedes(&self, truncate: &Message, sink: &Text) -> bool {
+    fn precedes(&self, truncate: &Message, sink: &Text, ends_batch: bool) -> bool {
         let (own_ms, truncate_ms) = (self.message.ingest_time_ms, truncate.ingest_time_ms);
-        // I3: only a message that waits for another is stored before its turn.
-        let is_earlier = own_ms < truncate_ms || (own_ms == truncate_ms && *self.kind != *WAITS);
+        // I3: a later message is stored before the truncate's turn only if it waits for another, or
+        // if both were in one batch.
+        let is_earlier =
+            own_ms < truncate_ms || (own_ms == truncate_ms && ends_batch && *self.kind != *WAITS);
         self.state == DeadLetterState::Open
             && matches!(&self.origin, DeadLetterOrigin::Sink(origin) if origin == sink)
             && self.is_missing_change()
@@ -46,17 +48,19 @@ impl DeadLetter {
 
 impl DeadLetterQueue {
     /// Discards the changes that a sink failed before it applied a truncate, and returns their count.
+    /// With `ends_batch`, the sink has not been given any later message.
     pub(crate) async fn discard_before(
         &self,
         truncate: &Message,
         sink: &Text,
+        ends_batch: bool,
     ) -> Result<u64, DeadLetterError> {
         let _guard = self.lock_updates().await;
         let ((mut from, end), mut count) = (self.bounds(), 0);
         while from < end {
             let mut dead_letters = self.list(from, SCAN_CHUNK)?;
             from = dead_letters.last().map_or(end, |last| last.seq + 1);
-            dead_letters.retain(|dead_letter| dead_letter.precedes(truncate, sink));
+            dead_letters.retain(|dead_letter| dead_letter.precedes(truncate, sink, ends_batch));
             if !dead_letters.is_empty() {
                 self.mark(&dead_letters, DeadLetterState::Discarded).await?;
                 self.key_queues.on_closed(&dead_letters);

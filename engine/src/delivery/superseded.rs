@@ -3,47 +3,77 @@
 //! Had such a change been written, the truncate would have removed it. Left open, it would hold back
 //! the new rows with its key, and its replay would restore a row that no longer exists.
 
-use hermod_sdk::{Message, SinkRecord, TableEvent, TableNotice, TableNoticeKind};
+use hermod_sdk::{
+    Message, RecordOutcome, SinkRecord, SinkWriteResult, TableEvent, TableNotice, TableNoticeKind,
+};
 
 use super::{SinkDelivery, pending_batch::PendingBatch};
 use crate::graph::DIVERGED_REASON;
 
 impl SinkDelivery {
-    fn may_supersede(&self, message: &Message) -> bool {
+    fn empties_copy(&self, message: &Message) -> bool {
         matches!(message.table_event(), Some(TableEvent::Truncate { .. }))
             && !self.factory.terms().keeps_history
             && message.metadata.get(DIVERGED_REASON).is_none()
-            && self.tables.tracker.may_have_dead_letters(message)
     }
 
-    /// Splits a batch after its first truncate that may supersede dead letters. No later row must
-    /// become a dead letter before those are discarded.
+    /// Splits a batch after its first truncate that may supersede dead letters, so that the later
+    /// rows do not wait behind those.
     pub(super) fn split_after_truncate(
         &self,
         batch: PendingBatch,
     ) -> (PendingBatch, Option<PendingBatch>) {
-        let mut records = batch.records().iter();
-        match records.position(|record| self.may_supersede(&record.message)) {
+        let may_supersede = |message: &Message| {
+            self.empties_copy(message) && self.tables.tracker.may_have_dead_letters(message)
+        };
+        let index = batch.messages().position(may_supersede);
+        match index {
             Some(index) => batch.split_leading(index + 1),
             None => (batch, None),
         }
     }
 
-    /// Discards the table's dead letters if the records end with a truncate that the sink has applied.
-    pub(super) async fn discard_superseded(&self, records: &[SinkRecord], notices: &[TableNotice]) {
-        let (Some(queue), Some(last)) = (&self.dead_letters, records.last()) else {
+    /// For each truncate that the sink has just applied, discards the table's earlier dead letters
+    /// and withdraws its earlier rejections in the same batch.
+    pub(super) async fn supersede(
+        &self,
+        records: &[SinkRecord],
+        result: &mut SinkWriteResult,
+        notices: &[TableNotice],
+    ) {
+        if notices.is_empty() {
+            return;
+        }
+        for (index, SinkRecord { message, .. }) in records.iter().enumerate() {
+            if !self.empties_copy(message) || !was_reset(message, notices) {
+                continue;
+            }
+            if let SinkWriteResult::Each(outcomes) = result {
+                if !matches!(outcomes.get(index), Some(RecordOutcome::Written)) {
+                    continue;
+                }
+                for (earlier, outcome) in records[..index].iter().zip(outcomes) {
+                    if matches!(outcome, RecordOutcome::Rejected { .. })
+                        && earlier.message.table_event().is_none()
+                        && earlier.message.has_same_table(message)
+                    {
+                        *outcome = RecordOutcome::Written;
+                    }
+                }
+            }
+            if self.tables.tracker.may_have_dead_letters(message) {
+                self.discard_before(message, index + 1 == records.len())
+                    .await;
+            }
+        }
+    }
+
+    async fn discard_before(&self, truncate: &Message, ends_batch: bool) {
+        let Some(queue) = &self.dead_letters else {
             return;
         };
-        let truncate = &last.message;
-        if !self.may_supersede(truncate) {
-            return;
-        }
         let table = truncate.qualified_table();
-        let latest = notices.iter().rfind(|notice| notice.table == table);
-        if latest.is_none_or(|notice| notice.kind != TableNoticeKind::Reset) {
-            return;
-        }
-        match queue.discard_before(truncate, &self.id).await {
+        match queue.discard_before(truncate, &self.id, ends_batch).await {
             Ok(0) => {}
             Ok(count) => {
                 let detail = format!(
@@ -61,4 +91,12 @@ impl SinkDelivery {
             ),
         }
     }
+}
+
+/// Returns whether the sink's last word on a truncate's table is that it was emptied.
+fn was_reset(truncate: &Message, notices: &[TableNotice]) -> bool {
+    let table = truncate.qualified_table();
+    let mut notices = notices.iter().filter(|notice| notice.table == table);
+    let latest = notices.rfind(|notice| notice.kind != TableNoticeKind::SchemaChanged);
+    latest.is_some_and(|notice| notice.kind == TableNoticeKind::Reset)
 }

@@ -2,7 +2,7 @@
 
 use hermod_sdk::{
     ColumnChange, CommittedOffset, DeliveryGuarantee, Message, Sink, SinkRecord, TableEvent,
-    TableEventKind,
+    TableEventKind, TableNotice,
 };
 
 use super::SinkDelivery;
@@ -20,14 +20,13 @@ impl SinkDelivery {
         &self,
         sink: &mut dyn Sink,
         records: &[SinkRecord],
-    ) -> Result<(), StopReason> {
+    ) -> Result<Vec<TableNotice>, StopReason> {
         let notices = sink.take_notices();
         self.tables.tracker.apply_notices(Some(&self.id), &notices);
         // After the notices, because the reset for such a truncate repairs nothing.
         self.record_unfollowed(records, TableEventKind::Truncate);
         self.save_divergences().await?;
-        self.discard_superseded(records, &notices).await;
-        Ok(())
+        Ok(notices)
     }
 
     /// I12: a divergence is durable before the cursor passes the message that caused it.

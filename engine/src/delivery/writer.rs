@@ -158,14 +158,17 @@ impl SinkDelivery {
         let mut batch = pending.take_as_sink_batch(&self.context.stream, self.context.epoch);
         self.fill_partitions(&mut batch.token);
         let started = Instant::now();
-        let result = self
+        let mut result = self
             .write_guarded(sink, &batch, pending.is_isolated())
             .await;
         pending.restore(batch);
         if let Ok(outcomes) = &result {
             self.trace(pending, outcomes, started);
         }
-        self.collect_notices(sink, pending.records()).await?;
+        let notices = self.collect_notices(sink, pending.records()).await?;
+        if let Ok(outcomes) = &mut result {
+            self.supersede(pending.records(), outcomes, &notices).await;
+        }
         Ok((result, started))
     }
 

@@ -259,3 +259,33 @@ async fn i12_applied_truncate_supersedes_only_the_dead_letters_of_its_table() {
         crash(second).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_truncate_supersedes_only_the_rejections_before_it_in_its_batch() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let sink = table_sink(&[TableEventKind::Truncate]);
+    let state = sink.state.clone();
+    sink.set_responder(move |message| {
+        if message.id != "event" {
+            return WriteAction::Reject;
+        }
+        let reset = TableNotice::new("orders", TableNoticeKind::Reset, "truncated");
+        state.notices.lock().unwrap().push(reset);
+        WriteAction::Write
+    });
+    let (other, truncate) = (row("other"), event(TableEvent::truncate(false, false)));
+    let source = source(vec![
+        row("before"),
+        other.with_table("items"),
+        truncate,
+        row("after"),
+    ]);
+    let plan = scripted_plan(&source, &sink);
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_for_acknowledgment(&source).await;
+    let open = workflow.dead_letters().unwrap().list(0, 10).unwrap();
+    let ids: Vec<_> = open.iter().map(|one| &*one.message.id).collect();
+    assert_eq!(ids, ["other", "after"]);
+    crash(workflow).await;
+}
