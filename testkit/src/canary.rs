@@ -15,10 +15,10 @@ use std::{
     process::{Command, Stdio},
     sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel},
     thread::{self, JoinHandle},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-/// Delay between rounds.
+/// Minimum delay between rounds. On a busy machine, rounds take at most a quarter of the time.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 /// DDL must wait for any reader, so it only counts as blocked once the same wait on Hermod is seen
 /// in this many consecutive rounds.
@@ -114,13 +114,16 @@ impl SourceCanary {
 
 fn run_rounds(round: &impl Fn() -> CanaryObservations, receiver: &Receiver<Sender<Vec<String>>>) {
     let (mut harm, mut waits) = (BTreeSet::new(), HashMap::<String, u32>::new());
+    let mut delay = ROUND_INTERVAL;
     loop {
-        let reply = match receiver.recv_timeout(ROUND_INTERVAL) {
+        let reply = match receiver.recv_timeout(delay) {
             Ok(reply) => Some(reply),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => return,
         };
+        let started = Instant::now();
         let observations = round();
+        delay = ROUND_INTERVAL.max(started.elapsed() * 3);
         harm.extend(observations.harm);
         let count = |wait: String| {
             let rounds = waits.get(&wait).map_or(1, |rounds| rounds + 1);
