@@ -11,12 +11,14 @@ mod committed;
 mod controls;
 mod dead_letters;
 pub(crate) mod dispatcher;
+mod failed_rows;
 mod flow;
 mod input;
 mod lane_progress;
 mod lanes;
 mod open;
 mod order;
+mod overtaking;
 mod parked;
 mod pending_batch;
 pub(crate) mod probes;
@@ -114,6 +116,8 @@ pub(crate) struct SinkDelivery {
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
     dead_letters: Option<DeadLetterQueue>,
+    failed_rows: Arc<tokio::sync::Mutex<failed_rows::FailedRows>>,
+    scope: Text,
     /// `None` with a ring buffer.
     parked: Option<Arc<parked::ParkedRecords>>,
     replay_coordinator: Arc<ReplayCoordinator>,
@@ -171,6 +175,8 @@ impl SinkDelivery {
             index,
             lane: 0,
             parked: order::load_parked(&buffer, &scope, &plan.id),
+            failed_rows: Arc::default(),
+            scope,
             cursor: WriterCursor::Whole,
             writes: metrics.sink_writes.with_label_values(&labels),
             write_errors: metrics.sink_write_errors.with_label_values(&labels),

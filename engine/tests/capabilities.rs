@@ -2,6 +2,7 @@
 //! deferred confirmation, table events and row schemas.
 
 mod multi_source;
+mod overtaking;
 mod tables;
 
 use std::{

@@ -84,6 +84,7 @@ pub enum SinkOrdering {
 /// Capabilities of a sink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "independent capabilities")]
 pub struct SinkCapabilities {
     /// The table events that the sink supports. It never receives others.
     pub events: &'static [TableEventKind],
@@ -100,6 +101,8 @@ pub struct SinkCapabilities {
     pub lanes: bool,
     /// Whether the target keeps the earlier versions of its rows, also across a truncate.
     pub keeps_history: bool,
+    /// Whether a whole row or a delete leaves no trace of the earlier changes with its key.
+    pub replaces_rows: bool,
 }
 
 /// Limits on unflushed data for a sink with deferred confirmation. Written messages count as
@@ -135,6 +138,7 @@ impl SinkCapabilities {
             appends: false,
             lanes: false,
             keeps_history: false,
+            replaces_rows: false,
         }
     }
 
@@ -163,6 +167,13 @@ impl SinkCapabilities {
     #[must_use]
     pub const fn with_history(mut self) -> Self {
         self.keeps_history = true;
+        self
+    }
+
+    /// Declares that a whole row or a delete leaves no trace of the earlier changes with its key.
+    #[must_use]
+    pub const fn replacing_rows(mut self) -> Self {
+        self.replaces_rows = true;
         self
     }
 

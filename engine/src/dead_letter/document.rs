@@ -222,6 +222,7 @@ impl From<DeadLetter> for DeadLetterEntry {
             attempts: dead_letter.attempts,
             time_ms: dead_letter.time_ms,
             replay_of: dead_letter.replay_of,
+            buffer_seq: None,
         }
     }
 }

@@ -5,13 +5,14 @@
 
 use std::ops::Range;
 
+use hermod_sdk::{Message, Text};
 use hermod_wal::{Batch, Log, LogReadError, LogReadLimit, Seq};
 
 use super::DeadLetterQueue;
 use crate::{
     buffer::orphaned,
     storage::{
-        envelope::{self, MessageEnvelope, ReplayTarget},
+        envelope::{self, MessageEnvelope, ReplayOf, ReplayTarget},
         keys,
     },
 };
@@ -39,6 +40,18 @@ pub(super) fn record(batch: &mut Batch, scope: &str, range: Range<u64>) {
 impl DeadLetterQueue {
     /// Adds the undelivered replays of a buffer to the key queues. Blocks on disk I/O.
     pub(crate) fn index_pending_replays(&self, scope: &str) -> Result<(), LogReadError> {
+        self.visit_pending_replays(scope, |origin, seq, sinks, message| {
+            self.key_queues.load_replay(origin, seq, sinks, message);
+        })
+    }
+
+    /// Passes each undelivered replay to `visit`, with its sequence number and its sinks. Blocks on
+    /// disk I/O.
+    pub(crate) fn visit_pending_replays(
+        &self,
+        scope: &str,
+        mut visit: impl FnMut(ReplayOf, u64, &[Text], &Message),
+    ) -> Result<(), LogReadError> {
         let log = self.log.log();
         let Some((range, (_, stream))) = range(log, scope).zip(orphaned::stream_of(log, scope))
         else {
@@ -65,8 +78,7 @@ impl DeadLetterQueue {
                     && let (Some(origin), ReplayTarget::Sinks(sinks)) =
                         (replay.origin, &replay.target)
                 {
-                    self.key_queues
-                        .load_replay(origin, record.seq.0, sinks, &message);
+                    visit(origin, record.seq.0, sinks, &message);
                 }
             }
         }

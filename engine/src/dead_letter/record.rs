@@ -46,6 +46,8 @@ pub(crate) struct DeadLetterEntry {
     pub(crate) time_ms: i64,
     /// The earlier dead letter, if the message was replayed.
     pub(crate) replay_of: Option<ReplayOf>,
+    /// Sequence number in the buffer at which a sink failed the message. It is not stored.
+    pub(crate) buffer_seq: Option<u64>,
 }
 
 impl DeadLetterEntry {
@@ -59,6 +61,7 @@ impl DeadLetterEntry {
             attempts,
             time_ms,
             replay_of,
+            buffer_seq: _,
         } = self;
         DeadLetter {
             seq,
@@ -157,6 +160,7 @@ fn read_failure(fields: &mut WireFieldReader<'_>) -> Result<DeadLetterEntry, Wir
         attempts,
         time_ms,
         replay_of,
+        buffer_seq: None,
     })
 }
 
@@ -174,6 +178,7 @@ mod tests {
             attempts: 4,
             time_ms: 1_767_225_600_000,
             replay_of: None,
+            buffer_seq: None,
         }
     }
 

@@ -7,7 +7,7 @@ use hermod_wal::Batch;
 
 use super::{
     APPROVAL, DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
-    WAITS,
+    QUARANTINED, QUARANTINED_REPLAY, WAITS,
 };
 use crate::{
     observe::tables::{TABLES_MAX, is_table_change},
@@ -27,17 +27,16 @@ pub(crate) type DiscardedChanges = BTreeSet<(String, String)>;
 impl DeadLetter {
     /// Returns whether this is a change that a copy lacks. One that awaits approval is held back on
     /// purpose.
-    fn is_missing_change(&self) -> bool {
+    pub(crate) fn is_missing_change(&self) -> bool {
         is_table_change(&self.message) && *self.kind != *APPROVAL
     }
 
     /// Returns whether this is a change to a truncate's table that one sink failed before it.
-    fn precedes(&self, truncate: &Message, sink: &Text, ends_batch: bool) -> bool {
+    fn precedes(&self, truncate: &Message, sink: &Text) -> bool {
         let (own_ms, truncate_ms) = (self.message.ingest_time_ms, truncate.ingest_time_ms);
-        // I3: a later message is stored before the truncate's turn only if it waits for another, or
-        // if both were in one batch.
-        let is_earlier =
-            own_ms < truncate_ms || (own_ms == truncate_ms && ends_batch && *self.kind != *WAITS);
+        // I3: only a message that waits for another, or is quarantined, is stored before its turn.
+        let is_in_turn = ![WAITS, QUARANTINED, QUARANTINED_REPLAY].contains(&&*self.kind);
+        let is_earlier = own_ms < truncate_ms || (own_ms == truncate_ms && is_in_turn);
         self.state == DeadLetterState::Open
             && matches!(&self.origin, DeadLetterOrigin::Sink(origin) if origin == sink)
             && self.is_missing_change()
@@ -48,19 +47,17 @@ impl DeadLetter {
 
 impl DeadLetterQueue {
     /// Discards the changes that a sink failed before it applied a truncate, and returns their count.
-    /// With `ends_batch`, the sink has not been given any later message.
     pub(crate) async fn discard_before(
         &self,
         truncate: &Message,
         sink: &Text,
-        ends_batch: bool,
     ) -> Result<u64, DeadLetterError> {
         let _guard = self.lock_updates().await;
         let ((mut from, end), mut count) = (self.bounds(), 0);
         while from < end {
             let mut dead_letters = self.list(from, SCAN_CHUNK)?;
             from = dead_letters.last().map_or(end, |last| last.seq + 1);
-            dead_letters.retain(|dead_letter| dead_letter.precedes(truncate, sink, ends_batch));
+            dead_letters.retain(|dead_letter| dead_letter.precedes(truncate, sink));
             if !dead_letters.is_empty() {
                 self.mark(&dead_letters, DeadLetterState::Discarded).await?;
                 self.key_queues.on_closed(&dead_letters);
@@ -69,6 +66,23 @@ impl DeadLetterQueue {
             tokio::task::yield_now().await;
         }
         Ok(count)
+    }
+
+    /// Discards those of the dead letters that are open, and returns the sequence numbers of the others.
+    pub(crate) async fn discard_superseded(&self, seqs: &[u64]) -> Result<Vec<u64>, LogError> {
+        let _guard = self.lock_updates().await;
+        let (mut open, mut others) = (Vec::new(), Vec::new());
+        for seq in seqs {
+            match self.get(*seq) {
+                Ok(found) if found.state == DeadLetterState::Open => open.push(found),
+                _ => others.push(*seq),
+            }
+        }
+        if !open.is_empty() {
+            self.mark(&open, DeadLetterState::Discarded).await?;
+            self.key_queues.on_closed(&open);
+        }
+        Ok(others)
     }
 
     /// Returns the discarded changes that the tables' status does not reflect yet.

@@ -143,6 +143,7 @@ fn portable_entry(dead_letter: &DeadLetter) -> DeadLetterEntry {
         attempts: dead_letter.total_attempts(),
         time_ms: dead_letter.first_ms(),
         replay_of: None,
+        buffer_seq: None,
     }
 }
 

@@ -60,6 +60,7 @@ impl SinkDelivery {
             reason: reason.to_owned(),
             attempts: pending.rejections.max(1),
             time_ms: clock::now_ms(),
+            buffer_seq: Some(seq),
         }
     }
 
@@ -85,6 +86,7 @@ impl SinkDelivery {
             attempts: 1,
             time_ms: clock::now_ms(),
             replay_of: None,
+            buffer_seq: None,
         }
     }
 
@@ -134,6 +136,6 @@ impl SinkDelivery {
             .dead_letters
             .with_label_values(&labels)
             .inc_by(entries.len() as u64);
-        Ok(())
+        self.index_failed_rows(&entries).await
     }
 }

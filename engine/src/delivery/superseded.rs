@@ -62,18 +62,17 @@ impl SinkDelivery {
                 }
             }
             if self.tables.tracker.may_have_dead_letters(message) {
-                self.discard_before(message, index + 1 == records.len())
-                    .await;
+                self.discard_before(message).await;
             }
         }
     }
 
-    async fn discard_before(&self, truncate: &Message, ends_batch: bool) {
+    async fn discard_before(&self, truncate: &Message) {
         let Some(queue) = &self.dead_letters else {
             return;
         };
         let table = truncate.qualified_table();
-        match queue.discard_before(truncate, &self.id, ends_batch).await {
+        match queue.discard_before(truncate, &self.id).await {
             Ok(0) => {}
             Ok(count) => {
                 let detail = format!(

@@ -14,6 +14,9 @@ use crate::{
     primitives::stop::StopReason,
 };
 
+pub(super) const LATE_REPLAY_REASON: &str =
+    "a dead letter was replayed after a later change of its row, a truncate or a schema change";
+
 impl SinkDelivery {
     /// Takes the sink's notices about the records it was just given, and stores any new divergence.
     pub(super) async fn collect_notices(
@@ -34,7 +37,7 @@ impl SinkDelivery {
         self.tables.save(SaveUrgency::Now).await
     }
 
-    fn diverge(&self, message: &Message, cause: DivergenceCause, reason: &str) {
+    pub(super) fn diverge(&self, message: &Message, cause: DivergenceCause, reason: &str) {
         if is_table_change(message) {
             let table = message.qualified_table();
             self.tables.tracker.diverge(&table, cause, &self.id, reason);
@@ -52,7 +55,7 @@ impl SinkDelivery {
         }
     }
 
-    fn stores_rows(&self) -> bool {
+    pub(super) fn stores_rows(&self) -> bool {
         stores_rows(&*self.factory)
     }
 
@@ -154,9 +157,7 @@ impl SinkDelivery {
                     && tracker.precedes_rewrite(message)
                     && is_replay()
                 {
-                    let reason = "a dead letter was replayed after a later truncate or schema \
-                                  change";
-                    self.diverge(message, DivergenceCause::Replay, reason);
+                    self.diverge(message, DivergenceCause::Replay, LATE_REPLAY_REASON);
                 }
                 return true;
             };

@@ -101,6 +101,7 @@ impl SinkDelivery {
                     (unsplit, None) => batch = unsplit,
                 }
             }
+            self.overtake(batch.records()).await?;
             let messages = batch.len();
             let (result, started) = self.write_once(sink, &mut batch).await?;
             let outcome = match result {
@@ -168,6 +169,9 @@ impl SinkDelivery {
         let notices = self.collect_notices(sink, pending.records()).await?;
         if let Ok(outcomes) = &mut result {
             self.supersede(pending.records(), outcomes, &notices).await;
+            if let SinkWriteResult::Each(outcomes) = outcomes {
+                self.overtake_in_batch(pending.records(), outcomes);
+            }
         }
         Ok((result, started))
     }

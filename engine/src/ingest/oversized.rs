@@ -71,6 +71,7 @@ impl OversizedMessageHandler {
             attempts: 1,
             time_ms: clock::now_ms(),
             replay_of: None,
+            buffer_seq: None,
         };
         for sink in &*self.sinks {
             let labels = [&*self.workflow, &**sink];

@@ -26,7 +26,7 @@ fn table_sink(events: &'static [TableEventKind]) -> MemorySink {
     sink.with_spec(|spec| spec.repeats = DeliveryGuarantee::Idempotent)
 }
 
-fn reject(id: &'static str) -> impl FnMut(&Message) -> WriteAction + Send + 'static {
+pub(super) fn reject(id: &'static str) -> impl FnMut(&Message) -> WriteAction + Send + 'static {
     move |message| {
         if message.id == id {
             WriteAction::Reject
@@ -36,7 +36,7 @@ fn reject(id: &'static str) -> impl FnMut(&Message) -> WriteAction + Send + 'sta
     }
 }
 
-fn causes(workflow: &Workflow) -> Vec<DivergenceCause> {
+pub(super) fn causes(workflow: &Workflow) -> Vec<DivergenceCause> {
     let tables = workflow.tables().into_iter();
     let divergences = tables.flat_map(|table| table.divergences);
     divergences.map(|divergence| divergence.cause).collect()
@@ -49,7 +49,7 @@ async fn wait_for_acknowledgment(source: &ScriptedSource) {
     .await;
 }
 
-async fn crash(workflow: Workflow) {
+pub(super) async fn crash(workflow: Workflow) {
     workflow.abort();
     workflow.ended().await;
 }

@@ -135,8 +135,11 @@ impl SqlWriteSettings {
             &[]
         };
         let capabilities = SinkCapabilities::new().supporting(events);
+        let applies_deletes = self.on_delete == SqlDelete::Delete && !self.rejects_deletes;
         if self.history.is_some() {
             capabilities.with_history()
+        } else if self.mapping == SqlMapping::Auto && applies_deletes && !self.insert_only {
+            capabilities.replacing_rows()
         } else {
             capabilities
         }

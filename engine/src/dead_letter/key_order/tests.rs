@@ -27,6 +27,7 @@ fn entry(
         attempts: 1,
         time_ms,
         replay_of,
+        buffer_seq: None,
     }
 }
 

@@ -139,6 +139,7 @@ impl FailureRecorder {
             attempts: attempts.into(),
             time_ms,
             replay_of,
+            buffer_seq: None,
         }
     }
 

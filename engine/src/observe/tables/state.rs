@@ -367,9 +367,10 @@ impl TrackerState {
         if let Some(entry) = self.entry(table) {
             entry.record.rewritten_ms = entry.record.rewritten_ms.max(ingest_ms);
             // Only dead letters can be replayed after it.
-            let urgency = match entry.record.dead_letters {
-                0 => SaveUrgency::Eventually,
-                _ => SaveUrgency::Now,
+            let urgency = if entry.has_had_dead_letters || entry.record.dead_letters > 0 {
+                SaveUrgency::Now
+            } else {
+                SaveUrgency::Eventually
             };
             self.touch(urgency);
         }

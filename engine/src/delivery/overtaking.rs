@@ -1,0 +1,177 @@
+//! Keeps the replay of a dead letter from silently overwriting a later change of its row (I12).
+//!
+//! A later change that replaces the whole row supersedes the dead letter, which is discarded. After
+//! any other, its replay marks the table as diverged.
+
+use std::collections::HashMap;
+
+use hermod_sdk::{Message, RecordOutcome, SinkOrdering, SinkRecord, Text};
+
+use super::{
+    SinkDelivery,
+    failed_rows::{FailedRows, replaces},
+    lanes::WriterCursor,
+    tables::LATE_REPLAY_REASON,
+};
+use crate::{
+    dead_letter::{DeadLetterEntry, DeadLetterQueue},
+    observe::tables::status::DivergenceCause,
+    primitives::stop::StopReason,
+};
+
+impl SinkDelivery {
+    /// Returns the dead-letter queue, if later changes can overtake its rows in this sink.
+    fn overtaken_queue(&self) -> Option<&DeadLetterQueue> {
+        let queue = self.dead_letters.as_ref()?;
+        (queue.bounds().1 > 0
+            && !queue.key_queues().is_started()
+            && self.stores_rows()
+            && self.factory.terms().order == SinkOrdering::Key)
+            .then_some(queue)
+    }
+
+    async fn update_failed_rows(
+        &self,
+        rows: &mut FailedRows,
+        queue: &DeadLetterQueue,
+    ) -> Result<(), StopReason> {
+        let is_first = !rows.is_loaded();
+        rows.read_new(queue, &self.id).await;
+        if !is_first {
+            return Ok(());
+        }
+        let (queue, scope, sink) = (queue.clone(), self.scope.clone(), self.id.clone());
+        let mut loaded = std::mem::take(rows);
+        let task = tokio::task::spawn_blocking(move || {
+            let result =
+                queue.visit_pending_replays(&scope, |origin, _, sinks: &[Text], message| {
+                    if sinks.contains(&sink) {
+                        loaded.add(origin.seq, message, true);
+                    }
+                });
+            result.map(|()| loaded).map_err(|error| error.to_string())
+        });
+        let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
+        *rows = result.map_err(StopReason::failed)?;
+        Ok(())
+    }
+
+    /// Indexes dead letters that were just stored.
+    pub(super) async fn index_failed_rows(
+        &self,
+        entries: &[DeadLetterEntry],
+    ) -> Result<(), StopReason> {
+        let has_rows = entries.iter().any(|entry| entry.message.row().is_some());
+        let Some(queue) = self.overtaken_queue().filter(|_| has_rows) else {
+            return Ok(());
+        };
+        let mut rows = self.failed_rows.lock().await;
+        self.update_failed_rows(&mut rows, queue).await?;
+        for entry in entries.iter().filter(|entry| entry.replay_of.is_none()) {
+            if let Some(seq) = entry.buffer_seq {
+                rows.set_buffer_seq(&entry.message, seq);
+            }
+        }
+        Ok(())
+    }
+
+    /// Settles the dead letters that the records are about to overtake. This precedes the write,
+    /// because a committed record is not delivered again after a crash.
+    pub(super) async fn overtake(&self, records: &[SinkRecord]) -> Result<(), StopReason> {
+        let has_rows = || records.iter().any(|record| record.message.row().is_some());
+        let Some(queue) = self.overtaken_queue().filter(|_| has_rows()) else {
+            return Ok(());
+        };
+        let mut rows = self.failed_rows.lock().await;
+        self.update_failed_rows(&mut rows, queue).await?;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let superseded = self.find_superseded(&mut rows, records);
+        let seqs: Vec<u64> = superseded.iter().map(|(seq, ..)| *seq).collect();
+        let closed = queue.discard_superseded(&seqs).await;
+        let closed = closed.map_err(|error| StopReason::failed(error.to_string()))?;
+        for (seq, row, message) in superseded {
+            if closed.binary_search(&seq).is_ok() {
+                // Its replay may be on its way.
+                self.tables.tracker.record_rewrite(message);
+            } else {
+                rows.remove(row, seq);
+                tracing::info!(
+                    workflow = %self.workflow, sink = %self.id, dead_letter = seq,
+                    table = %message.qualified_table(),
+                    "discarded a dead letter, because a later change replaces its row"
+                );
+            }
+        }
+        let (first, next) = queue.bounds();
+        let is_caught_up = |last: &SinkRecord| last.seq + 1 >= self.buffer.bounds().1;
+        if first == next
+            && matches!(self.cursor, WriterCursor::Whole)
+            && records.last().is_some_and(is_caught_up)
+        {
+            rows.clear();
+        }
+        drop(rows);
+        self.save_divergences().await
+    }
+
+    /// Returns the dead letters that the records replace, each with its row and the replacement.
+    fn find_superseded<'a>(
+        &self,
+        rows: &mut FailedRows,
+        records: &'a [SinkRecord],
+    ) -> Vec<(u64, u64, &'a Message)> {
+        let replaces_rows = self.factory.terms().replaces_rows;
+        let mut superseded = Vec::new();
+        for record @ SinkRecord { seq, message } in records {
+            let Some(row) = rows.find(message) else {
+                continue;
+            };
+            // This reads the log.
+            let replay_of = self.buffer.replay_of(*seq).map(|origin| origin.seq);
+            let own = replay_of.and_then(|seq| rows.remove(row, seq));
+            if own.is_some_and(|change| change.is_overtaken) {
+                self.diverge(message, DivergenceCause::Replay, LATE_REPLAY_REASON);
+            }
+            for change in rows.earlier(row, record, replay_of) {
+                let is_known = std::mem::replace(&mut change.is_overtaken, true);
+                if replaces_rows && change.is_replaced_by(record, replay_of.is_some()) {
+                    superseded.push((change.seq, row, message));
+                } else if !is_known {
+                    self.tables.tracker.record_rewrite(message);
+                }
+            }
+        }
+        superseded.sort_by_key(|(seq, ..)| *seq);
+        superseded.dedup_by_key(|(seq, ..)| *seq);
+        superseded
+    }
+
+    /// Handles the rejections that a written record of the same batch has overtaken.
+    pub(super) fn overtake_in_batch(&self, records: &[SinkRecord], outcomes: &mut [RecordOutcome]) {
+        let terms = self.factory.terms();
+        if !self.stores_rows() || terms.order != SinkOrdering::Key {
+            return;
+        }
+        let (rows, mut written) = (FailedRows::default(), HashMap::new());
+        for (SinkRecord { message, .. }, outcome) in records.iter().zip(outcomes).rev() {
+            let (Some(row), Some(metadata)) = (rows.row_hash(message), message.row()) else {
+                continue;
+            };
+            match (&*outcome, written.get(&row)) {
+                (RecordOutcome::Written, None) => {
+                    written.insert(row, message);
+                }
+                (RecordOutcome::Rejected { .. }, Some(later)) => {
+                    if terms.replaces_rows && replaces(later, metadata.shape().id()) {
+                        *outcome = RecordOutcome::Written;
+                    } else {
+                        self.tables.tracker.record_rewrite(later);
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+}
