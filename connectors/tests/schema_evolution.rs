@@ -226,6 +226,38 @@ async fn check_keyless_table(target: &mut Target<'_>) {
     assert_eq!(target.sql("SELECT name FROM n ORDER BY name"), "a b");
     let outcomes = target.try_write(&[delete(&values("A"))]).await;
     assert_eq!(outcome_codes(&outcomes), "x");
+
+    let sql_null = |operation| row("n", &columns, operation, &empty);
+    let json_null = |operation| {
+        let message = sql_null(operation);
+        let marked = message.row().unwrap().clone().with_json_nulls([2]);
+        message.with_row(marked)
+    };
+    let inserts = [sql_null, sql_null].map(|insert| [insert(CREATE), json_null(CREATE)]);
+    target.write(inserts.as_flattened()).await;
+    let mut update = row("n", &columns, UPDATE, &values("c"));
+    update.before = Some(empty.to_string().into());
+    update.set_before_json_nulls(&[2]);
+    target.write(&[update, json_null(DELETE)]).await;
+    let nulls = "SELECT count(*) - count(doc) FROM n WHERE name IS NULL UNION ALL \
+        SELECT count(doc) FROM n WHERE name IS NULL";
+    assert_eq!(target.sql(nulls), "2 0");
+    target.write(&[json_null(CREATE)]).await;
+    target.write(&[sql_null(DELETE), sql_null(DELETE)]).await;
+    assert_eq!(target.sql(nulls), "0 1");
+
+    let hiding = ["rowid", "_rowid_", "v"].map(|name| integer(name, 32));
+    let hidden = |operation, v| {
+        row(
+            "hidden",
+            &hiding,
+            operation,
+            &json!({"rowid": 1, "_rowid_": 1, "v": v}),
+        )
+    };
+    target.write(&[hidden(CREATE, 1), hidden(CREATE, 2)]).await;
+    target.write(&[hidden(DELETE, 1)]).await;
+    assert_eq!(target.sql("SELECT v FROM hidden"), "2");
 }
 
 async fn check_documents(target: &mut Target<'_>) {

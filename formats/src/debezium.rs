@@ -181,7 +181,11 @@ pub(crate) fn change(
     if let Some(row_type) = row_type {
         let key = key.map(ChangeKey::names).unwrap_or_default();
         let row = row_type.describe(&key, &after.unavailable);
-        change.set_row(Some(row.with_json_nulls(after.json_nulls)));
+        let image = if after.row.is_some() { &after } else { &before };
+        change.set_row(Some(row.with_json_nulls(image.json_nulls.iter().copied())));
+        if key.is_empty() && after.row.is_some() {
+            change.set_before_json_nulls(&before.json_nulls);
+        }
     }
     change.payload = after.row.map_or_else(Payload::absent, Into::into);
     change.before = before.row.map(|before| Payload::from(before).bytes());

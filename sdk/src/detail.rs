@@ -53,6 +53,9 @@ impl MessageDetail {
     }
 }
 
+/// Metadata key of a JSON array of column names; see [`Message::set_before_json_nulls`].
+const BEFORE_JSON_NULLS: &str = "_hermod_before_json_nulls";
+
 /// Describes a payload as a table row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowMetadata {
@@ -266,6 +269,25 @@ impl Message {
     /// Sets or clears the row metadata.
     pub fn set_row(&mut self, row: Option<RowMetadata>) {
         self.update_detail(|detail| detail.row = row);
+    }
+
+    /// Marks columns, by schema index, whose `null` in the before image of an update is a JSON null.
+    /// This identifies a row that has no key. A delete uses [`RowMetadata::with_json_nulls`].
+    pub fn set_before_json_nulls(&mut self, columns: &[u16]) {
+        let Some(row) = self.row().filter(|_| !columns.is_empty()) else {
+            return;
+        };
+        let all = row.shape().columns();
+        let marked = columns.iter().filter_map(|at| all.get(usize::from(*at)));
+        let names: serde_json::Value = marked.map(|column| &*column.name).collect();
+        self.metadata.set(BEFORE_JSON_NULLS, names.to_string());
+    }
+
+    /// Returns the names of the columns whose `null` in the before image of an update is a JSON null.
+    pub fn before_json_nulls(&self) -> Vec<String> {
+        let names = self.metadata.get(BEFORE_JSON_NULLS);
+        let names = names.and_then(|names| serde_json::from_str(names).ok());
+        names.unwrap_or_default()
     }
 
     /// Returns the row metadata, if the source provided it.

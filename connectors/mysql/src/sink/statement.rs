@@ -280,9 +280,6 @@ fn has_value(
         }
         _ => format!("{name} = {value}"),
     };
-    if cell == SqlRowCell::JSON_NULL {
-        return Ok(format!("({name} IS NULL OR {condition})"));
-    }
     Ok(condition)
 }
 

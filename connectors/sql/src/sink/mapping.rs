@@ -356,14 +356,13 @@ impl SqlTableMapping {
             return Err(incomplete("all of its columns"));
         }
         self.conform(message, &mut cells, findings)?;
-        for field in self
-            .fields
-            .iter()
-            .filter(|field| field.kind == ColumnKind::Json)
-        {
-            if let Some(index) = field.column
+        let (names, row) = (message.before_json_nulls(), message.row());
+        let deleted = row.filter(|_| message.operation == Operation::Delete);
+        let indexes = deleted.map_or(&[][..], |row| row.json_nulls());
+        for (field, at) in self.fields.iter().zip(0..) {
+            let is_marked = indexes.contains(&at) || names.iter().any(|name| **name == *field.name);
+            if let Some(index) = field.column.filter(|_| is_marked)
                 && cells[index] == SqlRowCell::Null
-                && !self.table.columns[index].spec.list
             {
                 cells[index] = SqlRowCell::JSON_NULL;
             }

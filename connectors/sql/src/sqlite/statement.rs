@@ -79,6 +79,12 @@ pub(crate) fn build_statements(
     }
 }
 
+/// Returns a name of SQLite's row ID that none of a table's columns hides.
+pub(crate) fn rowid_name(columns: &[&str]) -> Option<&'static str> {
+    let is_free = |name: &&str| !columns.iter().any(|other| other.eq_ignore_ascii_case(name));
+    ["_rowid_", "rowid", "oid"].into_iter().find(is_free)
+}
+
 /// Returns a statement for each row, which deletes or marks one row with the same values.
 fn delete_matching(
     step: &SqlWriteStep<'_>,
@@ -91,21 +97,23 @@ fn delete_matching(
         Some(flag) => format!("UPDATE {table} SET {flag} = 1"),
         None => format!("DELETE FROM {table}"),
     };
+    let rowid = rowid_name(&step.table.column_names()).ok_or_else(|| {
+        format!(
+            "table {table} has no key, and its columns `rowid`, `_rowid_` and `oid` hide SQLite's row \
+             ID, so a single row cannot be changed; give the table a key, or rename one of them"
+        )
+    })?;
     let mut statements = Vec::with_capacity(step.rows.len());
     for row in &step.rows {
         let (mut conditions, mut values) = (Vec::new(), Vec::new());
         for index in &step.columns {
             let name = quote_identifier(&columns[*index].spec.name);
-            conditions.push(if row[*index] == SqlRowCell::JSON_NULL {
-                format!("COALESCE({name}, 'null') = ?")
-            } else {
-                format!("{name} IS ? COLLATE BINARY")
-            });
+            conditions.push(format!("{name} IS ? COLLATE BINARY"));
             values.push(bind_value(row[*index], step.table, *index)?);
         }
         conditions.extend(flag.as_ref().map(|flag| format!("{flag} IS NOT TRUE")));
         let sql = format!(
-            "{action} WHERE _rowid_ = (SELECT _rowid_ FROM {table} WHERE {} LIMIT 1)",
+            "{action} WHERE {rowid} = (SELECT {rowid} FROM {table} WHERE {} LIMIT 1)",
             conditions.join(" AND ")
         );
         statements.push(SqliteBoundStatement { sql, values });

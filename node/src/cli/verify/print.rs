@@ -83,7 +83,11 @@ fn describe(difference: &RowDifference) -> String {
     for column in &difference.columns {
         line.push_str(&format!("; `{}`", column.column));
         if let (Some(expected), Some(actual)) = (&column.expected, &column.actual) {
-            line.push_str(&format!(" should be {expected} but is {actual}"));
+            if expected == "null" && actual == "null" {
+                line.push_str(" is SQL NULL on one side and a JSON null on the other");
+            } else {
+                line.push_str(&format!(" should be {expected} but is {actual}"));
+            }
         }
     }
     line

@@ -59,6 +59,7 @@ struct SerializedRowParts {
     payload: Range<usize>,
     before: JsonValueSpan,
     row: Option<RowMetadata>,
+    before_json_nulls: Vec<u16>,
 }
 
 impl RowMessageBuilder {
@@ -137,6 +138,10 @@ impl RowMessageBuilder {
                 _ => None,
             },
             row: table.row_override(image),
+            before_json_nulls: match operation {
+                Operation::Update if table.key.is_empty() => self.before.json_nulls.clone(),
+                _ => Vec::new(),
+            },
         });
     }
 
@@ -159,6 +164,7 @@ impl RowMessageBuilder {
             if parts.row.is_some() {
                 message.set_row(parts.row);
             }
+            message.set_before_json_nulls(&parts.before_json_nulls);
             message
         })
     }

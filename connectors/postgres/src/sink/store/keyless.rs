@@ -20,15 +20,8 @@ pub(super) fn delete_matching_sql(
     for (position, index) in step.columns.iter().copied().enumerate() {
         let (column, name) = (&columns[index], quoted(&columns[index].spec.name));
         let has_cell = |cell: SqlRowCell<'_>| step.rows.iter().any(|row| row[index] == cell);
-        let text = |value: String| {
-            if column.spec.kind == ColumnKind::Json || has_cell(SqlRowCell::JSON_NULL) {
-                format!("NULLIF({value}::text, 'null')")
-            } else {
-                format!("{value}::text")
-            }
-        };
-        stored.push(text(format!("t.{name}")));
-        wanted.push(text(format!("s.c{index}::{}", column.spec.native)));
+        stored.push(format!("t.{name}::text"));
+        wanted.push(format!("s.c{index}::{}::text", column.spec.native));
         // This lets the server use an index, or at least skip the conversion of most rows.
         let is_simple = matches!(column.spec.kind, ColumnKind::Integer | ColumnKind::Uuid);
         if is_simple && !column.is_nested && !has_cell(SqlRowCell::Null) {

@@ -99,6 +99,9 @@ impl RowMessageEncoder {
         let mut message = self.message(context, operation, payload.into(), metadata, key);
         if operation == Operation::Update {
             message.before = old.map(|old| self.before_image(table, old));
+            if old.is_some() && table.key.is_empty() {
+                message.set_before_json_nulls(&self.json_nulls);
+            }
         }
         message
     }
@@ -112,20 +115,22 @@ impl RowMessageEncoder {
         let (OldTuple::Key(tuple) | OldTuple::Row(tuple)) = old;
         self.reserve(tuple.byte_len());
         let key = self.key(context.table, tuple, None);
-        let metadata = context.table.metadata.clone();
-        let payload = Payload::absent();
+        let before = self.before_image(context.table, old);
+        self.unchanged.clear();
+        let (payload, metadata) = (Payload::absent(), self.metadata(context.table));
         let mut message = self.message(context, Operation::Delete, payload, metadata, key);
-        message.before = Some(self.before_image(context.table, old));
+        message.before = Some(before);
         message
     }
 
-    /// Encodes the before image. For a key-only tuple, writes just the replica identity columns,
-    /// because the others are placeholders.
+    /// Encodes the before image, and collects its JSON nulls. For a key-only tuple, writes just the
+    /// replica identity columns, because the others are placeholders.
     fn before_image(&mut self, table: &PgTableSchema, old: OldTuple<'_>) -> Bytes {
         let (tuple, is_full_row) = match old {
             OldTuple::Key(tuple) => (tuple, false),
             OldTuple::Row(tuple) => (tuple, true),
         };
+        self.json_nulls.clear();
         self.out.put_u8(b'{');
         let mut is_first = true;
         for (encoding, datum) in table.columns.iter().zip(tuple.values()) {
@@ -139,7 +144,9 @@ impl RowMessageEncoder {
             self.out.put_slice(&encoding.json_prefix);
             match datum {
                 TupleValue::Text(text) => {
-                    value_json::write(&mut self.out, encoding.format, text);
+                    if value_json::write(&mut self.out, encoding.format, text) {
+                        self.json_nulls.extend(encoding.field);
+                    }
                 }
                 TupleValue::Null | TupleValue::Unchanged => self.out.put_slice(b"null"),
             }

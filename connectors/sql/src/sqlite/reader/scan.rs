@@ -26,14 +26,17 @@ const SEGMENT_ROWS: u32 = 20_000;
 /// A read-only connection that scans tables.
 pub struct SqliteScanReader {
     reader: SqliteReader,
-    has_rowid: bool,
+    /// The name of the described table's row ID, if it has one.
+    rowid: Option<&'static str>,
 }
 
 impl SqliteScanReader {
     /// Wraps a connection.
     pub fn new(reader: SqliteReader) -> Self {
-        let has_rowid = false;
-        Self { reader, has_rowid }
+        Self {
+            reader,
+            rowid: None,
+        }
     }
 
     /// Returns the first value of a statement's first row, which is an integer.
@@ -61,7 +64,7 @@ impl SqlScanReader for SqliteScanReader {
         &mut self,
         origin: &SqlQueryOrigin,
     ) -> Result<Option<TableDescription>, ConnectorError> {
-        self.has_rowid = false;
+        self.rowid = None;
         let SqlQueryOrigin::Table(name) = origin else {
             let result = self.reader.describe(origin).await?;
             return Ok(Some(table_description(result)));
@@ -73,8 +76,9 @@ impl SqlScanReader for SqliteScanReader {
         let Some(has_rowid) = self.integer(sql).await? else {
             return Ok(None);
         };
-        self.has_rowid = has_rowid == 1;
         let mut description = table_description(self.reader.describe(origin).await?);
+        let names: Vec<&str> = description.columns.iter().map(|it| &*it.name).collect();
+        self.rowid = crate::sqlite::statement::rowid_name(&names).filter(|_| has_rowid == 1);
         // A primary key may hold NULL, and then does not identify a row.
         for index in description.key.clone() {
             let column = &description.columns[index];
@@ -146,16 +150,16 @@ impl SqlScanReader for SqliteScanReader {
         table: &str,
         start: Option<i64>,
     ) -> Result<TableSegment, ConnectorError> {
-        if !self.has_rowid {
+        let Some(rowid) = self.rowid else {
             return Ok(TableSegment::default());
-        }
-        let from = format!("_rowid_ >= {}", start.unwrap_or(i64::MIN));
+        };
+        let from = format!("{rowid} >= {}", start.unwrap_or(i64::MIN));
         let sql = format!(
-            "SELECT _rowid_ FROM {table} WHERE {from} ORDER BY _rowid_ LIMIT 1 OFFSET {SEGMENT_ROWS}"
+            "SELECT {rowid} FROM {table} WHERE {from} ORDER BY {rowid} LIMIT 1 OFFSET {SEGMENT_ROWS}"
         );
         let next = self.integer(sql).await?;
         let mut conditions = vec![from];
-        conditions.extend(next.map(|next| format!("_rowid_ < {next}")));
+        conditions.extend(next.map(|next| format!("{rowid} < {next}")));
         Ok(TableSegment { conditions, next })
     }
 }
