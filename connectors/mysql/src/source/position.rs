@@ -126,6 +126,9 @@ pub struct MysqlSnapshotProgress {
     /// Whether the snapshot was not requested, but is needed to follow a change.
     #[serde(default, skip_serializing_if = "is_false")]
     pub(crate) automatic: bool,
+    /// Whether the sinks lack the table's rows until the snapshot has delivered them.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub(crate) replaces: bool,
 }
 
 /// A request to snapshot a single table.
@@ -279,10 +282,17 @@ impl MysqlCdcPosition {
 
     /// Returns whether a keyless table's changes are left to its queued snapshot. Sinks would find
     /// no row for an update or delete. The snapshot of a diverged table may never be possible.
+    ///
+    /// A snapshot that is running reads the table by a key that the stream has yet to reach.
     pub(crate) fn awaits_snapshot(&self, database: &str, table: &str) -> bool {
         let mut queued = self.again.iter();
-        queued.any(|request| request.is_for(database, table) && request.is_needed())
-            && !self.has_diverged(database, table)
+        let is_running = self.copy.as_ref().is_some_and(|progress| {
+            let only = progress.only.as_ref();
+            progress.replaces && only.is_some_and(|only| only.0 == database && only.1 == table)
+        });
+        is_running
+            || queued.any(|request| request.is_for(database, table) && request.is_needed())
+                && !self.has_diverged(database, table)
     }
 
     /// Adds an empty schema change for a table, unless one is pending.

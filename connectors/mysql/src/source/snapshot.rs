@@ -61,6 +61,8 @@ pub(crate) struct ChunkedSnapshot {
     progress: MysqlSnapshotProgress,
     /// Database and name of tables that were to be chunked by key but no longer have a usable one.
     unchunkable: Vec<(String, String)>,
+    /// Tables that were skipped because the server cannot read them, each with the reason.
+    unreadable: Vec<(TableName, String)>,
     /// No new chunk is started before this time.
     paused_until: Instant,
     /// XA transactions that the stream has seen prepared but not yet committed or rolled back.
@@ -98,8 +100,7 @@ impl ChunkedSnapshot {
         let only = only.map(|(database, table)| scope.only(database, table));
         let scope = only.as_ref().unwrap_or(scope);
         let definitions = catalog::list_tables(&mut session, scope, charsets).await?;
-        let mut readers = VecDeque::new();
-        let mut planned_up_to = Vec::new();
+        let (mut readers, mut planned_up_to) = (VecDeque::new(), Vec::new());
         let (mut unchunkable, mut keyless) = (Vec::new(), Vec::new());
         // The table preceding the one in progress.
         let mut previous_table = None;
@@ -163,6 +164,7 @@ impl ChunkedSnapshot {
             in_flight: VecDeque::new(),
             progress,
             unchunkable,
+            unreadable: Vec::new(),
             paused_until: Instant::now(),
             prepared: watch::Sender::default(),
         })
@@ -177,6 +179,11 @@ impl ChunkedSnapshot {
     /// Takes the unfinished tables that can no longer be chunked by key.
     pub(crate) fn take_unchunkable(&mut self) -> Vec<(String, String)> {
         std::mem::take(&mut self.unchunkable)
+    }
+
+    /// Takes the tables that were skipped because the server cannot read them, with the reasons.
+    pub(crate) fn take_unreadable(&mut self) -> Vec<(TableName, String)> {
+        std::mem::take(&mut self.unreadable)
     }
 
     pub(crate) fn progress(&self) -> &MysqlSnapshotProgress {
@@ -251,7 +258,13 @@ impl ChunkedSnapshot {
                     self.idle_sessions.push(session);
                     continue;
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => {
+                    let reason = describe_damage(error)?;
+                    self.unreadable
+                        .push((table.definition.table_name(), reason));
+                    self.readers.pop_front();
+                    continue;
+                }
             };
             if range.up_to.is_empty() {
                 self.readers.pop_front();
@@ -386,6 +399,21 @@ pub(crate) async fn connect(config: &MysqlCdcConfig) -> Result<MysqlSession, Con
     Ok(session)
 }
 
+/// I13: returns why a table diverges if the error concerns its files alone, or else the error.
+pub(crate) fn describe_damage(error: MysqlSessionError) -> Result<String, ConnectorError> {
+    // Corrupt indexes and tables, and missing or discarded tablespaces.
+    const DAMAGE: [u16; 8] = [1034, 1194, 1195, 1712, 1812, 1814, 1877, 1932];
+    let is_damage = error.code().is_some_and(|code| DAMAGE.contains(&code));
+    let error = ConnectorError::from(error);
+    if !is_damage {
+        return Err(error);
+    }
+    Ok(format!(
+        "the server cannot read it for a snapshot: {}; repair it, and request a snapshot",
+        error.report()
+    ))
+}
+
 /// Returns whether the error means that a table or column no longer exists.
 fn is_missing_object(error: &MysqlSessionError) -> bool {
     matches!(error.code(), Some(1146 | UNKNOWN_COLUMN | 1049 | 1051))
@@ -407,6 +435,7 @@ mod tests {
             in_flight: VecDeque::new(),
             progress: MysqlSnapshotProgress::default(),
             unchunkable: Vec::new(),
+            unreadable: Vec::new(),
             paused_until: Instant::now(),
             prepared: watch::Sender::default(),
         };

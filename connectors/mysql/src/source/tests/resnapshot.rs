@@ -404,3 +404,52 @@ async fn tables_that_lose_their_key_mid_snapshot_miss_no_rows() {
     }
     reader.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_table_without_its_tablespace_diverges_and_blocks_no_other() {
+    let server = SourceServer::shared();
+    let db = create_database(server);
+    server.sql(&format!(
+        "USE {db}; CREATE TABLE bad (id int PRIMARY KEY); CREATE TABLE good (id int PRIMARY KEY); \
+         INSERT INTO good VALUES (1); ALTER TABLE bad DISCARD TABLESPACE"
+    ));
+    let mut reader = CdcReader::open(&factory(server, &db, &json!({})), None).await;
+    read_until(&mut reader, r#"{"id":1}"#).await;
+    let command = SourceCommand::snapshot(Vec::new());
+    reader.source.command(command).await.unwrap();
+    let messages = read_until(&mut reader, r#"{"id":1}"#).await;
+    assert!(messages.iter().all(|message| message.table == "good"));
+    let diverged = decoded_position(&reader).diverged;
+    assert_eq!(diverged.len(), 1);
+    assert!(diverged[0].0.1 == "bad" && diverged[0].1.contains("cannot read"));
+    reader.close().await;
+}
+
+/// The snapshot reads the table by a key that it gets only after these changes.
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_changes_without_a_key_are_left_to_a_snapshot_that_already_has_one() {
+    let server = SourceServer::shared();
+    let db = create_database(server);
+    server.sql(&format!(
+        "USE {db}; CREATE TABLE k (v int); INSERT INTO k VALUES (1), (2)"
+    ));
+    let factory = factory(server, &db, &json!({}));
+    let mut reader = CdcReader::open(&factory, None).await;
+    read_until(&mut reader, r#"{"v":2}"#).await;
+    server.sql(&format!("INSERT INTO {db}.k VALUES (3)"));
+    read_until(&mut reader, r#"{"v":3}"#).await;
+    let position = reader.position.clone();
+    reader.close().await;
+    let deletes = "DELETE FROM k WHERE v = 1; INSERT INTO k (v) VALUES (1); ".repeat(500);
+    server.sql(&format!(
+        "USE {db}; ALTER TABLE k ADD c datetime DEFAULT now(); {deletes} ALTER TABLE k ADD PRIMARY KEY (v)"
+    ));
+    let mut reader = CdcReader::open(&factory, position).await;
+    let mut operations = Vec::new();
+    while !operations.contains(&Operation::Snapshot) {
+        let messages = reader.batch(LIMIT).await.unwrap();
+        operations.extend(messages.iter().map(|message| message.operation));
+    }
+    assert!(!operations.contains(&Operation::Delete));
+    reader.close().await;
+}

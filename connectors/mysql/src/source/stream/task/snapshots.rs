@@ -19,6 +19,7 @@ use crate::{
         snapshot::{
             ChunkedSnapshot, ReadySnapshotChunk,
             chunk::{BinlogCoordinates, TableChunkReader},
+            describe_damage,
             keyless::{self, BinlogTaskExit},
             partial_row,
             window::SnapshotRowAction,
@@ -285,7 +286,11 @@ impl BinlogTask {
             }
             if !snapshot.is_done() {
                 let position = decoder.position();
-                if !snapshot.advance(&mut decoder.windows, &position).await? {
+                let is_current = snapshot.advance(&mut decoder.windows, &position).await?;
+                for (table, reason) in snapshot.take_unreadable() {
+                    decoder.diverge(&table, reason);
+                }
+                if !is_current {
                     self.reload_snapshot(state, decoder).await?;
                     continue;
                 }
@@ -347,6 +352,7 @@ impl BinlogTask {
                 keyless: true,
                 only: Some(request.table_name()),
                 automatic: request.automatic,
+                replaces: request.replaces || request.is_needed(),
                 ..MysqlSnapshotProgress::default()
             };
             state.started_ms = timestamp_after(0) as i64;
@@ -387,7 +393,7 @@ impl BinlogTask {
     }
 
     /// Returns a queued table's definition. If the table is gone, the binlog will show why. If it
-    /// is hidden from the account, it diverges.
+    /// is hidden from the account or damaged, it diverges.
     async fn find_queued_table(
         &self,
         request: &MysqlSnapshotRequest,
@@ -401,6 +407,10 @@ impl BinlogTask {
         {
             self.scope.check_key(&name.0, &name.1, &table.columns)?;
             decoder.schemas.record_catalog_table(&table);
+            if let Some(reason) = find_damage(session, &table).await? {
+                decoder.diverge(&name, reason);
+                return Ok(None);
+            }
             return Ok(Some(table));
         }
         let (database, table) = (quote_identifier(&name.0), quote_identifier(&name.1));
@@ -503,6 +513,21 @@ impl BinlogTask {
         };
         Ok(self.are_unchanged(tables).await?.then_some(view))
     }
+}
+
+/// Returns why the server cannot read a table, before its copies are truncated for a snapshot.
+async fn find_damage(
+    session: &mut MysqlSession,
+    table: &MysqlCatalogTable,
+) -> Result<Option<String>, ConnectorError> {
+    session
+        .run("SET @lock_wait = @@lock_wait_timeout, lock_wait_timeout = 1")
+        .await?;
+    let probe = format!("SELECT 1 FROM {} LIMIT 1", table.quoted_name());
+    let result = session.run(&probe).await;
+    session.run("SET lock_wait_timeout = @lock_wait").await?;
+    // The snapshot itself deals with any other error.
+    Ok(result.err().and_then(|error| describe_damage(error).ok()))
 }
 
 /// Builds the truncate message that precedes a table's full contents.
