@@ -54,6 +54,9 @@ pub struct PostgresCdcPosition {
     /// Tables with a schema change that was ignored, encoded like `waiting`.
     #[serde(default, skip_serializing_if = "is_blank")]
     pub diverged: Text,
+    /// The transaction that last altered the publication itself, or 0 if that is unknown.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) publication: u64,
 }
 
 /// Identifies a slot, even among slots with the same name.

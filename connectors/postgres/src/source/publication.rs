@@ -443,23 +443,7 @@ pub(crate) async fn confirm_backfills(
     publication: &str,
     slot: &str,
 ) -> Result<(), ConnectorError> {
-    while let Some(comment) = comment(catalog, publication).await? {
-        let Some(mut metadata) = PublicationMetadata::parse(&comment) else {
-            return Ok(());
-        };
-        metadata.confirm(slot);
-        let comments = (Some(&*comment), Some(metadata.to_comment()));
-        if compare_and_alter(
-            catalog,
-            publication,
-            comments,
-            &[comment_statement(publication, &metadata)],
-        )
-        .await?
-        {
-            return Ok(());
-        }
-    }
+    while !update_metadata(catalog, publication, |it| it.confirm(slot)).await? {}
     Ok(())
 }
 
@@ -470,11 +454,32 @@ async fn record_names(
     publication: &str,
     names: &[(String, u32)],
 ) -> Result<bool, ConnectorError> {
+    let record = |metadata: &mut PublicationMetadata| metadata.record_names(names.iter().cloned());
+    update_metadata(catalog, publication, record).await
+}
+
+/// I12: records a name that a table may have had too briefly for the guard to see. A later table
+/// of that name then replaces the rows that were streamed under it.
+pub(crate) async fn remember_name(
+    catalog: &mut PgCatalog,
+    publication: &str,
+    (name, id): (&str, u32),
+) -> Result<(), ConnectorError> {
+    while !update_metadata(catalog, publication, |it| it.remember_name(name, id)).await? {}
+    Ok(())
+}
+
+/// Changes the comment of a managed publication. Returns false if it was changed concurrently.
+async fn update_metadata(
+    catalog: &mut PgCatalog,
+    publication: &str,
+    change: impl FnOnce(&mut PublicationMetadata),
+) -> Result<bool, ConnectorError> {
     let comment = comment(catalog, publication).await?.unwrap_or_default();
     let Some(mut metadata) = PublicationMetadata::parse(&comment) else {
         return Ok(true);
     };
-    metadata.record_names(names.iter().cloned());
+    change(&mut metadata);
     if metadata.to_comment() == comment {
         return Ok(true);
     }

@@ -109,12 +109,6 @@ impl SchemaTracker {
         let plans = baseline.map(|baseline| baseline.plans(tables, &layout.invisible));
         let mut plans = plans.unwrap_or_default();
         let unfinished = position.unfinished();
-        // A table that was dropped during its snapshot may have had the name of an added one.
-        let is_published = |id: &u32| {
-            let mut tables = tables.values();
-            tables.any(|table| table.id == *id || table.partition(*id).is_some())
-        };
-        let has_lost_table = !unfinished.keys().all(is_published);
         for added in &publication.backfills {
             // If an earlier run has sent some of the table, the targets must learn of its changes.
             let is_new = plans.get(&added.table).is_none_or(|plan| plan.is_new);
@@ -122,7 +116,7 @@ impl SchemaTracker {
                 plans.remove(&added.table);
             }
             let mut detail = "the table was added; it is snapshotted";
-            if added.replaces || has_lost_table {
+            if added.replaces {
                 position.reload(added.table, |_| false);
                 detail =
                     "the table was replaced, or not captured for a while; it is snapshotted again";
@@ -141,6 +135,7 @@ impl SchemaTracker {
             let known = KnownTable::new(table.clone(), layout.finished_at);
             self.known.insert(*id, known);
         }
+        self.check_publication(&layout, position);
         if is_upgrade {
             self.diverge_if_generated(position);
         }
@@ -162,6 +157,27 @@ impl SchemaTracker {
     pub(crate) fn diverge(&self, table: u32, reason: String, position: &mut PostgresCdcPosition) {
         position.diverged = pending::with(&position.diverged, table);
         self.statuses.mark_diverged(table, reason);
+    }
+
+    /// Marks all tables if the publication itself was altered. Its `publish` option may have been
+    /// changed and restored, which leaves no other trace of the changes that it omitted.
+    pub(crate) fn check_publication(
+        &self,
+        layout: &PublicationLayout,
+        position: &mut PostgresCdcPosition,
+    ) {
+        let previous = std::mem::replace(&mut position.publication, layout.version);
+        if previous == 0 || layout.version == 0 || previous == layout.version {
+            return;
+        }
+        for id in self.known.keys() {
+            let reason = format!(
+                "the publication `{}` was altered, so it may have omitted changes (check its \
+                 `publish` option)",
+                self.publication
+            );
+            self.diverge(*id, reason, position);
+        }
     }
 
     /// Marks the tables whose earlier rows lack generated columns, which the release that wrote the

@@ -242,6 +242,8 @@ pub(crate) struct PublicationLayout {
     pub(crate) tables: BTreeMap<u32, TableLayout>,
     /// The planner's estimates of their numbers of rows.
     pub(crate) estimates: Vec<(u32, u64)>,
+    /// The transaction that last altered the publication's options, owner or name.
+    pub(crate) version: u64,
     /// The transactions whose DDL it does not reflect.
     pub(crate) invisible: InvisibleXids,
     pub(crate) started_at: Instant,
@@ -258,8 +260,10 @@ impl PublicationLayout {
         only: Option<u32>,
     ) -> Result<Self, ConnectorError> {
         let mut sql = format!(
-            "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET LOCAL jit = off; {}; {}",
+            "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET LOCAL jit = off; {}; \
+             SELECT (SELECT xmin FROM pg_publication WHERE pubname = {}); {}",
             visibility::QUERY,
+            crate::quote::literal(publication),
             tables_query(catalog, publication).await?
         );
         if let Some(id) = only {
@@ -272,7 +276,9 @@ impl PublicationLayout {
             ConnectorError::new(ErrorKind::Internal, message)
         };
         let invisible = InvisibleXids::parse(Vec::from_iter(rows.next()));
+        let version = rows.next().into_iter().flatten().flatten().next();
         let mut layout = Self {
+            version: version.and_then(|xid| xid.parse().ok()).unwrap_or(0),
             tables: BTreeMap::new(),
             estimates: Vec::new(),
             invisible: invisible.ok_or_else(unreadable)?,

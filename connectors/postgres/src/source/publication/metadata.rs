@@ -122,6 +122,14 @@ impl PublicationMetadata {
         self.names.extend(former.into_iter().take(FORMER_NAMES_MAX));
     }
 
+    /// Records a name under which changes were streamed, unless no names are kept.
+    pub(crate) fn remember_name(&mut self, name: &str, table: u32) {
+        if !self.names.is_empty() {
+            let name = crc32fast::hash(name.as_bytes());
+            self.names.entry(name).or_insert(table);
+        }
+    }
+
     /// Records that a table was added and needs a backfill.
     pub(crate) fn add_table(&mut self, table: u32) {
         let replaces = self.excluded.contains(&table);

@@ -251,6 +251,7 @@ mod tests {
         PublicationLayout {
             tables: Tables::from([(100, table), (200, other)]),
             estimates: Vec::new(),
+            version: 0,
             invisible: InvisibleXids::new(xmax, &[]),
             started_at: Instant::now(),
             finished_at: Instant::now(),

@@ -25,6 +25,7 @@ impl CatalogObservation {
             && baseline::has_recent_ddl(&earlier.layout);
         settles
             || self.layout.tables != earlier.layout.tables
+            || self.layout.version != earlier.layout.version
             || self.definitions != earlier.definitions
     }
 }

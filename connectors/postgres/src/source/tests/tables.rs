@@ -204,3 +204,48 @@ async fn i12_added_table_that_is_altered_before_its_acknowledgment_is_replaced()
     assert_eq!(event, Some(&TableEvent::truncate_before_snapshot()));
     source.close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_new_table_replaces_the_rows_of_one_that_had_its_name_for_a_moment() {
+    let fixture = CdcFixture::new(shared(), &["*"], TABLES);
+    let position = stop_while_streaming(&fixture).await;
+    fixture.run("ALTER TABLE t RENAME TO v; INSERT INTO v VALUES (9); DROP TABLE v");
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (_, position) = read_until(&mut source, |row| is_insert_of(row, "9")).await;
+    source.close().await.unwrap();
+    fixture.run("CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (3)");
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (messages, _) = read_until(&mut source, |row| row.key.as_deref() == Some(b"3")).await;
+    let event = messages[messages.len() - 2].table_event();
+    assert_eq!(event, Some(&TableEvent::truncate_before_snapshot()));
+    source.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_publication_that_omitted_changes_for_a_while_marks_its_tables() {
+    for is_running in [false, true] {
+        let fixture = CdcFixture::new(shared(), &["t"], TABLES);
+        let position = stop_while_streaming(&fixture).await;
+        let mut source = fixture.open(Some(position.clone())).await.unwrap();
+        assert_eq!(divergence(&source, "t"), None);
+        if !is_running {
+            source.close().await.unwrap();
+        }
+        let alter = format!("ALTER PUBLICATION {} SET", fixture.name);
+        fixture.run(&format!("{alter} (publish = 'insert'); DELETE FROM t"));
+        fixture.run(&format!(
+            "{alter} (publish = 'insert, update, delete, truncate')"
+        ));
+        if !is_running {
+            source = fixture.open(Some(position)).await.unwrap();
+        }
+        // The mark is part of the position.
+        let started = std::time::Instant::now();
+        while divergence(&source, "t").is_none() {
+            assert!(started.elapsed() < TIMEOUT);
+            fixture.run("SELECT pg_sleep(0.2); INSERT INTO t VALUES (9); DELETE FROM t");
+            read_until(&mut source, |row| row.operation == Operation::Delete).await;
+        }
+        source.close().await.unwrap();
+    }
+}

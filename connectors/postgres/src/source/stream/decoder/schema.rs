@@ -7,6 +7,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{PgoutputDecoder, out_of_order};
+use crate::quote;
 use crate::source::{
     catalog::{
         definition,
@@ -20,6 +21,7 @@ use crate::source::{
     error::parse_error,
     output::CdcStopReason,
     position::{PgCdcOffset, pending},
+    publication,
     schema::{
         KnownTable,
         baseline::SchemaBaseline,
@@ -47,6 +49,11 @@ impl PgoutputDecoder {
         let (id, transaction) = (table.id, self.transaction.as_ref());
         let transaction = transaction.ok_or_else(out_of_order)?.id;
         let is_partition = self.note_partition(id);
+        let known_name = self
+            .schemas
+            .known
+            .get(&id)
+            .map(|it| it.layout.display_name());
         let mut changes = None;
         if !self.is_selected(id, &table.schema, &table.name) {
             table.ignore();
@@ -61,7 +68,12 @@ impl PgoutputDecoder {
         }
         // A partition's rows arrive under its root's name, so it has no target of its own.
         if !table.is_ignored && !is_partition {
-            self.reload_successor(&table);
+            if known_name.is_none_or(|name| *name != format!("{}.{}", table.schema, table.name)) {
+                let name = quote::table(&table.schema, &table.name);
+                let publication = &self.schemas.publication;
+                publication::remember_name(&mut self.catalog, publication, (&name, id)).await?;
+                self.reload_successor(&table);
+            }
             let definition = self.without_dropped_indexes(&table).await?;
             self.announce(&table, changes, definition);
         }
@@ -263,6 +275,7 @@ impl PgoutputDecoder {
         self.output.send(true).await?;
         let mut base = self.output.base().clone();
         base.schemas = SchemaBaseline::of(read).encode();
+        self.schemas.check_publication(read, &mut base);
         self.output.set_base(base);
         // There may be no message to carry it.
         self.idle_deadline = Instant::now();
