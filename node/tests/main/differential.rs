@@ -190,6 +190,14 @@ impl SeedRun<'_> {
         if self.target.run(&self.name, &markers)? != "1" {
             return Err("the last change has not arrived".to_owned());
         }
+        // An empty table that has replaced another equals its copy before the source has noticed it.
+        let unpublished = "SELECT count(*) FROM pg_class c WHERE relname ~ '^t[0-9]+$' AND relkind IN ('r', 'p') \
+             AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = c.oid)";
+        if self.source.dialect() == Dialect::Postgres
+            && self.source.run(&self.name, unpublished)? != "0"
+        {
+            return Err("a table has not been published".to_owned());
+        }
         if self.get("verification")["state"] == "running" {
             return Err("a verification has not ended".to_owned());
         }
