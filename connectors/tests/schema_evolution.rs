@@ -245,6 +245,18 @@ async fn check_keyless_table(target: &mut Target<'_>) {
     target.write(&[json_null(CREATE)]).await;
     target.write(&[sql_null(DELETE), sql_null(DELETE)]).await;
     assert_eq!(target.sql(nulls), "0 1");
+    check_lossy_columns(target).await;
+}
+
+async fn check_lossy_columns(target: &mut Target<'_>) {
+    target.sql("CREATE TABLE zips (id int PRIMARY KEY, zip int)");
+    let mut zip = text("zip", Some(9));
+    zip.native = "varchar(9)".into();
+    let zips = [key(integer("id", 32)), zip];
+    for (value, expected) in [("501", "w"), ("00501", "x")] {
+        let insert = row("zips", &zips, CREATE, &json!({"id": 1, "zip": value}));
+        assert_eq!(outcome_codes(&target.try_write(&[insert]).await), expected);
+    }
 
     let hiding = ["rowid", "_rowid_", "v"].map(|name| integer(name, 32));
     let hidden = |operation, v| {

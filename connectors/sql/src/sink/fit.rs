@@ -125,6 +125,9 @@ impl ColumnCheck {
         }
         let value = contents(text);
         match target.kind {
+            kind if is_number(kind) && self.is_padded_text(value) => {
+                Some(Misfit::Unsupported("text with leading zeros or spaces"))
+            }
             ColumnKind::Integer | ColumnKind::Unsigned => integer_misfit(value, target),
             ColumnKind::Decimal => decimal_misfit(value, target),
             ColumnKind::Float if self.is_typed() || self.mixes_types => float_misfit(value, target),
@@ -169,6 +172,14 @@ impl ColumnCheck {
         let is_at_limit =
             is_time(target.kind) && wide.kind == target.kind && second_digits(target) >= 6;
         (!is_at_limit && (wide.kind != target.kind || !covers(target, &wide))).then_some(wide)
+    }
+
+    /// Returns whether a value is declared as text, and has characters that a number would lose.
+    fn is_padded_text(&self, value: &str) -> bool {
+        let is_text =
+            |source: &Column| source.kind == ColumnKind::Text && !source.native.is_empty();
+        let has_leading_zero = matches!(value.as_bytes(), [b'0', b'0'..=b'9', ..]);
+        self.source.as_ref().is_some_and(is_text) && (has_leading_zero || value.trim() != value)
     }
 
     /// Returns whether a value belongs to the family of types that the column stores.

@@ -163,6 +163,8 @@ fn row(table: &Value, is_live: bool) -> [String; 8] {
             format!("{} of about {estimate}", table["rows_copied"])
         }
         Some(estimate) if table["rows_copied"] == 0 => format!("about {estimate}"),
+        // The count starts at 0 again after a restart, and the database may have no estimate.
+        None if table["rows_copied"] == 0 && table["phase"] == "streaming" => "-".to_owned(),
         _ => cell(&table["rows_copied"]),
     };
     let lag = Duration::from_secs(table["lag_ms"].as_u64().unwrap_or(0) / 1_000);
