@@ -13,6 +13,7 @@ mod passthrough;
 mod predicate;
 mod schema_gate;
 mod script;
+mod selection;
 mod sink_set;
 mod step;
 mod timestamp;
@@ -39,6 +40,7 @@ pub(crate) use evaluation::{
 pub(crate) use lineage::DIVERGED_REASON;
 pub(crate) use lookups::LookupResults;
 pub(crate) use schema_gate::{STOP_REASON, SchemaDriftPolicy};
+pub(crate) use selection::ON_ROW_EXIT;
 pub(crate) use sink_set::SinkSet;
 pub(crate) use step::{
     DECODE, ENCODE, GO_FUNCTIONS, LookupStep, UNFINISHED, lookup_query, stateful_kind,
@@ -91,6 +93,8 @@ pub(crate) struct CompiledGraph {
     sources: Vec<usize>,
     /// Sinks downstream of a step that can fail. The original message must be kept for them.
     fallible_sinks: SinkSet,
+    /// Sinks that keep copies of tables, in a graph with steps that choose rows.
+    row_sinks: SinkSet,
     /// The schema that messages are validated against on entry.
     schema_gate: Option<Arc<SchemaGate>>,
     /// The only path through the graph, if it is linear.
@@ -115,6 +119,13 @@ impl CompiledGraph {
         match graph {
             Some(graph) if report.problems.is_empty() => Ok(graph),
             _ => Err(report.problems),
+        }
+    }
+
+    /// Declares the sinks that keep copies of tables. They learn of rows that leave a step's branch.
+    pub(crate) fn set_row_sinks(&mut self, sinks: impl Iterator<Item = usize>) {
+        if self.steps.iter().any(|step| step.selection.is_some()) {
+            sinks.for_each(|sink| self.row_sinks.insert(sink));
         }
     }
 
@@ -307,6 +318,7 @@ fn compile(
         topology,
         sources,
         fallible_sinks: fallible,
+        row_sinks: SinkSet::default(),
     })
 }
 

@@ -42,6 +42,7 @@ impl SinkDelivery {
             is_supported
         });
         self.record_unfollowed(&records, TableEventKind::SchemaChange);
+        self.take_row_notices(&mut records);
         self.check_replay_order(&mut records);
         (records, cause)
     }

@@ -55,6 +55,23 @@ impl SinkDelivery {
         }
     }
 
+    /// Records and removes the changes that a step has sent only to say that it could not follow them.
+    pub(super) fn take_row_notices(&self, records: &mut Vec<SinkRecord>) {
+        let terms = self.factory.terms();
+        if !terms.replaces_rows && !terms.keeps_history {
+            return;
+        }
+        records.retain(|SinkRecord { message, .. }| {
+            let reason = message.metadata.get(DIVERGED_REASON);
+            let reason =
+                reason.filter(|_| message.row().is_some() && message.table_event().is_none());
+            if let Some(reason) = reason {
+                self.diverge(message, DivergenceCause::Step, reason);
+            }
+            reason.is_none()
+        });
+    }
+
     pub(super) fn stores_rows(&self) -> bool {
         stores_rows(&*self.factory)
     }

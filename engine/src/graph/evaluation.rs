@@ -1,10 +1,13 @@
 //! Evaluates one message through a graph.
 
+mod row_changes;
+
 use std::collections::VecDeque;
 
 use hermod_formats::DecoderOutput;
 use hermod_sdk::{
-    Message, MessageMetadata, StepOutput, Text, Transform, TransformError, TransformOutputs,
+    Message, MessageMetadata, Operation, StepOutput, Text, Transform, TransformError,
+    TransformOutputs,
 };
 
 use super::{
@@ -374,6 +377,13 @@ impl CompiledGraph {
             ..message.clone()
         });
         let first_failure = out.failures.len();
+        let may_exit = self.row_sinks.intersects(only)
+            && matches!(message.operation, Operation::Update | Operation::Delete);
+        let starts = out
+            .by_sink
+            .iter()
+            .take(if may_exit { usize::MAX } else { 0 });
+        let starts: Vec<usize> = starts.map(Vec::len).collect();
         let mut walk = GraphWalk {
             graph: self,
             only,
@@ -383,6 +393,7 @@ impl CompiledGraph {
             observer,
             reached: false,
             expanded_bytes: 0,
+            exits: Vec::new(),
         };
         match branch {
             None => walk.visit(step, message, &mut outputs),
@@ -393,9 +404,12 @@ impl CompiledGraph {
         {
             walk.visit(step, message, &mut outputs);
         }
-        let filtered = !walk.reached;
+        let (filtered, exits) = (!walk.reached, walk.exits);
         out.filtered += u64::from(filtered);
         out.outputs = outputs;
+        if !exits.is_empty() && !out.is_unfinished() {
+            self.follow_exits(exits, &starts, only, out, observer);
+        }
     }
 }
 
@@ -417,6 +431,7 @@ struct GraphWalk<'a, W> {
     reached: bool,
     /// Bytes that steps have added by expanding the message.
     expanded_bytes: usize,
+    exits: Vec<row_changes::RowExit>,
 }
 
 impl<W: GraphObserver> GraphWalk<'_, W> {
@@ -437,10 +452,19 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
                 let continues = self.graph.topology[step].has_error_edge
                     || self.graph.steps[step].on_error != StepErrorPolicy::Fail;
                 let original = continues.then(|| message.clone());
+                let watched = self.watch(step, &message);
                 match catch_panic("step", || self.apply(step, action, message, outputs)) {
                     Ok(StepProgress::Pending) => self.reached = true,
                     Ok(StepProgress::Done) => {
-                        for (branch, message) in outputs.drain() {
+                        let Some(change) = watched else {
+                            for (branch, message) in outputs.drain() {
+                                self.follow(step, branch, message);
+                            }
+                            return;
+                        };
+                        let mut outputs: Vec<_> = outputs.drain().collect();
+                        self.find_exits(step, change, &mut outputs);
+                        for (branch, message) in outputs {
                             self.follow(step, branch, message);
                         }
                     }
@@ -517,7 +541,10 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
 
     /// Forwards a table-level event past a row-level step on all of its branches, because it
     /// affects the rows of each.
-    fn broadcast(&mut self, step: usize, message: Message) {
+    fn broadcast(&mut self, step: usize, mut message: Message) {
+        if let Some(selection) = &self.graph.steps[step].selection {
+            selection.check_event(&mut message);
+        }
         let branches = &self.graph.steps[step].branches;
         let Some((last, others)) = branches.keys().split_last() else {
             return;

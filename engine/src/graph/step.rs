@@ -40,6 +40,7 @@ use super::{
     branch::OutputBranches,
     lineage::{TraceFields, TracedTransform},
     operator::StatefulOperator,
+    selection::RowSelection,
 };
 use crate::plan::{
     DocumentSection, LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, StepDocument,
@@ -238,6 +239,8 @@ pub(super) struct CompiledStep {
     /// How to handle messages that the step fails on.
     pub(super) on_error: StepErrorPolicy,
     pub(super) reads_payload: bool,
+    /// Set if the step may choose rows by their values.
+    pub(super) selection: Option<RowSelection>,
     normalized: Map<String, Value>,
 }
 
@@ -285,6 +288,7 @@ pub(super) fn read(
         action,
         on_error: StepErrorPolicy::Fail,
         reads_payload: false,
+        selection: None,
         normalized,
     };
     let step = match document.kind.as_str() {
@@ -318,34 +322,49 @@ pub(super) fn read(
         _ => {
             // If the type is unknown, the rest of the configuration cannot be validated.
             let step_type = find(document, &mut section, pointer, report)?;
-            let on_error = on_error(&mut section, report);
-            (step_type.read)(&mut section, report).map(|mut configured| {
-                if on_error == StepErrorPolicy::Continue && configured.branches.are_labeled() {
-                    let message = "a step with several branches cannot continue after an error; connect its \
-                     `error` branch instead";
-                    report.error(section.pointer_to(ON_ERROR), message);
-                }
-                if on_error != StepErrorPolicy::Fail && step_type.is_stateful {
-                    let message = "a stateful operator always dead-letters the messages it cannot process; \
-                     remove this setting";
-                    report.error(section.pointer_to(ON_ERROR), message);
-                }
-                if on_error != StepErrorPolicy::Fail {
-                    configured.normalized.insert(ON_ERROR.to_owned(), on_error.name().into());
-                }
-                CompiledStep {
-                    kind: step_type.kind,
-                    branches: configured.branches,
-                    action: configured.action,
-                    on_error,
-                    reads_payload: configured.reads_payload,
-                    normalized: configured.normalized,
-                }
-            })
+            read_typed(step_type, &mut section, report)
         }
     };
     section.check_unread_keys(&COMMON_KEYS, report);
     step
+}
+
+/// Parses a step that is neither a source nor a sink.
+fn read_typed(
+    step_type: &StepType,
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<CompiledStep> {
+    let on_error = on_error(section, report);
+    let Some(mut configured) = (step_type.read)(section, report) else {
+        // Not to be reported as unknown.
+        RowSelection::read(step_type.kind, section, &mut Map::new(), report);
+        return None;
+    };
+    if on_error == StepErrorPolicy::Continue && configured.branches.are_labeled() {
+        let message = "a step with several branches cannot continue after an error; connect its \
+                       `error` branch instead";
+        report.error(section.pointer_to(ON_ERROR), message);
+    }
+    if on_error != StepErrorPolicy::Fail && step_type.is_stateful {
+        let message = "a stateful operator always dead-letters the messages it cannot process; \
+                       remove this setting";
+        report.error(section.pointer_to(ON_ERROR), message);
+    }
+    if on_error != StepErrorPolicy::Fail {
+        configured
+            .normalized
+            .insert(ON_ERROR.to_owned(), on_error.name().into());
+    }
+    Some(CompiledStep {
+        kind: step_type.kind,
+        selection: RowSelection::read(step_type.kind, section, &mut configured.normalized, report),
+        branches: configured.branches,
+        action: configured.action,
+        on_error,
+        reads_payload: configured.reads_payload,
+        normalized: configured.normalized,
+    })
 }
 
 impl StepDocument {

@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 use super::*;
 
 mod lookups;
+mod row_changes;
 mod row_schemas;
 mod steps;
 mod validation;

@@ -609,7 +609,15 @@ fn compile(
     plan: &WorkflowPlan,
 ) -> Result<CompiledGraph, hermod_sdk::ConfigProblems> {
     let sinks: Vec<Text> = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
-    CompiledGraph::compile(graph, GraphTarget::Sinks(&sinks))
+    let mut compiled = CompiledGraph::compile(graph, GraphTarget::Sinks(&sinks))?;
+    let terms = plan
+        .sinks
+        .iter()
+        .map(|sink| sink.factory.terms())
+        .enumerate();
+    let copies = terms.filter(|(_, terms)| terms.replaces_rows || terms.keeps_history);
+    compiled.set_row_sinks(copies.map(|(index, _)| index));
+    Ok(compiled)
 }
 
 fn corrupt(name: &str, reason: &dyn ToString) -> StartError {

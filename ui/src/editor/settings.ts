@@ -22,6 +22,20 @@ const OPERATORS = {
 /** The schema of a VRL program that replaces a step's other settings. */
 const program = (description: string): Schema => ({ type: "string", format: "vrl", description });
 
+/** What happens to the copy of a row that no longer passes a step. A script cannot delete it. */
+function onRowExit(type: string): Schema {
+  const policies = ["diverge", "keep", "delete"] as const;
+  const isScript = type === "mapping" || type === "lua";
+  return {
+    description: text.onRowExit.description,
+    default: "diverge",
+    "x-advanced": true,
+    oneOf: policies
+      .filter((policy) => !isScript || policy !== "delete")
+      .map((policy) => ({ const: policy, title: text.onRowExit[policy] })),
+  };
+}
+
 /** A step's error handling policy. */
 const ON_ERROR: Schema = {
   description: text.onError.description,
@@ -64,6 +78,7 @@ const CONDITIONS: Schema = {
     },
     vrl: program(text.program.condition),
     on_error: ON_ERROR,
+    on_row_exit: onRowExit("filter"),
   },
 };
 
@@ -78,6 +93,7 @@ const FIELDS: Schema = {
     },
     vrl: program(text.program.mapping),
     on_error: ON_ERROR,
+    on_row_exit: onRowExit("mapping"),
   },
 };
 
@@ -95,7 +111,8 @@ export const STEP_DESCRIPTORS = described.nodes as unknown as readonly StepDescr
 function withOnError(type: string, schema: Schema): Schema {
   // Stateful operators always dead-letter messages that they cannot process.
   if (isStateful(type) || type === "approve") return schema;
-  return { ...schema, properties: { ...schema.properties, on_error: ON_ERROR } };
+  const selection = ["switch", "router", "lua"].includes(type) ? { on_row_exit: onRowExit(type) } : {};
+  return { ...schema, properties: { ...schema.properties, on_error: ON_ERROR, ...selection } };
 }
 
 /** Step configuration schemas. Source and sink schemas come from their connectors. */

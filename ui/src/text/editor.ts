@@ -78,6 +78,12 @@ export const optionText = {
     continue: "flag it and pass it on unchanged",
     drop: "drop the message",
   },
+  onRowExit: {
+    description: "What to do with a row in a SQL sink when an update keeps it from passing this step.",
+    diverge: "keep it, and mark the table as diverged",
+    keep: "keep it",
+    delete: "delete it",
+  },
   name: "Display name.",
   acknowledge: "When a message is acknowledged to its sender.",
   durable:

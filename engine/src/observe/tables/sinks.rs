@@ -1,5 +1,7 @@
-//! Notices when a sink lacks changes that the workflow has already passed: it was added later, or
-//! its target was replaced or rolled back (I12).
+//! Notices when a sink lacks changes that the workflow has already passed: it was added later, its
+//! steps were edited, or its target was replaced or rolled back (I12).
+
+use std::collections::BTreeMap;
 
 use hermod_sdk::{CommittedOffset, Text};
 
@@ -11,6 +13,9 @@ const OFFSET_SAVE_INTERVAL_MS: i64 = 60_000;
 
 const ADDED_REASON: &str =
     "the sink was added after the table's snapshot; request a snapshot to fill its copy";
+
+const EDITED_REASON: &str = "the workflow's steps were edited after rows were copied; request a \
+     snapshot, or run `hermod verify --repair`";
 
 const ROLLED_BACK_REASON: &str = "the target lacks changes that it had committed, so it was \
      replaced, restored from a backup or failed over; run `hermod verify --repair`";
@@ -31,6 +36,21 @@ impl TableTracker {
             state.sinks.insert(sink.to_string(), offset.flatten());
         }
         if state.is_listed && (has_added || !previous.is_empty()) {
+            state.touch(SaveUrgency::Now);
+        }
+    }
+
+    /// Records the fingerprints of the steps before each sink. If `is_resumed`, the copies have rows
+    /// that earlier steps produced.
+    pub(crate) fn set_steps(&self, steps: &BTreeMap<String, u64>, is_resumed: bool) {
+        let mut state = self.lock();
+        let previous = std::mem::replace(&mut state.steps, steps.clone());
+        for (sink, fingerprint) in steps {
+            if is_resumed && previous.get(sink).is_some_and(|old| old != fingerprint) {
+                state.diverge_all(DivergenceCause::Step, Some(sink), EDITED_REASON);
+            }
+        }
+        if state.is_listed && previous != *steps {
             state.touch(SaveUrgency::Now);
         }
     }

@@ -29,6 +29,7 @@ pub(super) struct TrackerState {
     /// Whether the source lists its tables, as far as this or an earlier run has seen.
     pub(super) is_listed: bool,
     pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
+    pub(super) steps: BTreeMap<String, u64>,
     /// When a change of an offset in `sinks` last counted as a revision, and whether one has
     /// happened since.
     pub(super) offsets_touched_ms: i64,
@@ -56,6 +57,7 @@ impl TrackerState {
 
     pub(super) fn restore(&mut self, stored: StoredTables) {
         (self.is_listed, self.sinks) = (stored.is_listed, stored.sinks);
+        self.steps = stored.steps;
         let has_moved = stored.stream != self.stream;
         for (name, record) in stored.tables {
             for divergence in record.divergences.iter().filter(|_| !record.is_retired) {
@@ -91,6 +93,7 @@ impl TrackerState {
             stream: self.stream.clone(),
             is_listed: self.is_listed,
             sinks: self.sinks.clone(),
+            steps: self.steps.clone(),
             tables: tables
                 .map(|(name, entry)| (name.clone(), entry.record.clone()))
                 .collect(),

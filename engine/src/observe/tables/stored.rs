@@ -25,6 +25,8 @@ pub(super) struct StoredTables {
     pub(super) tables: Vec<(String, TableRecord)>,
     /// The workflow's sinks, and for a database the offset that it is known to have committed.
     pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
+    /// For each sink that stores rows by key, a fingerprint of the steps that lead to it.
+    pub(super) steps: BTreeMap<String, u64>,
 }
 
 /// An offset that a sink's target has committed.

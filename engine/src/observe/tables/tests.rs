@@ -233,3 +233,27 @@ fn i12_target_that_lacks_its_last_commit_has_diverged() {
         );
     }
 }
+
+#[test]
+fn i12_edited_steps_mark_the_copies_behind_them() {
+    let steps = |edited| [("db".to_owned(), edited), ("other".to_owned(), 7)].into();
+    let first = TableTracker::new("w", "s", None);
+    first.set_steps(&steps(1), false);
+    first.apply_listing(&[hermod_sdk::TableReport::new(
+        "orders",
+        hermod_sdk::TablePhase::Streaming,
+    )]);
+    let (stored, _) = first.encode().unwrap();
+    for (fingerprint, expected) in [(1, vec![]), (2, vec![Some("db".to_owned())])] {
+        let second = TableTracker::new("w", "s", Some(&stored));
+        second.set_steps(&steps(fingerprint), true);
+        let divergences = second.statuses(None).remove(0).divergences;
+        assert_eq!(
+            divergences
+                .into_iter()
+                .map(|it| it.sink)
+                .collect::<Vec<_>>(),
+            expected
+        );
+    }
+}

@@ -57,7 +57,46 @@ pub(super) fn open(
     let needs_history =
         |index: usize| takeover.position.is_some() && copies_all_tables(plan, &plan.sinks[index]);
     store.tracker.set_sinks(&sinks, needs_history);
+    let copies = plan.sinks.iter().filter(|sink| stores_rows(&*sink.factory));
+    let steps = copies.map(|sink| (sink.id.to_string(), fingerprint_steps(plan, sink)));
+    store
+        .tracker
+        .set_steps(&steps.collect(), takeover.position.is_some());
     Arc::new(store)
+}
+
+/// Returns a fingerprint of the settings that determine which rows a sink receives, and their values.
+fn fingerprint_steps(plan: &WorkflowPlan, sink: &SinkPlan) -> u64 {
+    let steps = plan.graph.nodes.iter();
+    let own = steps
+        .clone()
+        .filter(|step| step.kind == "sink" && *step.ref_id == *sink.id);
+    let mut pending: Vec<&str> = own.map(|step| &*step.id).collect();
+    let mut upstream = std::collections::HashSet::new();
+    while let Some(id) = pending.pop() {
+        let edges = plan.graph.edges.iter().filter(|edge| edge.target_id == id);
+        let inputs = edges.map(|edge| &*edge.source_id);
+        pending.extend(inputs.filter(|input| upstream.insert(*input)));
+    }
+    let steps = steps.filter(|step| {
+        upstream.contains(&*step.id) && !matches!(&*step.kind, "source" | "log" | "approve")
+    });
+    let fingerprints = steps.map(|step| {
+        let mut config = serde_json::Value::Object(step.config.clone());
+        config.sort_all_objects();
+        for key in [
+            "label",
+            "description",
+            "on_error",
+            crate::graph::ON_ROW_EXIT,
+        ] {
+            config
+                .as_object_mut()
+                .map(|config| config.shift_remove(key));
+        }
+        hermod_sdk::fingerprint(format!("{}{config}", step.kind).as_bytes())
+    });
+    fingerprints.fold(0, u64::wrapping_add)
 }
 
 /// Returns whether a sink stores rows by key, and receives them from every source.
