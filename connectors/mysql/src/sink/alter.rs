@@ -53,7 +53,21 @@ impl MysqlAlterBuilder<'_> {
     ) -> Result<Option<String>, ConnectorError> {
         let clauses = match alteration {
             TableAlteration::AddColumns(columns) => {
-                let types = self.types(columns);
+                // The current key is about to be replaced, so it takes no room from new key columns.
+                let mut kept: Vec<Column> = self
+                    .table
+                    .columns
+                    .iter()
+                    .map(|it| it.spec.clone())
+                    .collect();
+                for column in &mut kept {
+                    column.key = false;
+                }
+                let types = mysql_types(
+                    &kept.iter().collect::<Vec<_>>(),
+                    columns,
+                    self.binary_collation,
+                );
                 let add = |(column, type_name): (&Column, String)| {
                     format!("ADD COLUMN {} {type_name}", quote_identifier(&column.name))
                 };
@@ -95,7 +109,7 @@ impl MysqlAlterBuilder<'_> {
         quote_identifier(&self.spec(index).name)
     }
 
-    /// Returns the types of columns that are added to the table or replace those with their names.
+    /// Returns the types of columns that replace those with their names.
     fn types(&self, columns: &[Column]) -> Vec<String> {
         let kept = self.table.columns.iter().map(|column| &column.spec);
         let kept = kept.filter(|column| columns.iter().all(|new| new.name != column.name));
