@@ -258,6 +258,32 @@ async fn check_lossy_columns(target: &mut Target<'_>) {
         assert_eq!(outcome_codes(&target.try_write(&[insert]).await), expected);
     }
 
+    target.sql("CREATE TABLE mails (id int, mail varchar(9) PRIMARY KEY)");
+    let mails = [key(integer("id", 32)), text("mail", Some(9))];
+    for (mail, is_moved) in [("a", false), ("b", true)] {
+        let mut update = row("mails", &mails, UPDATE, &json!({"id": 1, "mail": mail}));
+        update.before = Some(r#"{"id":1,"mail":"a"}"#.into());
+        target.write(&[update]).await;
+        let mut notices = target.sink.take_notices().into_iter();
+        assert_eq!(
+            notices.any(|notice| notice.detail.contains("the old row")),
+            is_moved
+        );
+    }
+
+    let old_key = [key(text("old", None))];
+    let new_key = [key(text("a", None)), key(text("b", None))];
+    let values = json!({"a": "a".repeat(300), "b": "b".repeat(300)});
+    let change = TableEvent::schema_change(&RowSchema::new(new_key.to_vec()));
+    let [change, truncate] = [change, TableEvent::truncate_before_snapshot()]
+        .map(|event| Message::of_table("event", event).with_table("rekeyed"));
+    target
+        .write(&[row("rekeyed", &old_key, CREATE, &json!({"old": "x"}))])
+        .await;
+    target
+        .write(&[change, truncate, row("rekeyed", &new_key, CREATE, &values)])
+        .await;
+
     let hiding = ["rowid", "_rowid_", "v"].map(|name| integer(name, 32));
     let hidden = |operation, v| {
         row(

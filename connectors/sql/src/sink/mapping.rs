@@ -65,6 +65,8 @@ pub(crate) struct SqlTableMapping {
     alters_columns: bool,
     /// Whether neither the source nor the target has a key that identifies a row.
     is_keyless: bool,
+    /// Whether the table's key has a column that an update at the source can change.
+    has_mutable_key: bool,
 }
 
 /// A change that a table needs before a row can be written.
@@ -132,6 +134,28 @@ fn cleared_columns(known: &KnownTable, settings: &SqlWriteSettings) -> Vec<usize
     (0..known.table.columns.len()).filter(is_cleared).collect()
 }
 
+/// Returns whether a complete row has a value for each column, and the checks of those that may be
+/// unable to store it.
+fn column_checks(
+    known: &KnownTable,
+    sources: &[Option<&Column>],
+    is_typed: bool,
+    settings: &SqlWriteSettings,
+) -> (Vec<bool>, Vec<(usize, ColumnCheck)>) {
+    let (mut expected, mut checks) = (Vec::new(), Vec::new());
+    for (index, column) in known.table.columns.iter().enumerate() {
+        expected.push(column.is_required() || sources[index].is_some());
+        let name = &*column.spec.name;
+        let mixes_types = is_typed
+            && (has_name(&known.state.inferred, name) || has_name(&known.state.outdated, name));
+        let check = ColumnCheck::new(&column.spec, sources[index], mixes_types, settings);
+        if settings.mapping == SqlMapping::Auto && check.is_needed(&column.spec) {
+            checks.push((index, check));
+        }
+    }
+    (expected, checks)
+}
+
 impl SqlTableMapping {
     /// Maps the columns of a message's row schema or, without one, the fields that match a column
     /// name.
@@ -149,17 +173,7 @@ impl SqlTableMapping {
             }
         }
         let is_auto = settings.mapping == SqlMapping::Auto;
-        let (mut expected, mut checks) = (Vec::new(), Vec::new());
-        for (index, column) in table.columns.iter().enumerate() {
-            expected.push(column.is_required() || sources[index].is_some());
-            let name = &*column.spec.name;
-            let mixes_types = row_schema.is_some()
-                && (has_name(&known.state.inferred, name) || has_name(&known.state.outdated, name));
-            let check = ColumnCheck::new(&column.spec, sources[index], mixes_types, settings);
-            if is_auto && check.is_needed(&column.spec) {
-                checks.push((index, check));
-            }
-        }
+        let (expected, checks) = column_checks(known, &sources, row_schema.is_some(), settings);
         let is_keyless = is_auto
             && row_schema.is_some_and(|row_schema| row_schema.key().next().is_none())
             && table.versions.is_none()
@@ -167,6 +181,8 @@ impl SqlTableMapping {
                 .key
                 .iter()
                 .all(|index| sources[*index].is_none() && table.columns[*index].has_default);
+        let is_mutable = |index: &usize| sources[*index].is_some_and(|source| !source.key);
+        let has_mutable_key = is_auto && table.key.iter().any(is_mutable);
         let soft_delete_column =
             (settings.on_delete == SqlDelete::Mark).then(|| table.column_index(SOFT_DELETE_COLUMN));
         Self {
@@ -191,6 +207,7 @@ impl SqlTableMapping {
             new_column: settings.new_column,
             alters_columns: row_schema.is_some() && !settings.ignores_schema_changes(),
             is_keyless,
+            has_mutable_key,
             table,
         }
     }
@@ -277,6 +294,7 @@ impl SqlTableMapping {
         }
         if is_changed && old_row.is_none() {
             self.check_key(is_delete, &cells)?;
+            self.check_moved_key(message, &cells, findings);
         }
         self.conform(message, &mut cells, findings)?;
         if let Some(soft_delete_column) = self.soft_delete_column {
@@ -499,6 +517,34 @@ impl SqlTableMapping {
         if let Some(versions) = &self.table.versions {
             cells[versions.from] = SqlRowCell::Time(history::change_time_ms(message));
             cells[versions.to] = SqlRowCell::Absent;
+        }
+    }
+
+    /// I12: reports an update that changes the table's key, and thus leaves the old row behind.
+    fn check_moved_key(
+        &self,
+        message: &Message,
+        cells: &[SqlRowCell<'_>],
+        findings: &mut DecodeFindings<'_>,
+    ) {
+        let is_update = self.has_mutable_key && message.operation == Operation::Update;
+        let Some(before) = message.before.as_deref().filter(|_| is_update) else {
+            return;
+        };
+        let mut old = vec![SqlRowCell::Absent; cells.len()];
+        let has_moved = parse_fields(&self.fields, before, &mut old).is_ok()
+            && self
+                .table
+                .key
+                .iter()
+                .any(|at| old[*at] != SqlRowCell::Absent && old[*at] != cells[*at]);
+        if has_moved {
+            let detail = format!(
+                "an update changed the key of table `{}`, which is not the source's, so the old row \
+                 remains; give the table the source's key",
+                self.table.name
+            );
+            findings.notices.diverged(message, detail);
         }
     }
 
