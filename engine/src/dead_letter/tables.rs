@@ -1,6 +1,9 @@
 //! Attributes dead letters to tables, whose copies lack those changes (I12).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use hermod_sdk::{Message, Text};
 use hermod_wal::Batch;
@@ -16,6 +19,8 @@ use crate::{
 
 /// Number of dead letters to read at a time.
 const SCAN_CHUNK: usize = 256;
+
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum size of the names in the register of discarded changes, even if every byte needs an
 /// escape (I9). Tables beyond it are only logged.
@@ -46,13 +51,22 @@ impl DeadLetter {
 }
 
 impl DeadLetterQueue {
+    /// Takes the update lock unless that takes long. A replay holds it while it waits for the sink.
+    async fn lock_for_sink(&self) -> Option<tokio::sync::OwnedMutexGuard<()>> {
+        tokio::time::timeout(LOCK_TIMEOUT, self.lock_updates())
+            .await
+            .ok()
+    }
+
     /// Discards the changes that a sink failed before it applied a truncate, and returns their count.
     pub(crate) async fn discard_before(
         &self,
         truncate: &Message,
         sink: &Text,
     ) -> Result<u64, DeadLetterError> {
-        let _guard = self.lock_updates().await;
+        let Some(_guard) = self.lock_for_sink().await else {
+            return Ok(0);
+        };
         let ((mut from, end), mut count) = (self.bounds(), 0);
         while from < end {
             let mut dead_letters = self.list(from, SCAN_CHUNK)?;
@@ -70,7 +84,12 @@ impl DeadLetterQueue {
 
     /// Discards those of the dead letters that are open, and returns the sequence numbers of the others.
     pub(crate) async fn discard_superseded(&self, seqs: &[u64]) -> Result<Vec<u64>, LogError> {
-        let _guard = self.lock_updates().await;
+        if seqs.is_empty() {
+            return Ok(Vec::new());
+        }
+        let Some(_guard) = self.lock_for_sink().await else {
+            return Ok(seqs.to_vec());
+        };
         let (mut open, mut others) = (Vec::new(), Vec::new());
         for seq in seqs {
             match self.get(*seq) {

@@ -24,7 +24,7 @@ pub(super) struct FailedChange {
     ingest_ms: i64,
     /// Sequence number in the buffer, if the sink failed it in this run.
     buffer_seq: Option<u64>,
-    /// ID of its row schema, if it is stored as the sink received it.
+    /// ID of its row schema, if it is stored as the sink received it and may be superseded.
     shape: Option<u64>,
     /// Whether a later change of its row has gone to the sink.
     pub(super) is_overtaken: bool,
@@ -146,6 +146,14 @@ impl FailedRows {
     pub(super) fn find(&self, message: &Message) -> Option<u64> {
         let row = self.row_hash(message)?;
         self.changes.contains_key(&row).then_some(row)
+    }
+
+    /// Records that a change can no longer be superseded.
+    pub(super) fn keep(&mut self, row: u64, seq: u64) {
+        let changes = self.changes.get_mut(&row).into_iter().flatten();
+        for change in changes.filter(|change| change.seq == seq) {
+            change.shape = None;
+        }
     }
 
     /// Removes the change of a row with the given dead letter.

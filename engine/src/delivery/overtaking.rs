@@ -95,6 +95,7 @@ impl SinkDelivery {
             if closed.binary_search(&seq).is_ok() {
                 // Its replay may be on its way.
                 self.tables.tracker.record_rewrite(message);
+                rows.keep(row, seq);
             } else {
                 rows.remove(row, seq);
                 tracing::info!(

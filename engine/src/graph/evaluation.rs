@@ -407,7 +407,7 @@ impl CompiledGraph {
         let (filtered, exits) = (!walk.reached, walk.exits);
         out.filtered += u64::from(filtered);
         out.outputs = outputs;
-        if !exits.is_empty() && !out.is_unfinished() {
+        if may_exit && !exits.is_empty() && !out.is_unfinished() {
             self.follow_exits(exits, &starts, only, out, observer);
         }
     }

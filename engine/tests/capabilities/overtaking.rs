@@ -96,3 +96,23 @@ async fn i12_replay_behind_a_later_change_in_the_backlog_marks_the_table() {
     assert!(causes(&second).contains(&DivergenceCause::Replay));
     crash(second).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replay_through_a_ring_buffer_does_not_wait_for_itself() {
+    let dir = tempfile::tempdir().unwrap();
+    let (log, sink) = (open_log(dir.path()), sink(true));
+    let rejected = vec![change("bad", "1", &[]), change("bad", "2", &[])];
+    let source = ScriptedSource::new([source_batch(rejected, position_at(1))]);
+    let mut plan = scripted_plan(&source, &sink);
+    plan.buffer = crate::kit::RING;
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    let queue = workflow.dead_letters().unwrap();
+    wait_until("both are dead letters", || queue.count() == 2).await;
+    sink.set_responder(|_| WriteAction::Write);
+    let first = queue.bounds().0;
+    let seqs = [first, first + 1];
+    let replay = tokio::time::timeout(Duration::from_mins(1), workflow.replay(&seqs));
+    replay.await.unwrap().unwrap();
+    assert_eq!(sink.ids(), ["bad", "bad"]);
+    crash(workflow).await;
+}
