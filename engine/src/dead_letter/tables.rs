@@ -52,7 +52,7 @@ impl DeadLetter {
 
 impl DeadLetterQueue {
     /// Takes the update lock unless that takes long. A replay holds it while it waits for the sink.
-    async fn lock_for_sink(&self) -> Option<tokio::sync::OwnedMutexGuard<()>> {
+    pub(crate) async fn lock_for_sink(&self) -> Option<tokio::sync::OwnedMutexGuard<()>> {
         tokio::time::timeout(LOCK_TIMEOUT, self.lock_updates())
             .await
             .ok()

@@ -35,11 +35,13 @@ impl SinkDelivery {
         rows: &mut FailedRows,
         queue: &DeadLetterQueue,
     ) -> Result<(), StopReason> {
-        let is_first = !rows.is_loaded();
-        rows.read_new(queue, &self.id).await;
-        if !is_first {
+        if rows.is_loaded() {
+            rows.read_new(queue, &self.id).await;
             return Ok(());
         }
+        // Until a replay is durable, it is in neither the queue nor the buffer.
+        let _guard = queue.lock_for_sink().await;
+        rows.read_new(queue, &self.id).await;
         let (queue, scope, sink) = (queue.clone(), self.scope.clone(), self.id.clone());
         let mut loaded = std::mem::take(rows);
         let task = tokio::task::spawn_blocking(move || {
