@@ -1,7 +1,9 @@
 //! How the SQL sinks follow their source's schema, and handle what a target cannot hold.
 
+mod keys;
 mod rejections;
 mod sharing;
+mod snapshots;
 
 use hermod_sdk::{
     Column, ColumnChange, ColumnDefault, ColumnKind, IndexDefinition, Message, Operation,
@@ -443,55 +445,6 @@ async fn check_reused_names(target: &mut Target<'_>) {
     assert_eq!(target.sql("SELECT c + 1, c_dropped FROM w"), "6|007");
 }
 
-/// Rows are found by keys that a server compares inexactly or defines in its own way.
-async fn check_float_and_timestamp_key(target: &mut Target<'_>) {
-    let mut single = Column::new("f", ColumnKind::Float);
-    single.size = Some(32);
-    let mut at = Column::new("at", ColumnKind::Instant);
-    (at.native, at.size) = ("timestamp".into(), Some(0));
-    let columns = [key(single), key(at)];
-    let values = |f: f32| json!({"f": f, "at": "2020-01-01T00:00:00Z"});
-    let rows = [1.1, f32::MAX].map(|f| row("odd_key", &columns, CREATE, &values(f)));
-    target.write(&rows).await;
-    let mut delete = row("odd_key", &columns, DELETE, &Value::Null);
-    (delete.payload, delete.before) = (
-        hermod_sdk::Payload::absent(),
-        Some(values(1.1).to_string().into()),
-    );
-    target.write(&[delete]).await;
-    assert_eq!(target.sql("SELECT count(*) FROM odd_key WHERE f < 2"), "0");
-    assert_eq!(target.sql("SELECT count(*) FROM odd_key"), "1");
-}
-
-/// A table takes over the name of another, whose last event no longer knew its key.
-async fn check_swapped_table(target: &mut Target<'_>) {
-    let (old, new) = ([key(integer("a", 32))], [key(integer("b", 32))]);
-    let messages = [
-        row("swapped", &old, CREATE, &json!({"a": 1})),
-        event("s1", "swapped", &[integer("a", 32)], Vec::new()),
-        Message::of_table("s2", TableEvent::truncate_before_snapshot()).with_table("swapped"),
-        row("swapped", &new, CREATE, &json!({"b": 2})),
-    ];
-    target.write(&messages).await;
-    assert_eq!(target.sql("SELECT b FROM swapped WHERE a IS NULL"), "2");
-}
-
-/// A snapshot that is ahead of the source's log has no schema change event before it.
-async fn check_unannounced_key(target: &mut Target<'_>) {
-    let keyless = [integer("id", 32), integer("n", 32)];
-    let values = json!({"id": 7, "n": 7});
-    let twin = row("ahead", &keyless, Operation::Snapshot, &values);
-    target.write(&[numbered("ahead", 1)]).await;
-    target.sink.take_notices();
-    target.write(std::slice::from_ref(&twin)).await;
-    assert_eq!(diverged_tables(target), "ahead");
-    let truncate = Message::of_table("t", TableEvent::truncate_before_snapshot());
-    let snapshot = [truncate.with_table("ahead"), twin.clone(), twin];
-    target.write(&snapshot).await;
-    assert_eq!(target.sql("SELECT id FROM ahead"), "7 7");
-    assert_eq!(diverged_tables(target), "");
-}
-
 /// Returns the tables that were reported as diverged since the last call.
 fn diverged_tables(target: &mut Target<'_>) -> String {
     let notices = target.sink.take_notices().into_iter();
@@ -550,15 +503,13 @@ async fn check_all(target: &mut Target<'_>) {
     check_repeated_events(target).await;
     check_varying_row_schemas(target).await;
     check_reused_names(target).await;
-    check_swapped_table(target).await;
-    check_float_and_timestamp_key(target).await;
     check_extended_text_key(target).await;
     check_column_changes(target).await;
     check_types_and_keys(target).await;
     check_keyless_table(target).await;
     check_documents(target).await;
     check_names(target).await;
-    check_unannounced_key(target).await;
+    keys::check_all(target).await;
     check_damaged_tables(target).await;
     sharing::check_all(target).await;
 }

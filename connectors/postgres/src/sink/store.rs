@@ -8,7 +8,7 @@ mod encoding;
 mod keyless;
 mod statement;
 
-use std::{collections::HashMap, pin::pin, time::Duration};
+use std::{collections::HashMap, pin::Pin, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -34,7 +34,7 @@ use tokio::{
     task::{JoinSet, yield_now},
     time::timeout,
 };
-use tokio_postgres::{Client, Statement, error::SqlState};
+use tokio_postgres::{Client, CopyInSink, Statement, error::SqlState};
 
 use super::{
     PostgresOptions,
@@ -95,6 +95,8 @@ pub(crate) struct PgStoreConnection {
     offset_table: String,
     offset_statements: PgOffsetStatements,
     statements: HashMap<String, Statement>,
+    /// A COPY that awaits more rows. Dropping it aborts it.
+    open_copy: Option<Pin<Box<CopyInSink<Bytes>>>>,
     driver: JoinSet<()>,
     is_yugabyte: bool,
 }
@@ -130,6 +132,7 @@ impl SqlSinkDatabase for PgSinkBackend {
             timeout: self.timeout,
             offset_table,
             statements: HashMap::new(),
+            open_copy: None,
             driver: connection,
             is_yugabyte: self.is_yugabyte,
         })
@@ -222,21 +225,36 @@ impl PgStoreConnection {
         Ok(statement)
     }
 
-    async fn copy(&mut self, step: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
-        let statement = self.prepared(&statement::copy_sql(step)).await?;
+    /// Sends rows with COPY, continuing the open one if there is one.
+    async fn copy(
+        &mut self,
+        step: &SqlWriteStep<'_>,
+        is_last: bool,
+    ) -> Result<(), SqlTransactionError> {
+        let open_copy = self.open_copy.take();
         let encode = |first| encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS);
         let mut text = encode(0).map_err(SqlTransactionError::rejected)?;
-        let started = self.client.copy_in::<_, Bytes>(&statement).await;
-        let mut copy = pin!(started.map_err(|error| self.copy_start_error(error, step))?);
+        let mut copy = if let Some(copy) = open_copy {
+            copy
+        } else {
+            let statement = self.prepared(&statement::copy_sql(step)).await?;
+            let started = self.client.copy_in(&statement).await;
+            Box::pin(started.map_err(|error| self.copy_start_error(error, step))?)
+        };
         let failed = |error| write_error(error, step.table, &step.columns);
         for first in (COPY_CHUNK_ROWS..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
             copy.send(text).await.map_err(failed)?;
             // Lets the driver send the chunk, so that the server loads it meanwhile.
             yield_now().await;
-            // Dropping an unfinished COPY aborts it.
             text = encode(first).map_err(SqlTransactionError::rejected)?;
         }
-        send_copy_data(copy.as_mut(), text).await.map_err(failed)
+        if is_last {
+            return send_copy_data(copy.as_mut(), text).await.map_err(failed);
+        }
+        copy.send(text).await.map_err(failed)?;
+        yield_now().await;
+        self.open_copy = Some(copy);
+        Ok(())
     }
 
     /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
@@ -447,7 +465,7 @@ impl SqlSinkConnection for PgStoreConnection {
             }
             if step.action == SqlStatementKind::Insert && step.table.allows_bulk_load {
                 self.run(&mut pending).await?;
-                self.copy(step).await?;
+                self.copy(step, true).await?;
             } else {
                 if step.action == SqlStatementKind::Fill {
                     let settings = ddl::lift_timeout_sql(self.timeout);
@@ -462,6 +480,24 @@ impl SqlSinkConnection for PgStoreConnection {
             pending.push(statement::truncate(&truncates));
         }
         self.run(&mut pending).await
+    }
+
+    fn can_stream_into(&self, table: &SqlTargetTable) -> bool {
+        // No statement can advance a sequence while a COPY is open.
+        let mut columns = table.columns.iter();
+        table.allows_bulk_load && !columns.any(|column| column.has_copied_sequence)
+    }
+
+    async fn stream_insert(
+        &mut self,
+        part: &SqlWriteStep<'_>,
+        is_last: bool,
+    ) -> Result<(), SqlTransactionError> {
+        self.copy(part, is_last).await
+    }
+
+    fn abort_stream(&mut self) {
+        self.open_copy = None;
     }
 
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
@@ -496,9 +532,12 @@ impl SqlSinkConnection for PgStoreConnection {
 
     async fn close(self) {
         let Self {
-            client, mut driver, ..
+            client,
+            mut driver,
+            open_copy,
+            ..
         } = self;
-        drop(client);
+        drop((open_copy, client));
         if timeout(CLOSE_TIMEOUT, driver.join_next()).await.is_err() {
             tracing::debug!("the connection to PostgreSQL did not close in time; aborting it");
         }

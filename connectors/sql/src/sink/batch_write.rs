@@ -3,30 +3,29 @@
 //! A batch is normally one transaction. A schema change splits it into segments, because the
 //! messages before the change must be committed before the table is altered.
 
-use bytes::Bytes;
-use hermod_connectors_kit::outcome::{
-    RejectedSqlRecord, TransactionProgress, batch_outcome, offset_to_commit, seq_group_start,
-};
+mod decoding;
+mod streaming;
+
+use hermod_connectors_kit::outcome::{TransactionProgress, batch_outcome, offset_to_commit};
 use hermod_sdk::{
     Batch, ConnectorError, ErrorKind, Message, Operation, RecordOutcome, SinkContext, SinkRecord,
     SinkWriteResult, TableEvent,
 };
 
+use self::decoding::{bodies, decode_changes};
 use super::{
     batch_limit::{self, AdaptiveBatchLimit},
     bisect::bisect,
     catalog::{ResolvedTableMapping, SqlTableCatalog},
-    change::SqlRowChange,
     coalesce::{coalesce, plain_insert},
     config::SqlWriteSettings,
     deadline::WriteDeadline,
     deferred::DeferredViolations,
-    error::{SqlRowRejection, SqlTransactionError},
+    error::SqlTransactionError,
     evolution::TableNeed,
     fast_path::FastPathBackoff,
     fault::FaultAttribution,
     isolation::{FailingTables, TableIsolation},
-    mapping::DecodeFindings,
     notices::TableNotices,
     store::SqlSinkConnection,
     target::{TableManager, end_transaction, read_committed},
@@ -54,6 +53,8 @@ pub(crate) struct SqlSinkState {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SqlWriteStrategy {
+    /// Like `Direct`, but rows are sent while later ones are decoded.
+    Streamed,
     /// Rows expected to be new use a plain insert, with no conflict handling.
     Direct,
     /// One statement per table and operation.
@@ -62,6 +63,12 @@ enum SqlWriteStrategy {
     Bisect,
     /// Bisect, then also search for the message that violates a deferred constraint.
     BisectDeferred,
+}
+
+impl SqlWriteStrategy {
+    fn is_plain_insert(self) -> bool {
+        matches!(self, Self::Streamed | Self::Direct)
+    }
 }
 
 /// The state of writing one batch.
@@ -117,6 +124,13 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 };
                 outcomes.resize(total, rest);
                 return Ok(SinkWriteResult::Each(outcomes));
+            }
+            for record in records {
+                if record.message.table_event().is_some() {
+                    let mut tables = self.tables(batch);
+                    let result = tables.follow_while_empty(&record.message).await;
+                    tables.isolate(result, &record.message)?;
+                }
             }
             start += count;
             if start == total {
@@ -217,16 +231,22 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         batch: &Batch,
         mappings: &[ResolvedTableMapping],
     ) -> Result<Option<SinkWriteResult>, ConnectorError> {
-        let mut strategy = if self.state.fast_path.should_try() {
-            SqlWriteStrategy::Direct
-        } else {
+        let mut strategy = if !self.state.fast_path.should_try() {
             SqlWriteStrategy::Coalesced
+        } else if self.can_stream(batch, mappings) {
+            SqlWriteStrategy::Streamed
+        } else {
+            SqlWriteStrategy::Direct
         };
         let (version, mut deadlocks) = (self.catalog.version, 0);
         loop {
-            let rejection = match self.attempt(batch, mappings, strategy).await {
+            let attempt = match strategy {
+                SqlWriteStrategy::Streamed => self.attempt_streamed(batch, mappings).await,
+                _ => self.attempt(batch, mappings, strategy).await,
+            };
+            let rejection = match attempt {
                 Ok(result) => {
-                    if strategy == SqlWriteStrategy::Direct {
+                    if strategy.is_plain_insert() {
                         self.state.fast_path.record_success();
                     }
                     if result == SinkWriteResult::All {
@@ -243,6 +263,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 return Ok(None);
             }
             strategy = match (strategy, rejection) {
+                (SqlWriteStrategy::Streamed, None) => SqlWriteStrategy::Direct,
                 (_, None) if deadlocks == DEADLOCK_RETRIES_MAX => {
                     return Err(unavailable("the transaction deadlocked repeatedly"));
                 }
@@ -250,13 +271,9 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                     deadlocks += 1;
                     strategy
                 }
-                (
-                    SqlWriteStrategy::Direct,
-                    Some(SqlRowRejection {
-                        is_unique_violation: true,
-                        ..
-                    }),
-                ) => {
+                (_, Some(rejection))
+                    if strategy.is_plain_insert() && rejection.is_unique_violation =>
+                {
                     self.state.fast_path.record_failure();
                     SqlWriteStrategy::Coalesced
                 }
@@ -271,9 +288,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                         None => ConnectorError::new(ErrorKind::Rejected, rejection.reason),
                     });
                 }
-                (SqlWriteStrategy::Direct | SqlWriteStrategy::Coalesced, Some(_)) => {
-                    SqlWriteStrategy::Bisect
-                }
+                (_, Some(_)) => SqlWriteStrategy::Bisect,
             };
         }
     }
@@ -427,62 +442,4 @@ fn reject_following(result: &mut SinkWriteResult, mappings: &[ResolvedTableMappi
             reason: reason.clone(),
         };
     }
-}
-
-/// Returns the part of each record that holds its row.
-fn bodies(records: &[&SinkRecord], mappings: &[ResolvedTableMapping]) -> Vec<Bytes> {
-    let body = |(record, mapping): (&&SinkRecord, &ResolvedTableMapping)| match mapping {
-        Ok(Some(mapping)) => mapping.body(&record.message),
-        _ => Bytes::new(),
-    };
-    records.iter().zip(mappings).map(body).collect()
-}
-
-/// Decodes records into changes, stopping before the sequence number of the first one that fails.
-fn decode_changes<'a>(
-    unwritten: &[&'a SinkRecord],
-    mappings: &'a [ResolvedTableMapping],
-    bodies: &'a [Bytes],
-    needs: &mut Vec<TableNeed>,
-    state: &mut SqlSinkState,
-) -> (Vec<Option<SqlRowChange<'a>>>, Option<RejectedSqlRecord>) {
-    let mut changes = Vec::with_capacity(unwritten.len());
-    let mut findings = DecodeFindings {
-        needs: Vec::new(),
-        dropped_fields: &mut state.dropped_fields,
-        notices: &mut state.notices,
-    };
-    for (index, record) in unwritten.iter().enumerate() {
-        let change = match &mappings[index] {
-            Ok(Some(mapping)) => {
-                let change = mapping.decode_change(&record.message, &bodies[index], &mut findings);
-                for need in findings.needs.drain(..) {
-                    // One change per column at a time. Names are compared as in a column lookup.
-                    let name = need.column_name().to_lowercase();
-                    let is_same = |other: &TableNeed| {
-                        other.table == mapping.target_name
-                            && other.need.column_name().to_lowercase() == name
-                    };
-                    if !needs.iter().any(is_same) {
-                        needs.push(TableNeed {
-                            table: mapping.target_name.clone(),
-                            source: record.message.clone(),
-                            need,
-                        });
-                    }
-                }
-                change
-            }
-            Ok(None) => Ok(None),
-            Err(reason) => Err(reason.clone()),
-        };
-        match change {
-            Ok(change) => changes.push(change),
-            Err(reason) => {
-                changes.truncate(seq_group_start(unwritten, index));
-                return (changes, Some(RejectedSqlRecord { index, reason }));
-            }
-        }
-    }
-    (changes, None)
 }

@@ -4,15 +4,18 @@
 //! source has announced a schema change, or at the first snapshot row with another key, and only to
 //! the parts that changed at the source. The row's schema decides, because only it reflects all of the
 //! workflow's steps. But a script may give a column another type in each row, or none, so the event's
-//! columns are used for those.
+//! columns are used for those. An empty table may never get a row, so it follows the event itself.
 
-use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, Operation};
+use hermod_sdk::{
+    Column, ColumnKind, ConnectorError, ErrorKind, Message, Operation, SchemaChangePolicy,
+};
 
 use super::{
     alteration::TableAlteration,
     catalog::TableResolveError,
-    config::SqlWriteSettings,
+    config::{SqlMapping, SqlWriteSettings},
     mapping::ColumnNeed,
+    origins::origin,
     store::SqlSinkConnection,
     table::SqlTargetTable,
     table_state::{TableState, has_name, insert_name},
@@ -216,6 +219,67 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             complete_columns(&mut state, columns);
         }
         Ok(self.save_state(known, state).await?)
+    }
+
+    /// Gives an empty table the announced types and key, unless a step may change them. `event` must
+    /// be committed. The next row is still treated as the first after the change.
+    pub(crate) async fn follow_while_empty(
+        &mut self,
+        event: &Message,
+    ) -> Result<(), TableResolveError> {
+        let settings = self.settings;
+        if settings.mapping != SqlMapping::Auto
+            || settings.on_schema_change != SchemaChangePolicy::Follow
+            || !self.catalog.origins.has_source(event)
+        {
+            return Ok(());
+        }
+        let (_, Some(mut known)) = self.find(event).await? else {
+            return Ok(());
+        };
+        let (state, names) = (&known.state, known.table.column_names());
+        let columns = with_target_names(settings, &names, &state.announced);
+        let is_declared = |column: &Column| !column.native.is_empty();
+        let is_retyped = |new: &Column| {
+            let mut previous = state.columns.iter();
+            previous.any(|old| old.name == new.name && !is_same_type(old, new))
+        };
+        let has_other_key = uses_source_key(settings) && has_outdated_key(&known, &columns);
+        let is_due = state.expects_change
+            && !columns.is_empty()
+            && columns.iter().chain(&state.columns).all(is_declared)
+            && (has_other_key || !state.outdated.is_empty() || columns.iter().any(is_retyped))
+            && self
+                .catalog
+                .origins
+                .contains(origin(&known.table.sql, event))
+            && !self.is_shared(&known, event);
+        if !is_due || !self.store.is_empty(&known.table).await? {
+            return Ok(());
+        }
+        // I5: a former owner must not undo later changes.
+        read_committed(&mut *self.store, self.cx, self.batch).await?;
+        self.follow_types(&mut known, event, &columns).await?;
+        // A source may announce no key for a table that another is about to replace.
+        let changes_key = has_other_key && columns.iter().any(|column| column.key);
+        if changes_key {
+            self.change_key(&mut known, event, &columns).await?;
+        }
+        let mut state = known.state.clone();
+        state.has_changed_key |= changes_key;
+        for old in &mut state.columns {
+            let new = columns.iter().find(|new| new.name == old.name);
+            let is_key = if changes_key {
+                new.is_some_and(|new| new.key)
+            } else {
+                old.key
+            };
+            if let Some(new) = new {
+                old.clone_from(new);
+            }
+            old.key = is_key;
+        }
+        Ok(self.save_state(&mut known, state).await?)
     }
 
     /// Handles a row with another key that no event has announced. A snapshot can be ahead of its

@@ -27,13 +27,16 @@ pub(crate) fn parse_fields<'a>(
     cells: &mut [SqlRowCell<'a>],
 ) -> Result<ExtraFields<'a>, String> {
     let mut extra_fields = ExtraFields::new();
-    let mut reader = serde_json::Deserializer::from_slice(body);
     let visitor = RowCellsVisitor {
         fields,
         cells,
         extra_fields: &mut extra_fields,
     };
-    let result = visitor.deserialize(&mut reader).and_then(|()| reader.end());
+    // Checking the encoding once is faster than checking it for each name and value.
+    let result = match std::str::from_utf8(body) {
+        Ok(text) => visitor.read(serde_json::Deserializer::from_str(text)),
+        Err(_) => visitor.read(serde_json::Deserializer::from_slice(body)),
+    };
     result.map_err(|error| {
         let problem = if error.is_data() {
             "must be a JSON object for its fields to be mapped to columns"
@@ -55,11 +58,13 @@ struct RowCellsVisitor<'m, 'a> {
     extra_fields: &'m mut ExtraFields<'a>,
 }
 
-impl<'a> DeserializeSeed<'a> for RowCellsVisitor<'_, 'a> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_map(self)
+impl<'a> RowCellsVisitor<'_, 'a> {
+    fn read(
+        self,
+        mut reader: serde_json::Deserializer<impl serde_json::de::Read<'a>>,
+    ) -> serde_json::Result<()> {
+        reader.deserialize_map(self)?;
+        reader.end()
     }
 }
 

@@ -116,7 +116,19 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     ) -> Result<(), ConnectorError> {
         self.record_source(known, source).await?;
         let pair = origin(&known.table.sql, source);
+        let had_other_target = self.catalog.origins.has_source(source);
         let is_new = self.catalog.add_origin(pair);
+        let is_copy = self.settings.mapping == SqlMapping::Auto
+            && !self.settings.insert_only
+            && (source.row().is_some() || source.table_event().is_some());
+        if is_new && had_other_target && is_copy && follows_earlier_rows(source) {
+            let detail = format!(
+                "earlier rows were written to another table than `{}`; request a snapshot, or run \
+                 `hermod verify --repair`",
+                known.name
+            );
+            self.notices.diverged(source, detail);
+        }
         if !self.separates_tables() {
             return Ok(());
         }

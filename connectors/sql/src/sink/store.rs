@@ -160,6 +160,24 @@ pub trait SqlSinkConnection: Send + 'static {
     /// Runs steps in order in the open transaction.
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError>;
 
+    /// Returns whether the server can load a table's rows while later ones are still being decoded.
+    fn can_stream_into(&self, _table: &SqlTargetTable) -> bool {
+        false
+    }
+
+    /// Sends one part of a plain insert; all parts have the same table and columns. A rejection may
+    /// be reported with any later part.
+    async fn stream_insert(
+        &mut self,
+        part: &SqlWriteStep<'_>,
+        _is_last: bool,
+    ) -> Result<(), SqlTransactionError> {
+        self.apply(std::slice::from_ref(part)).await
+    }
+
+    /// Abandons an insert before its last part. The transaction must then be rolled back.
+    fn abort_stream(&mut self) {}
+
     /// Runs a statement in the open transaction.
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;
 

@@ -162,14 +162,19 @@ pub(crate) fn unquoted(text: &str) -> Cow<'_, str> {
 pub fn integer_literal(number: &str) -> Cow<'_, str> {
     /// Number of digits that an `f64` represents exactly.
     const EXACT_MAX: usize = 15;
-    let is_plain = !number.contains(['.', 'e', 'E']);
+    if !number
+        .bytes()
+        .any(|byte| matches!(byte, b'.' | b'e' | b'E'))
+    {
+        return Cow::Borrowed(number);
+    }
     let value = number
         .parse::<f64>()
         .ok()
         .filter(|value| number.len() <= EXACT_MAX && value.fract() == 0.0 && value.abs() < 1e15);
     match value {
-        Some(value) if !is_plain => Cow::Owned(format!("{value:.0}")),
-        _ => Cow::Borrowed(number),
+        Some(value) => Cow::Owned(format!("{value:.0}")),
+        None => Cow::Borrowed(number),
     }
 }
 
