@@ -16,7 +16,7 @@ use std::{
 
 use async_trait::async_trait;
 use tokio::{
-    sync::watch,
+    sync::{RwLock, watch},
     time::{Instant, timeout},
 };
 use tokio_util::{
@@ -52,6 +52,9 @@ const READ_YOUR_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct RemoteStore {
     client: Arc<RemoteStoreClient>,
     tasks: TaskTracker,
+    /// Writes hold this for reading, so that `close` can wait for them. They need the follower
+    /// until their changes are in the cache.
+    writes: RwLock<()>,
     closing: CancellationToken,
     /// Cancels the background tasks if the store is dropped without being closed.
     _cancel_on_drop: DropGuard,
@@ -122,6 +125,7 @@ impl RemoteStore {
         Ok(Self {
             client,
             tasks,
+            writes: RwLock::new(()),
             _cancel_on_drop: closing.clone().drop_guard(),
             closing,
         })
@@ -225,6 +229,7 @@ impl Store for RemoteStore {
         operations: Vec<StoreOperation>,
     ) -> Result<Vec<OperationOutcome>, StoreError> {
         check_submission(&operations)?;
+        let _in_progress = self.writes.read().await;
         let response = self.request(RemoteStoreRequest::Submit(operations)).await?;
         let RemoteStoreResponse::Done {
             outcomes,
@@ -368,7 +373,9 @@ impl Store for RemoteStore {
     }
 
     async fn close(&self) {
+        let writes_finished = self.writes.write().await;
         self.closing.cancel();
+        drop(writes_finished);
         self.tasks.close();
         self.tasks.wait().await;
     }

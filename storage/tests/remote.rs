@@ -108,6 +108,14 @@ async fn remote_store_conforms() {
     conformance::run("remote", RemoteFactory).await;
 }
 
+#[tokio::test]
+async fn close_waits_for_a_write_that_is_in_progress() {
+    let store = open(&channel_to(&Arc::new(MemoryStore::new()), &[])).await;
+    let write = StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, "1");
+    // On one thread, the write is committed and waits for the change feed when `close` starts.
+    tokio::join!(biased; commit_ok(&*store, write), store.close());
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn serves_local_reads_and_rejects_writes_while_platform_is_down() {
     let memory = Arc::new(MemoryStore::new());
