@@ -150,20 +150,22 @@ fn i1_acknowledged_records_are_in_the_mirror_whenever_the_disk_is_lost() {
     );
 }
 
-/// Returns the disk space a directory uses, in bytes.
-fn disk_usage(dir: &Path) -> u64 {
+/// Lists the segments in a directory. Spare files are left out: they have their own limit, and a
+/// background thread creates, renames and deletes them at any time.
+fn segment_files(dir: &Path) -> impl Iterator<Item = fs::DirEntry> {
     let files = fs::read_dir(dir).unwrap().flatten();
-    let blocks = files.map(|file| file.metadata().unwrap().blocks());
+    files.filter(|file| file.file_name().to_string_lossy().starts_with("segment-"))
+}
+
+/// Returns the disk space that the segments in a directory use, in bytes.
+fn disk_usage(dir: &Path) -> u64 {
+    let blocks = segment_files(dir).map(|file| file.metadata().unwrap().blocks());
     blocks.sum::<u64>() * 512
 }
 
 /// Waits until unneeded segments have been deleted, which happens in the background.
 fn wait_for_segment_cleanup(dir: &Path) {
-    let live = || {
-        let files = fs::read_dir(dir).unwrap().flatten();
-        let is_live = |name: &std::ffi::OsString| name.to_string_lossy().starts_with("segment-");
-        files.map(|file| file.file_name()).filter(is_live).count()
-    };
+    let live = || segment_files(dir).count();
     let deadline = std::time::Instant::now() + std::time::Duration::from_mins(1);
     while live() > 10 {
         assert!(
@@ -194,7 +196,7 @@ fn i9_backlog_stays_within_local_disk_budget_and_is_fully_readable() {
         batch.append(stream, &payload(seq));
         log.append(batch).unwrap().wait().unwrap();
     }
-    // Allow for two resident segments, preallocated files, and each segment's header and index.
+    // Allow for the two newest segments, two that are being read, and each one's header and index.
     let max_bytes = local_budget + (5 << 20);
     assert!(RECORDS * 16_000 > 3 * max_bytes, "backlog is large enough");
     assert!(disk_usage(dirs[0].path()) < max_bytes);
