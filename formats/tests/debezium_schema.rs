@@ -113,6 +113,16 @@ fn i12_every_decimal_mode_yields_a_number() {
 }
 
 #[test]
+fn i12_count_is_converted_however_it_is_written() {
+    let fields = json!([{"field": "day", "type": "int32", "name": "io.debezium.time.Date"}]);
+    for day in [json!(20458), json!(20458.0), json!("20458")] {
+        let change = decode(&update(&fields, &json!({"day": day}))).unwrap();
+        assert_eq!(change.payload.bytes(), r#"{"day":"2026-01-05"}"#, "{day}");
+    }
+    assert!(decode(&update(&fields, &json!({"day": 20458.5}))).is_err());
+}
+
+#[test]
 fn key_names_the_key_columns_and_placeholders_are_unchanged_columns() {
     let day = json!({"field": "day", "type": "int32", "name": "io.debezium.time.Date"});
     let fields = json!([day, {"field": "photo", "type": "bytes", "optional": true}]);

@@ -256,7 +256,9 @@ impl ConnectEncoding {
                 let scale = i32::try_from(parts.get("scale")?.as_i64()?).ok()?;
                 *value = decimal(parts.get("value")?.as_str()?, scale)?;
             }
-            (_, Value::Number(count)) => *value = self.convert_count(count.as_i64()?)?.into(),
+            (_, Value::Number(count)) => {
+                *value = self.convert_count(parse_count(count.as_str())?)?.into();
+            }
             (_, Value::String(text)) => *value = self.convert_text(text)?,
             _ => return None,
         }
@@ -285,8 +287,12 @@ impl ConnectEncoding {
                 _ => Value::Number(parse_number(text)?),
             },
             Self::Days | Self::Time(_) | Self::DateTime(_) | Self::IsoText => {
-                text.trim_end_matches('Z').into()
+                match parse_count(text) {
+                    Some(count) => self.convert_count(count)?.into(),
+                    None => text.trim_end_matches('Z').into(),
+                }
             }
+            Self::Duration(_) => self.convert_count(parse_count(text)?)?.into(),
             Self::ZonedTimestamp => temporal::parse_instant(text)
                 .map_or_else(|| text.to_owned(), temporal::format_instant)
                 .into(),
@@ -302,4 +308,9 @@ impl ConnectEncoding {
 fn decimal(base64: &str, scale: i32) -> Option<Value> {
     let bytes = BASE64_STANDARD.decode(base64).ok()?;
     decimal_from_unscaled(&bytes, scale).map(Value::Number)
+}
+
+/// Parses a whole number. A tool between Debezium and Hermod may have quoted it or added `.0`.
+fn parse_count(text: &str) -> Option<i64> {
+    text.strip_suffix(".0").unwrap_or(text).parse().ok()
 }
