@@ -170,6 +170,8 @@ impl SinkDelivery {
                     if terms.replaces_rows && replaces(later, metadata.shape().id()) {
                         *outcome = RecordOutcome::Written;
                     } else {
+                        // First, so that the rewrite is stored before the cursor advances.
+                        self.tables.tracker.track_dead_letter(message);
                         self.tables.tracker.record_rewrite(later);
                     }
                 }
