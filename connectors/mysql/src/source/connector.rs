@@ -231,7 +231,7 @@ impl SourceConnector for MysqlCdcSource {
         kind: "mysql_cdc",
         title: "MySQL and MariaDB CDC",
         summary: "Snapshots MySQL or MariaDB tables and streams their changes from the binlog.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

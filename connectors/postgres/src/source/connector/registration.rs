@@ -79,7 +79,7 @@ impl SourceConnector for PostgresCdcSource {
         kind: "postgres_cdc",
         title: "PostgreSQL CDC",
         summary: "Takes a snapshot of PostgreSQL tables, then streams their changes through logical replication.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

@@ -53,7 +53,7 @@ pub struct SqliteSinkOptions {
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
-    /// the sink before it would have to, and `ignore` leaves existing tables as they are. Only applies
+    /// the sink before it would have to, and `ignore` never alters an existing table. Only applies
     /// with `mapping: auto`.
     #[serde(default)]
     pub on_schema_change: SchemaChangePolicy,
