@@ -115,6 +115,8 @@ pub(super) struct WorkerReporter {
     /// to expire.
     is_leaving: AtomicBool,
     urgent: Notify,
+    /// Held from collecting the statuses until the store has answered.
+    sending: tokio::sync::Mutex<()>,
 }
 
 /// The state that was last reported.
@@ -154,6 +156,7 @@ impl WorkerReporter {
             warnings: Mutex::default(),
             is_leaving: AtomicBool::new(false),
             urgent: Notify::new(),
+            sending: tokio::sync::Mutex::default(),
         }
     }
 
@@ -220,6 +223,8 @@ impl WorkerReporter {
     /// This node then stops reporting the workflow.
     pub(super) async fn report_end(&self, workflow: &str, inactive: InactiveStatus) {
         lock(&self.running).remove(workflow);
+        // A periodic report in flight may still say "running", and must not be stored last.
+        drop(self.sending.lock().await);
         let status = self.inactive_status(workflow, &inactive);
         let operation = status_operation(&status, inactive.revision);
         let submitted = self.context.store().submit(vec![operation]);
@@ -376,6 +381,7 @@ impl WorkerReporter {
             operations.push(operation);
         }
         let first_status_index = operations.len();
+        let _sending = self.sending.lock().await;
         let statuses = self.status_operations(last_report, now, &mut operations);
         let streams = self.disk_operation(last_report, &mut operations);
         if operations.is_empty() {
