@@ -74,9 +74,9 @@ pub use hermod_connectors_documents::elasticsearch::{
 };
 #[cfg(feature = "mongodb")]
 pub use hermod_connectors_documents::mongodb::{
-    MongodbDocumentLayout, MongodbIdType, MongodbImages, MongodbOperation, MongodbPosition,
-    MongodbServer, MongodbSink, MongodbSinkConfig, MongodbSnapshot, MongodbSource,
-    MongodbSourceConfig,
+    MongodbAuthMechanism, MongodbDocumentLayout, MongodbIdType, MongodbImages, MongodbOperation,
+    MongodbPosition, MongodbReadPreference, MongodbServer, MongodbSink, MongodbSinkConfig,
+    MongodbSnapshot, MongodbSource, MongodbSourceConfig,
 };
 pub use hermod_connectors_files::file::{
     Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition,
@@ -150,7 +150,7 @@ pub static SOURCES: &[SourceEntry] = &[
     #[cfg(feature = "kafka")]
     SourceEntry::of::<KafkaSource>(),
     #[cfg(feature = "mongodb")]
-    SourceEntry::of::<MongodbSource>(),
+    SourceEntry::verifiable::<MongodbSource>(),
     SourceEntry::of::<MqttSource>(),
     SourceEntry::verifiable::<MysqlCdcSource>(),
     #[cfg(feature = "nats")]
@@ -185,7 +185,7 @@ pub static SINKS: &[SinkEntry] = &[
     #[cfg(feature = "kafka")]
     SinkEntry::of::<KafkaSink>(),
     #[cfg(feature = "mongodb")]
-    SinkEntry::of::<MongodbSink>(),
+    SinkEntry::verifiable::<MongodbSink>(),
     SinkEntry::of::<MqttSink>(),
     SinkEntry::verifiable::<MysqlSink>(),
     #[cfg(feature = "nats")]

@@ -1,12 +1,11 @@
-//! Tests the MongoDB sink and source. MongoDB is not available as a package, so the sink runs
-//! against FerretDB, which speaks the same protocol. Features that FerretDB lacks are tested
-//! against a scripted mock server.
+//! Tests the MongoDB sink and source against real servers.
 
 mod access;
 mod cases;
+mod collection;
 mod contract;
+mod exactness;
 mod kills;
-mod replica_set;
 mod rows;
 mod source;
 
@@ -15,21 +14,21 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
-use bson::{Bson, Document, RawDocumentBuf, doc};
+use bson::{Bson, Document, doc};
 use hermod_sdk::{
     Batch, BatchToken, Message, RecordOutcome, Sink, SinkContext, SinkFactory, SinkOwnership,
     SinkRecord, SinkWriteResult,
 };
-use hermod_testkit::FerretDbTestServer;
+use hermod_testkit::MongodbTestServer;
 use serde_json::{Value, json};
 use tokio::sync::{Mutex, MutexGuard};
 
 const DATABASE: &str = "tests";
 
 /// Locks and returns the server reserved for tests that kill it.
-async fn killable_server() -> MutexGuard<'static, FerretDbTestServer> {
-    static SERVER: LazyLock<Mutex<FerretDbTestServer>> =
-        LazyLock::new(|| Mutex::new(FerretDbTestServer::start()));
+async fn killable_server() -> MutexGuard<'static, MongodbTestServer> {
+    static SERVER: LazyLock<Mutex<MongodbTestServer>> =
+        LazyLock::new(|| Mutex::new(MongodbTestServer::start()));
     SERVER.lock().await
 }
 
@@ -41,18 +40,12 @@ fn unique_name() -> String {
 }
 
 /// Runs a command on the server, bypassing Hermod's client.
-fn run_command(server: &FerretDbTestServer, mut command: Document) -> Document {
-    command.insert("$db", DATABASE);
-    let command = RawDocumentBuf::try_from(command).unwrap();
-    let response = server.ask(command.as_bytes());
-    let response = RawDocumentBuf::from_bytes(response).unwrap();
-    let response = Document::try_from(response).unwrap();
-    assert_eq!(response.get_f64("ok").ok(), Some(1.0), "{response}");
-    response
+fn run_command(server: &MongodbTestServer, command: Document) -> Document {
+    server.run(DATABASE, command)
 }
 
 /// Returns all documents in a collection, sorted by ID.
-fn stored_documents(server: &FerretDbTestServer, collection: &str) -> Vec<Document> {
+fn stored_documents(server: &MongodbTestServer, collection: &str) -> Vec<Document> {
     let command = doc! {"find": collection, "sort": {"_id": 1}, "batchSize": 100_000};
     let mut response = run_command(server, command);
     let cursor = response.get_document_mut("cursor").unwrap();

@@ -103,6 +103,8 @@ pub struct SinkCapabilities {
     pub keeps_history: bool,
     /// Whether a whole row or a delete leaves no trace of the earlier changes with its key.
     pub replaces_rows: bool,
+    /// Whether the sink applies the truncate that precedes a snapshot, even if it supports no other.
+    pub truncates_before_snapshot: bool,
 }
 
 /// Limits on unflushed data for a sink with deferred confirmation. Written messages count as
@@ -139,6 +141,7 @@ impl SinkCapabilities {
             lanes: false,
             keeps_history: false,
             replaces_rows: false,
+            truncates_before_snapshot: false,
         }
     }
 
@@ -174,6 +177,13 @@ impl SinkCapabilities {
     #[must_use]
     pub const fn replacing_rows(mut self) -> Self {
         self.replaces_rows = true;
+        self
+    }
+
+    /// Declares that the sink applies the truncate that precedes a snapshot.
+    #[must_use]
+    pub const fn truncating_before_snapshot(mut self) -> Self {
+        self.truncates_before_snapshot = true;
         self
     }
 

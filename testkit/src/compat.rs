@@ -3,9 +3,9 @@
 
 #[doc(hidden)]
 pub use crate::{
-    DatabaseServer as Databases, FerretDbTestServer as FerretDb, ForwardTestProxy as Proxy,
-    FrozenPostgresClient as Frozen, KafkaTestBroker as Kafka, KafkaTestRecord as KafkaRecord,
-    MariaDbTestServer as MariaDb, MockHttpAction as Answer, MockHttpServer as Http,
+    DatabaseServer as Databases, ForwardTestProxy as Proxy, FrozenPostgresClient as Frozen,
+    KafkaTestBroker as Kafka, KafkaTestRecord as KafkaRecord, MariaDbTestServer as MariaDb,
+    MockHttpAction as Answer, MockHttpServer as Http, MongodbTestServer as FerretDb,
     MosquittoTestBroker as Mosquitto, NatsTestServer as Nats, OpenSearchTestServer as OpenSearch,
     PostgresTestServer as Postgres, RabbitMqTestBroker as RabbitMq,
     RawMongodbCommand as MongodbCommand, RecordedHttpRequest as Seen, RedisTestServer as Redis,

@@ -45,7 +45,7 @@ pub use database::{DatabaseServer, ScopedTestDatabase};
 pub use http::{MockHttpAction, MockHttpServer, RecordedHttpRequest};
 pub use kafka::{KafkaTestBroker, KafkaTestRecord};
 pub use mariadb::MariaDbTestServer;
-pub use mongodb::{FakeMongodb, FerretDbTestServer, RawMongodbCommand};
+pub use mongodb::{FakeMongodb, MongodbTestServer, RawMongodbCommand};
 pub use mosquitto::MosquittoTestBroker;
 pub use mysql::MySqlTestServer;
 pub use nats::NatsTestServer;

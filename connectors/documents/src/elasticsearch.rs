@@ -11,6 +11,8 @@ mod config;
 mod field_mappings;
 mod index_name;
 mod inspect;
+mod origins;
+mod payload_id;
 mod request;
 mod response;
 mod scan;

@@ -11,3 +11,7 @@ pub mod elasticsearch;
 #[cfg(feature = "mongodb")]
 pub mod mongodb;
 mod shared_targets;
+mod truncates;
+
+/// The metadata key of an update whose document was deleted before it could be looked up.
+const DOCUMENT_GONE_KEY: &str = "document_gone";

@@ -6,7 +6,7 @@ use super::*;
 
 /// String keys that refer to neither a file nor a server.
 const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.username auth_source changes.field \
-    changes.parameter changes.start changes.template client_id collection columns columns.data_type columns.source_field \
+    changes.parameter changes.start changes.template client_id collection collections exclude_collections columns columns.data_type columns.source_field \
     columns.target_column consumer container content_type data_path database dbname delimiter domain durable_name encoding \
     events exchange exclude_columns exclude_tables fallback_ids group group_id history.by history.from history.of history.to id id_header \
     idempotency_namespace inbox_prefix incremental_column index items key key_field key_header key_metadata key_prefix \

@@ -255,3 +255,24 @@ async fn stale_write_never_overwrites_newer_one() {
         [("a".to_owned(), r#"{"n":2}"#.to_owned())]
     );
 }
+
+#[tokio::test]
+async fn i12_mongodb_documents_are_indexed_under_their_id_and_replaced_by_a_new_snapshot() {
+    use hermod_sdk::{Operation, RowMetadata, RowSchema, TableEvent};
+
+    let (server, index) = (OpenSearchTestServer::shared(), unique_name());
+    let mut sink = open(&*factory(&server.url(), &index, json!({}))).await;
+    let row = |id: &str| {
+        let row = Message::new("m", format!(r#"{{"_id":"{id}","n":1}}"#));
+        let row = row.with_operation(Operation::Snapshot).with_table("t");
+        let row = row.with_row(RowMetadata::new(RowSchema::new(Vec::new())));
+        row.with_key(id.to_owned())
+    };
+    write(&mut *sink, &batch([row("a"), row("b")])).await;
+    assert_eq!(stored_documents(server, &index).len(), 2);
+    let truncate = Message::of_table("m", TableEvent::truncate_before_snapshot());
+    let again = [truncate.with_table("t"), row("b")];
+    write(&mut *sink, &super::numbered_batch(1, 3, again)).await;
+    let expected = [("b".to_owned(), r#"{"n":1}"#.to_owned())];
+    assert_eq!(stored_documents(server, &index), expected);
+}

@@ -1,13 +1,11 @@
 //! Authentication, TLS verification and server selection.
 
-use std::sync::Mutex;
-
-use bson::{Document, RawDocumentBuf, doc};
+use bson::doc;
 use hermod_sdk::{ErrorKind, FindingSeverity, Message, RecordOutcome};
-use hermod_testkit::{FakeMongodb, FerretDbTestServer, free_port};
+use hermod_testkit::{MongodbTestServer, free_port};
 use serde_json::{Value, json};
 
-use super::{batch, factory, open, run_command, stored_documents, unique_name, write};
+use super::{batch, factory, open, run_command, unique_name, write};
 
 async fn probe_error(address: &str, overrides: Value) -> (ErrorKind, String) {
     let probed = factory(address, "c", &overrides).probe().await;
@@ -17,7 +15,7 @@ async fn probe_error(address: &str, overrides: Value) -> (ErrorKind, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_wrong_password_without_leaking_it() {
-    let server = FerretDbTestServer::start_with_user("ann", "s3cret, =");
+    let server = MongodbTestServer::start_with_user("ann", "s3cret, =");
     let user = |name: &str, password: &str| json!({"user": name, "password": password});
     let valid = factory(&server.address(), "c", &user("ann", "s3cret, ="));
     valid.probe().await.unwrap();
@@ -43,7 +41,7 @@ async fn verifies_certificate_and_reports_tls_mismatch() {
         self_signed.cert.pem(),
         self_signed.signing_key.serialize_pem(),
     );
-    let server = FerretDbTestServer::start_with_tls(&certificate, &key);
+    let server = MongodbTestServer::start_with_tls(&certificate, &key);
     let dir = tempfile::tempdir().unwrap();
     let ca_file = dir.path().join("ca.pem");
     std::fs::write(&ca_file, &certificate).unwrap();
@@ -53,14 +51,16 @@ async fn verifies_certificate_and_reports_tls_mismatch() {
         .probe()
         .await
         .unwrap_or_else(|error| panic!("{}", error.report()));
+    // The certificate does not name the member's own address, so the seed is used directly.
+    let mut sink = open(&*with_tls).await;
+    let single = batch([Message::new("a", "{}")]);
+    assert_eq!(write(&mut *sink, &single).await, [RecordOutcome::Written]);
     let (kind, report) = probe_error(&server.tls_address(), json!({"tls": {}})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
     assert!(report.contains("tls.ca_file"), "{report}");
-    let (_, report) = probe_error(&server.tls_address(), json!({})).await;
-    assert!(report.contains("set `tls: {}`"), "{report}");
     let mut short_timeout = trusting;
     short_timeout["connect_timeout_ms"] = 1000.into();
-    let (_, report) = probe_error(&server.address(), short_timeout).await;
+    let (_, report) = probe_error(&MongodbTestServer::shared().address(), short_timeout).await;
     assert!(report.contains("remove `tls`"), "{report}");
 }
 
@@ -77,57 +77,82 @@ async fn reports_closed_port_and_non_mongodb_server() {
     assert_eq!(kind, ErrorKind::Unavailable, "{report}");
 }
 
-/// Starts a mock server that replies to `hello` with the given document and to every other command
-/// with success.
-fn mock_with_hello(hello: Document) -> FakeMongodb {
-    let hello = Mutex::new(hello);
-    FakeMongodb::start(move |command| {
-        let body = RawDocumentBuf::from_bytes(command.body.clone()).unwrap();
-        let is_hello = body.get("hello").unwrap().is_some();
-        let response = if is_hello {
-            hello.lock().unwrap().clone()
-        } else {
-            doc! {"ok": 1.0}
-        };
-        Some(RawDocumentBuf::try_from(response).unwrap().into_bytes())
-    })
+#[tokio::test(flavor = "multi_thread")]
+async fn connects_through_a_proxy_and_checks_the_replica_set() {
+    let server = MongodbTestServer::shared();
+    let proxy = hermod_testkit::ForwardTestProxy::start().await;
+    for scheme in ["http", "socks5"] {
+        let url = format!("{scheme}://127.0.0.1:{}", proxy.port());
+        let config = json!({"proxy": {"url": url, "username": "u", "password": "p"}});
+        factory(&server.address(), "c", &config)
+            .probe()
+            .await
+            .unwrap();
+    }
+    assert!(proxy.seen().await.contains(&server.address()));
+    let uri = format!("mongodb://{}/?replicaSet=rs1", server.address());
+    let (kind, report) = probe_error("", json!({"uri": uri, "host": null})).await;
+    assert_eq!(kind, ErrorKind::ACTION_REQUIRED, "{report}");
+    assert!(report.contains("the replica set `rs0`"), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn discovers_primary_from_any_member() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
-    let secondary = mock_with_hello(doc! {
-        "isWritablePrimary": false,
-        "secondary": true,
-        "setName": "rs0",
-        "primary": server.address(),
-        "hosts": [server.address()],
-        "ok": 1.0,
-    });
-    let closed_port = free_port();
-    let hosts = format!("127.0.0.1:{closed_port}, {}", secondary.address());
-    let mut sink = open(&*factory(&hosts, &collection, &json!({}))).await;
-    let single = batch([Message::new("a", "{}")]);
-    assert_eq!(write(&mut *sink, &single).await, [RecordOutcome::Written]);
-    assert_eq!(stored_documents(server, &collection).len(), 1);
-    // During an election, nothing is written and nothing is lost.
-    let without_primary =
-        mock_with_hello(doc! {"isWritablePrimary": false, "setName": "rs0", "ok": 1.0});
-    let (kind, report) = probe_error(&without_primary.address(), json!({})).await;
-    assert_eq!(kind, ErrorKind::Unavailable);
-    assert!(report.contains("currently has no primary"), "{report}");
-    let uri = format!("mongodb://{}/?replicaSet=rs1", without_primary.address());
-    let (kind, report) = probe_error("", json!({"uri": uri, "host": null})).await;
-    assert_eq!(kind, ErrorKind::ACTION_REQUIRED);
-    assert!(
-        report.contains("belongs to the replica set `rs0`"),
-        "{report}"
+async fn authenticates_with_scram_sha_1_or_a_client_certificate() {
+    let certificate = |name: &str, issuer: Option<&rcgen::Issuer<'_, rcgen::KeyPair>>| {
+        let key = rcgen::KeyPair::generate().unwrap();
+        let mut params = rcgen::CertificateParams::new(["localhost".to_owned()]).unwrap();
+        params
+            .distinguished_name
+            .push(rcgen::DnType::CommonName, name);
+        params
+            .distinguished_name
+            .push(rcgen::DnType::OrganizationName, name);
+        let signed = if let Some(issuer) = issuer {
+            params.signed_by(&key, issuer)
+        } else {
+            params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+            params.self_signed(&key)
+        };
+        (
+            signed.unwrap().pem(),
+            key.serialize_pem(),
+            rcgen::Issuer::new(params, key),
+        )
+    };
+    let (ca, _, issuer) = certificate("ca", None);
+    let (server_pem, server_key, _) = certificate("server", Some(&issuer));
+    let (client_pem, client_key, _) = certificate("client", Some(&issuer));
+    let server = MongodbTestServer::start_with_tls(&format!("{server_pem}{ca}"), &server_key);
+    let dir = tempfile::tempdir().unwrap();
+    let (ca_file, client_file) = (dir.path().join("ca.pem"), dir.path().join("client.pem"));
+    std::fs::write(&ca_file, ca).unwrap();
+    std::fs::write(&client_file, client_pem + &client_key).unwrap();
+    let uri = format!(
+        "mongodb://{}/?authMechanism=MONGODB-X509&tlsCAFile={}&tlsCertificateKeyFile={}",
+        server.tls_address(),
+        ca_file.display(),
+        client_file.display()
     );
+    let config = json!({"uri": uri, "host": null});
+    let (kind, report) = probe_error("", config.clone()).await;
+    assert_eq!(kind, ErrorKind::ACTION_REQUIRED, "{report}");
+    server.run(
+        "$external",
+        doc! {"createUser": "O=client,CN=client", "roles": []},
+    );
+    factory("", "c", &config).probe().await.unwrap();
+    let user = doc! {"createUser": "old", "pwd": "p", "roles": [], "mechanisms": ["SCRAM-SHA-1"]};
+    server.run("admin", user);
+    let config = json!({"user": "old", "password": "p"});
+    factory(&server.address(), "c", &config)
+        .probe()
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
 async fn discovers_collections_and_checks_id_type() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let object_id = bson::oid::ObjectId::new();
     run_command(
         server,
@@ -164,7 +189,7 @@ fn rejects_invalid_config_before_connecting() {
     let entry = hermod_connectors::sink("mongodb").unwrap();
     for (overrides, pointer) in [
         (json!({"uri": "http://ann:secret@a"}), "/uri"),
-        (json!({"uri": "mongodb+srv://ann:secret@a/d"}), "/uri"),
+        (json!({"uri": "mongodb+srv://ann:secret@a,b/d"}), "/uri"),
         (json!({"host": "a b"}), "/host"),
         (json!({"database": "a.b"}), "/database"),
         (json!({"collection": "a$b"}), "/collection"),

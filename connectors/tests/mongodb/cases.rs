@@ -1,13 +1,11 @@
 //! Regression tests for problems that users of other MongoDB sinks have reported.
 
-use std::sync::{
-    Arc, Mutex,
-    atomic::{AtomicU32, Ordering},
+use bson::{Document, doc};
+use hermod_sdk::{
+    ErrorKind, Message, Operation, Payload, RecordOutcome, SinkWriteResult, TableEvent,
+    TableNoticeKind,
 };
-
-use bson::{Bson, Document, RawDocumentBuf, doc};
-use hermod_sdk::{ErrorKind, Message, Operation, Payload, RecordOutcome, SinkWriteResult};
-use hermod_testkit::{FakeMongodb, FerretDbTestServer, RawMongodbCommand};
+use hermod_testkit::MongodbTestServer;
 use serde_json::json;
 
 use super::{
@@ -20,29 +18,9 @@ fn documents(texts: impl IntoIterator<Item = String>) -> impl Iterator<Item = Me
     numbered.map(|(index, text)| Message::new(format!("id-{index:03}"), text))
 }
 
-fn parse_document(bytes: &[u8]) -> Document {
-    let document = RawDocumentBuf::from_bytes(bytes.to_vec()).unwrap();
-    document.try_into().unwrap()
-}
-
-/// Starts a mock server that completes the handshake and passes every other command to the closure.
-fn mock_server(
-    reply: impl Fn(&Document, &RawMongodbCommand) -> Option<Document> + Send + Sync + 'static,
-) -> FakeMongodb {
-    FakeMongodb::start(move |command| {
-        let body = parse_document(&command.body);
-        let reply = if body.contains_key("hello") {
-            doc! {"isWritablePrimary": true, "setName": "rs0", "ok": 1.0}
-        } else {
-            reply(&body, command)?
-        };
-        Some(RawDocumentBuf::try_from(reply).unwrap().into_bytes())
-    })
-}
-
 #[tokio::test]
 async fn last_change_to_key_in_batch_wins() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
     let change = |operation, n: u32| {
         let message = Message::new(n.to_string(), format!("{{\"n\":{n}}}"));
@@ -65,7 +43,7 @@ async fn last_change_to_key_in_batch_wins() {
 
 #[tokio::test]
 async fn replayed_inserts_count_existing_documents_as_written() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let overrides = json!({"operation": "insert"});
     let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
     let message = |n: u64| Message::new("m", format!("{{\"n\":{n}}}"));
@@ -89,7 +67,7 @@ async fn replayed_inserts_count_existing_documents_as_written() {
 
 #[tokio::test]
 async fn dollar_prefixed_fields_are_rejected_consistently() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
     let dollar_batch = || {
         let texts = [r#"{"$schema":1}"#, r#"{"n":1}"#].map(str::to_owned);
@@ -104,7 +82,7 @@ async fn dollar_prefixed_fields_are_rejected_consistently() {
 
 #[tokio::test]
 async fn duplicate_key_on_non_id_field_dead_letters_only_that_message() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let index = doc! {"key": {"mail": 1}, "name": "mail_1", "unique": true};
     run_command(
         server,
@@ -133,7 +111,7 @@ async fn duplicate_key_on_non_id_field_dead_letters_only_that_message() {
 
 #[tokio::test]
 async fn unique_values_can_move_between_documents_in_one_batch() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let index = doc! {"key": {"seat": 1}, "name": "seat_1", "unique": true};
     run_command(
         server,
@@ -170,7 +148,7 @@ async fn unique_values_can_move_between_documents_in_one_batch() {
 
 #[tokio::test]
 async fn rejects_only_document_over_16_mib() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let overrides = json!({"document": "text"});
     let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
     let texts = [1, 17 << 20, 2].map(|length| "x".repeat(length));
@@ -185,99 +163,73 @@ async fn rejects_only_document_over_16_mib() {
 }
 
 #[tokio::test]
-async fn write_concern_is_journaled_majority_regardless_of_uri() {
-    let received = Arc::new(Mutex::new(Vec::new()));
-    let recorder = Arc::clone(&received);
-    let server = mock_server(move |body, command| {
-        let documents = command.lists[0].1.iter().map(|one| parse_document(one));
-        recorder
-            .lock()
-            .unwrap()
-            .push((body.clone(), documents.collect::<Vec<_>>()));
-        Some(doc! {"n": 1, "nModified": 0, "ok": 1.0})
-    });
+async fn server_errors_pause_the_sink_or_reject_the_document() {
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let uri = format!(
-        "mongodb://{}/?w=0&journal=false&retryWrites=false",
+        "mongodb://{}/?w=0&journal=false&appName={collection}",
         server.address()
     );
-    let mut sink = open(&*factory("", "c", &json!({"uri": uri, "host": null}))).await;
-    let one = batch([Message::new("a", r#"{"price":1e400}"#)]);
-    assert_eq!(write(&mut *sink, &one).await, [RecordOutcome::Written]);
-    let received = received.lock().unwrap();
-    let (command, updates) = &received[0];
-    let concern = command.get_document("writeConcern").unwrap();
-    assert_eq!(concern.get("w"), Some(&Bson::from("majority")));
-    assert_eq!(concern.get("j"), Some(&Bson::from(true)));
-    // No `$inc` or `$set`: the whole document is replaced by ID.
-    let price: bson::Decimal128 = "1E+400".parse().unwrap();
-    let replacement = doc! {"_id": "a", "price": price};
-    assert_eq!(
-        updates[0],
-        doc! {"q": {"_id": "a"}, "u": replacement, "upsert": true}
-    );
-}
-
-#[tokio::test]
-async fn retries_write_not_confirmed_by_majority() {
-    let attempts = Arc::new(AtomicU32::new(0));
-    let counter = Arc::clone(&attempts);
-    let server = mock_server(move |_, _| {
-        let mut response = doc! {"n": 1, "ok": 1.0};
-        if counter.fetch_add(1, Ordering::Relaxed) == 0 {
-            let error = doc! {"code": 64, "codeName": "WriteConcernTimeout", "errmsg": "waiting for replication timed out"};
-            response.insert("writeConcernError", error);
-        }
-        Some(response)
-    });
-    let mut sink = open(&*factory(&server.address(), "c", &json!({}))).await;
+    let factory = factory("", &collection, &json!({"uri": uri, "host": null}));
     let single = batch([Message::new("a", "{}")]);
-    let error = sink.write(&single).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Unavailable);
-    assert!(
-        error.report().contains("did not acknowledge the write"),
-        "{}",
-        error.report()
-    );
-    assert_eq!(sink.write(&single).await.unwrap(), SinkWriteResult::All);
-    assert_eq!(attempts.load(Ordering::Relaxed), 2);
-}
-
-#[tokio::test]
-async fn failover_errors_pause_and_permission_errors_name_role() {
-    let server = mock_server(|body, _| {
-        let code = match body.get_str("update").unwrap() {
-            "stepdown" => 10107,
-            "rights" => 13,
-            _ => 121,
-        };
-        Some(doc! {"ok": 0.0, "code": code, "errmsg": "no"})
-    });
-    for (collection, kind, part) in [
-        ("stepdown", ErrorKind::Unavailable, "10107"),
-        ("rights", ErrorKind::ACTION_REQUIRED, "readWrite"),
+    let error_for = async |mut failure: Document| {
+        failure.extend(doc! {"failCommands": ["update"], "appName": &collection});
+        let command =
+            doc! {"configureFailPoint": "failCommand", "mode": {"times": 1}, "data": failure};
+        server.run("admin", command);
+        let mut sink = open(&*factory).await;
+        let error = sink.write(&single).await.unwrap_err();
+        assert_eq!(sink.write(&single).await.unwrap(), SinkWriteResult::All);
+        error
+    };
+    // With the connection string's `w=0`, the server would report none of these.
+    let unconfirmed = doc! {"writeConcernError": {"code": 64, "errmsg": "timed out"}};
+    for (failure, kind, part) in [
+        (unconfirmed, ErrorKind::Unavailable, "did not acknowledge"),
+        (doc! {"errorCode": 112}, ErrorKind::Unavailable, "112"),
+        (
+            doc! {"errorCode": 13},
+            ErrorKind::ACTION_REQUIRED,
+            "readWrite",
+        ),
     ] {
-        let mut sink = open(&*factory(&server.address(), collection, &json!({}))).await;
-        let error = sink
-            .write(&batch([Message::new("a", "{}")]))
-            .await
-            .unwrap_err();
+        let error = error_for(failure).await;
         assert_eq!(error.kind(), kind);
         assert!(error.report().contains(part), "{}", error.report());
     }
-    // A command-level error is attributed to a document only when it was sent on its own.
-    let mut sink = open(&*factory(&server.address(), "other", &json!({}))).await;
-    let texts = ["{}", "{}"].map(str::to_owned);
-    let outcomes = write(&mut *sink, &batch(documents(texts))).await;
-    assert!(
-        outcomes
-            .iter()
-            .all(|outcome| rejection_reason(outcome).contains("validator"))
-    );
+    run_command(server, doc! {"collMod": &collection, "validator": {"n": 1}});
+    let texts = ["{}", r#"{"n":1}"#].map(str::to_owned);
+    let outcomes = write(&mut *open(&*factory).await, &batch(documents(texts))).await;
+    assert!(rejection_reason(&outcomes[0]).contains("validator"));
+    assert_eq!(outcomes[1], RecordOutcome::Written);
+}
+
+#[tokio::test]
+async fn i12_truncate_empties_only_a_collection_that_has_one_origin() {
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
+    let factory = factory(&server.address(), &collection, &json!({}));
+    let schema = hermod_sdk::RowSchema::new(Vec::new());
+    let row = |key: &str| {
+        let row = Message::new("m", "{}").with_operation(Operation::Create);
+        let row = row.with_row(hermod_sdk::RowMetadata::new(schema.clone()));
+        row.with_table("t").with_key(key.to_owned())
+    };
+    let truncate =
+        || Message::of_table("m", TableEvent::truncate_before_snapshot()).with_table("t");
+    let mut sink = open(&*factory).await;
+    write(&mut *sink, &batch([row("a")])).await;
+    write(&mut *sink, &batch([row("b"), truncate(), row("c")])).await;
+    assert_eq!(stored_documents(server, &collection), [doc! {"_id": "c"}]);
+    assert_eq!(sink.take_notices()[0].kind, TableNoticeKind::Reset);
+    let mut other = factory.open(super::context("other", 1)).await.unwrap();
+    write(&mut *other, &batch([row("d")])).await;
+    write(&mut *sink, &batch([truncate()])).await;
+    assert_eq!(stored_documents(server, &collection).len(), 2);
+    assert_eq!(sink.take_notices()[0].kind, TableNoticeKind::Diverged);
 }
 
 #[tokio::test]
 async fn reads_back_stored_dead_letters() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     for (document, overrides) in [("fields", json!({})), ("text", json!({"document": "text"}))] {
         let collection = format!("{collection}_{document}");
         let factory = factory(&server.address(), &collection, &overrides);

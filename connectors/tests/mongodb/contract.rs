@@ -1,4 +1,4 @@
-//! Runs the contract suites: the sink against FerretDB, the source against a mock replica set.
+//! Runs the contract suites.
 
 use std::sync::Arc;
 
@@ -9,18 +9,15 @@ use hermod_sdk::{
     Message, SinkFactory, SourceFactory,
     testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::FerretDbTestServer;
+use hermod_testkit::MongodbTestServer;
 use serde_json::json;
 use tokio::sync::MutexGuard;
 
-use super::{
-    factory, killable_server, replica_set::MockReplicaSet, source::source_factory,
-    stored_documents, unique_name,
-};
+use super::{collection::Shop, factory, killable_server, stored_documents, unique_name};
 
 /// A collection that stores payloads as strings.
 struct MongodbSinkDriver {
-    server: MutexGuard<'static, FerretDbTestServer>,
+    server: MutexGuard<'static, MongodbTestServer>,
     name: String,
     operation: &'static str,
 }
@@ -64,7 +61,7 @@ impl SinkDriver for MongodbSinkDriver {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sink_mongodb_against_ferretdb() {
+async fn sink_mongodb() {
     let mut driver = MongodbSinkDriver {
         server: killable_server().await,
         name: String::new(),
@@ -75,22 +72,24 @@ async fn sink_mongodb_against_ferretdb() {
     check_sink(&mut driver).await;
 }
 
-/// Drives the source against a mock replica set.
-struct MongodbSourceDriver(MockReplicaSet);
+/// A collection with the given number of documents.
+struct MongodbSourceDriver(MutexGuard<'static, MongodbTestServer>, Shop, i64);
 
 #[async_trait]
 impl SourceDriver for MongodbSourceDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        self.0 = MockReplicaSet::start();
-        source_factory(&self.0, &json!({}))
+        (self.1, self.2) = (Shop::new(), 0);
+        self.1.factory(&self.0.address(), &json!({}))
     }
 
     async fn produce(&mut self, count: usize) {
-        self.0.insert(count);
+        let ids = self.2..self.2 + count as i64;
+        self.2 = ids.end;
+        self.1.put(&self.0, "orders", ids, 1);
     }
 
     async fn restart(&mut self) -> bool {
-        self.0.disconnect_all();
+        self.0.restart();
         true
     }
 
@@ -102,6 +101,11 @@ impl SourceDriver for MongodbSourceDriver {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn source_mongodb_against_mock_replica_set() {
-    check_source(&mut MongodbSourceDriver(MockReplicaSet::start())).await;
+async fn source_mongodb() {
+    check_source(&mut MongodbSourceDriver(
+        killable_server().await,
+        Shop::new(),
+        0,
+    ))
+    .await;
 }

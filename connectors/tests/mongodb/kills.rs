@@ -1,6 +1,5 @@
 //! Injects every kind of fault at random times. Afterward no document may be missing, and each must
-//! reflect its last change. The sink is checked in FerretDB, and the source in a mirror of what it
-//! reads from a mock replica set.
+//! reflect its last change. The source is checked in a mirror of what it emits.
 //!
 //! `make sweep-mongodb` runs more seeds. The seed determines the faults, but not the interleaving
 //! of server and client.
@@ -13,10 +12,10 @@ use std::{
 
 use bson::doc;
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorPolicy, Message, Operation, Payload, Position, ReadLimit,
-    ReadOutcome, RecordOutcome, Sink, SinkFactory, SinkWriteResult,
+    Batch, ConnectorError, ErrorPolicy, Message, Operation, Payload, ReadLimit, RecordOutcome,
+    Sink, SinkFactory, SinkWriteResult,
 };
-use hermod_testkit::{FerretDbTestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
+use hermod_testkit::{MongodbTestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::json;
 use tokio::{
     sync::MutexGuard,
@@ -25,10 +24,9 @@ use tokio::{
 };
 
 use super::{
-    batch_from, context, factory, killable_server,
-    replica_set::MockReplicaSet,
-    source::{context as source_context, source_factory},
-    stored_documents, unique_name,
+    batch_from,
+    collection::{self, Mirror, Shop},
+    context, factory, killable_server, stored_documents, unique_name,
 };
 
 /// Number of seeds in a regular test run.
@@ -41,7 +39,7 @@ const KEYS: u64 = 20;
 /// Maximum time to wait for progress.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
-type FerretDbGuard = MutexGuard<'static, FerretDbTestServer>;
+type ServerGuard = MutexGuard<'static, MongodbTestServer>;
 
 /// Returns a message's key and the value of its document after that message.
 fn change(number: u64) -> (String, Option<i64>) {
@@ -70,7 +68,7 @@ struct MongodbSweep {
     factory: Arc<dyn SinkFactory>,
     proxy: SeverableTcpProxy,
     /// `None` while the server is restarting.
-    server: Option<FerretDbGuard>,
+    server: Option<ServerGuard>,
     epoch: u64,
     /// Checkpoint: all earlier messages are confirmed.
     checkpoint: u64,
@@ -183,14 +181,15 @@ impl MongodbSweep {
     }
 }
 
-async fn sweep(seed: u64, server: FerretDbGuard) -> (FerretDbGuard, BTreeMap<&'static str, u32>) {
+async fn sweep(seed: u64, server: ServerGuard) -> (ServerGuard, BTreeMap<&'static str, u32>) {
     let collection = unique_name();
     let proxy = SeverableTcpProxy::to(server.port()).await;
     let address = format!("127.0.0.1:{}", proxy.port());
+    let direct = json!({"uri": "mongodb://proxy/?directConnection=true"});
     let mut sweep = MongodbSweep {
         seed,
         rng: SweepRng::of(seed),
-        factory: factory(&address, &collection, &json!({})),
+        factory: factory(&address, &collection, &direct),
         proxy,
         server: Some(server),
         epoch: 0,
@@ -236,104 +235,76 @@ async fn each_document_reflects_last_change_despite_kills() {
 }
 
 /// Number of documents that exist before the source is opened.
-const SNAPSHOT_DOCUMENTS: usize = 300;
-/// Number of changes made while the source is reading.
-const CHANGES: u64 = 1000;
+const SNAPSHOT_DOCUMENTS: i64 = 300;
+/// Number of times that the source is opened while the collection changes.
+const OPENINGS: u64 = 8;
 
-/// The latest emitted state of each document and the source position, stored atomically.
-#[derive(Default)]
-struct CollectionMirror {
-    documents: BTreeMap<i64, String>,
-    position: Option<Position>,
-}
-
-impl CollectionMirror {
-    fn apply(&mut self, messages: Vec<Message>) {
-        for message in messages {
-            let key = message.key.as_deref().unwrap();
-            let id: i64 = std::str::from_utf8(key).unwrap().parse().unwrap();
-            let payload = String::from_utf8(message.payload.bytes().to_vec()).unwrap();
-            match message.operation {
-                Operation::Delete => drop(self.documents.remove(&id)),
-                _ => drop(self.documents.insert(id, payload)),
-            }
+/// Changes `orders` at random.
+fn disturb(rng: &mut SweepRng, server: &MongodbTestServer, shop: &Shop) {
+    let n = rng.roll(1_000_000) as i64;
+    let (fault, count) = (rng.roll(40), 1 + rng.roll(30));
+    let mut id = || rng.roll(SNAPSHOT_DOCUMENTS as u64 * 2) as i64;
+    match fault {
+        0 => {
+            let pipeline = vec![
+                doc! {"$skip": 5},
+                doc! {"$set": {"n": n}},
+                doc! {"$out": "orders"},
+            ];
+            shop.write(
+                server,
+                doc! {"aggregate": "orders", "pipeline": pipeline, "cursor": {}},
+            );
         }
+        1..=12 => shop.remove(server, id()),
+        _ => shop.put(server, "orders", (0..count).map(|_| id()), n),
     }
 }
 
-fn expected_documents(server: &MockReplicaSet) -> BTreeMap<i64, String> {
-    let text = |id: i64, document: &bson::Document| {
-        let n = document.get_str("n").unwrap();
-        format!(r#"{{"_id":{id},"n":"{n}"}}"#)
-    };
-    let documents = server.documents();
-    documents
-        .iter()
-        .map(|(id, document)| (*id, text(*id, document)))
-        .collect()
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn mirror_converges_despite_disconnects() {
+async fn mirror_converges_despite_kills() {
+    let mut server = killable_server().await;
     for seed in sweep_seeds(RUNS) {
         println!("seed {seed}");
-        let mut rng = SweepRng::of(seed);
-        let server = MockReplicaSet::start();
-        server.insert(SNAPSHOT_DOCUMENTS);
-        let factory = source_factory(&server, &json!({"heartbeat_ms": 100}));
-        let mut mirror = CollectionMirror::default();
-        let (mut changes_made, mut open_count) = (0, 0);
-        let deadline = Instant::now() + TIMEOUT;
-        while changes_made < CHANGES || mirror.documents != expected_documents(&server) {
-            assert!(
-                Instant::now() < deadline,
-                "seed {seed}: the mirror is incomplete"
-            );
-            open_count += 1;
-            let Ok(mut source) = factory
-                .open(mirror.position.clone(), source_context())
-                .await
-            else {
-                continue;
-            };
-            for _ in 0..rng.roll(20) {
-                for _ in 0..rng.roll(30).min(CHANGES - changes_made) {
-                    changes_made += 1;
-                    let id = rng.roll(SNAPSHOT_DOCUMENTS as u64 * 2) as i64;
-                    match rng.roll(4) {
-                        0 => server.remove(id),
-                        _ => server.put(doc! {"_id": id, "n": format!("change {changes_made}")}),
-                    }
-                }
-                if rng.roll(15) == 0 {
-                    server.disconnect_all();
+        let (mut rng, shop, mut mirror) = (SweepRng::of(seed), Shop::new(), Mirror::default());
+        shop.put(&server, "orders", 0..SNAPSHOT_DOCUMENTS, 0);
+        let proxy = SeverableTcpProxy::to(server.port()).await;
+        let collection = seed.is_multiple_of(2).then_some("orders");
+        let config =
+            json!({"uri": "mongodb://proxy/?directConnection=true", "collection": collection});
+        let factory = shop.factory(&format!("127.0.0.1:{}", proxy.port()), &config);
+        let killed_opening = rng.roll(OPENINGS);
+        for opening in 0..OPENINGS {
+            let mut source = collection::open(&*factory, mirror.position.clone()).await;
+            for step in 0..=rng.roll(20) {
+                disturb(&mut rng, &server, &shop);
+                if opening == killed_opening && step == 0 {
+                    server.restart();
+                } else if rng.roll(15) == 0 {
+                    proxy.cut();
                 }
                 let limit = ReadLimit {
                     messages: 1 + rng.roll(50) as usize,
                     bytes: 1 << 20,
                 };
                 // There may be no new changes.
-                let result = timeout(Duration::from_millis(20), source.read(limit)).await;
-                match result {
-                    Ok(Ok(ReadOutcome::Batch(batch))) => {
-                        mirror.apply(batch.messages);
-                        mirror.position = Some(batch.position);
-                    }
-                    Ok(Ok(ReadOutcome::End)) => panic!("source ended"),
-                    Ok(Err(error)) => {
-                        let policy = error.kind().policy();
-                        assert_eq!(
-                            policy,
-                            ErrorPolicy::Pause,
-                            "seed {seed}: {}",
-                            error.report()
-                        );
-                        break;
-                    }
-                    Err(_) => {}
+                let read = timeout(Duration::from_millis(20), mirror.read(&mut *source, limit));
+                if let Ok(Err(error)) = read.await {
+                    let policy = error.kind().policy();
+                    assert_eq!(
+                        policy,
+                        ErrorPolicy::Pause,
+                        "seed {seed}: {}",
+                        error.report()
+                    );
+                    break;
                 }
             }
         }
-        println!("{open_count} openings");
+        let expected = shop.rows(&server, "orders", doc! {});
+        mirror
+            .converge(&*factory, false, ("orders", &expected))
+            .await;
+        shop.write(&server, doc! {"dropDatabase": 1});
     }
 }

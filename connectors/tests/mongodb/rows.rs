@@ -4,7 +4,7 @@ use bson::{Binary, Bson, DateTime, doc, oid::ObjectId, spec::BinarySubtype};
 use hermod_sdk::{
     Column, ColumnKind, Message, Operation, Payload, RecordOutcome, RowMetadata, RowSchema,
 };
-use hermod_testkit::FerretDbTestServer;
+use hermod_testkit::MongodbTestServer;
 use serde_json::json;
 
 use super::{
@@ -20,7 +20,7 @@ fn row(operation: Operation, key: &str, payload: impl Into<Payload>) -> Message 
 
 #[tokio::test]
 async fn inserts_updates_and_deletes_rows_by_key() {
-    let (server, prefix) = (FerretDbTestServer::shared(), unique_name());
+    let (server, prefix) = (MongodbTestServer::shared(), unique_name());
     let collection = format!("{prefix}_orders");
     let template = format!("{prefix}_{{table}}");
     let mut sink = open(&*factory(&server.address(), &template, &json!({}))).await;
@@ -60,7 +60,7 @@ async fn inserts_updates_and_deletes_rows_by_key() {
 
 #[tokio::test]
 async fn maps_column_types_to_bson_types() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
     let mut id = Column::new("id", ColumnKind::Integer);
     id.key = true;
@@ -105,7 +105,7 @@ async fn maps_column_types_to_bson_types() {
 
 #[tokio::test]
 async fn update_preserves_unchanged_columns() {
-    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let (server, collection) = (MongodbTestServer::shared(), unique_name());
     let columns = ["id", "large", "n"].map(|name| Column::new(name, ColumnKind::Text));
     let schema = RowSchema::new(columns.into());
     let change = |key: &str, payload: &'static str| {

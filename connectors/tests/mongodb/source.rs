@@ -1,284 +1,147 @@
-//! Tests the source against a mock replica set.
+//! The messages that the source emits, and its errors.
 
-use std::{sync::Arc, time::Duration};
-
-use bson::{DateTime, Document, doc, oid::ObjectId};
-use hermod_sdk::{
-    ColumnKind, ErrorKind, FindingSeverity, Message, Operation, Position, ReadLimit, ReadOutcome,
-    Source, SourceContext, SourceFactory, SourceOpener,
-};
+use bson::{DateTime, RawDocumentBuf, doc, oid::ObjectId};
+use hermod_sdk::{ColumnKind, ErrorKind, FindingSeverity, Operation, Position, ReadOutcome};
+use hermod_testkit::MongodbTestServer;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::replica_set::{MockReplicaSet, NOT_UTF8, resume_token};
-
-const LIMIT: ReadLimit = ReadLimit {
-    messages: 1000,
-    bytes: 16 << 20,
-};
-
-/// Maximum time to wait for any operation.
-const TIMEOUT: Duration = Duration::from_secs(30);
-
-pub(super) fn source_factory(server: &MockReplicaSet, overrides: &Value) -> Arc<dyn SourceFactory> {
-    let mut config = json!({"host": server.address(), "database": "shop", "collection": "orders"});
-    for (name, value) in overrides.as_object().expect("an object") {
-        config[name] = value.clone();
-    }
-    let entry = hermod_connectors::source("mongodb").expect("the connector is registered");
-    match entry.configure(&config) {
-        Ok(SourceOpener::Pull(factory)) => factory,
-        Ok(SourceOpener::Push { .. }) => panic!("not a pull source"),
-        Err(problems) => panic!("{problems}"),
-    }
-}
-
-pub(super) fn context() -> SourceContext {
-    SourceContext {
-        workflow: "w".into(),
-        source: "s".into(),
-        generation: 1,
-    }
-}
-
-async fn open(factory: &dyn SourceFactory, position: Option<Position>) -> Box<dyn Source> {
-    let source = factory.open(position, context()).await;
-    source.unwrap_or_else(|error| panic!("{}", error.report()))
-}
-
-/// Reads `count` messages and returns them with the last position.
-async fn read(source: &mut dyn Source, count: usize) -> (Vec<Message>, Position) {
-    let mut messages = Vec::new();
-    loop {
-        let read = timeout(TIMEOUT, source.read(LIMIT)).await;
-        match read.expect("read timed out") {
-            Ok(ReadOutcome::Batch(batch)) => {
-                messages.extend(batch.messages);
-                if messages.len() >= count {
-                    assert_eq!(messages.len(), count);
-                    return (messages, batch.position);
-                }
-            }
-            Ok(ReadOutcome::End) => panic!("source ended"),
-            Err(error) => panic!("{}", error.report()),
-        }
-    }
-}
-
-async fn read_error(source: &mut dyn Source) -> hermod_sdk::ConnectorError {
-    loop {
-        match timeout(TIMEOUT, source.read(LIMIT))
-            .await
-            .expect("read timed out")
-        {
-            Ok(ReadOutcome::Batch(batch)) => assert!(batch.messages.is_empty()),
-            Ok(ReadOutcome::End) => panic!("source ended"),
-            Err(error) => return error,
-        }
-    }
-}
-
-fn update(id: i64, after: Option<Document>) -> Document {
-    let change = doc! {"updatedFields": {"n": 2, "a.b": 1}, "removedFields": ["c"]};
-    let mut event = doc! {
-        "operationType": "update",
-        "documentKey": {"_id": id},
-        "updateDescription": change,
-    };
-    event.insert("fullDocument", after);
-    event
-}
+use super::collection::{LIMIT, Shop, TIMEOUT, context, open, read};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn emits_snapshot_then_changes() {
-    let server = MockReplicaSet::start();
+    let (server, shop) = (MongodbTestServer::shared(), Shop::new());
     let time = DateTime::from_millis(1_797_760_800_250);
-    server.put(doc! {"_id": 1_i64, "at": time, "by": ObjectId::parse_str("5e56aabbccddeeff00112233").unwrap()});
-    let mut source = open(&*source_factory(&server, &json!({})), None).await;
+    let by = ObjectId::parse_str("5e56aabbccddeeff00112233").unwrap();
+    let document = doc! {"_id": 1_i64, "at": time, "by": by};
+    shop.write(server, doc! {"insert": "orders", "documents": [document]});
+    let mut source = open(&*shop.factory(&server.address(), &json!({})), None).await;
     let (snapshot, _) = read(&mut *source, 1).await;
     assert_eq!(snapshot[0].operation, Operation::Snapshot);
     assert_eq!(
         snapshot[0].payload.bytes(),
         r#"{"_id":1,"at":"2026-12-20T10:00:00.25Z","by":"5e56aabbccddeeff00112233"}"#
     );
-    let schema = snapshot[0].row().unwrap().shape();
-    let columns: Vec<_> = schema
-        .columns()
-        .iter()
+    let columns = snapshot[0].row().unwrap().shape().columns().iter();
+    let columns: Vec<_> = columns
         .map(|item| (&*item.name, item.kind, item.key))
         .collect();
-    assert_eq!(
-        columns,
-        [
-            ("_id", ColumnKind::Integer, true),
-            ("at", ColumnKind::Instant, false),
-            ("by", ColumnKind::Other, false)
-        ]
-    );
-    server.put(doc! {"_id": 2_i64, "n": 1});
-    server.emit(update(2, Some(doc! {"_id": 2_i64, "n": 2})));
-    server.remove(1);
+    let expected = [
+        ("_id", ColumnKind::Integer, true),
+        ("at", ColumnKind::Instant, false),
+        ("by", ColumnKind::Other, false),
+    ];
+    assert_eq!(columns, expected);
+    shop.put(server, "orders", [2], 1);
+    shop.put(server, "orders", [2], 2);
+    shop.remove(server, 1);
     let (changes, _) = read(&mut *source, 3).await;
-    let actual: Vec<_> = changes
-        .iter()
-        .map(|item| {
-            (
-                item.operation,
-                item.key.as_deref().unwrap(),
-                item.payload.bytes(),
-            )
-        })
-        .collect();
+    let actual = changes.iter();
+    let actual = actual.map(|item| {
+        (
+            item.operation,
+            item.key.as_deref().unwrap(),
+            item.payload.bytes(),
+        )
+    });
     assert_eq!(
-        actual,
+        actual.collect::<Vec<_>>(),
         [
             (Operation::Create, &b"2"[..], r#"{"_id":2,"n":1}"#.into()),
             (Operation::Update, b"2", r#"{"_id":2,"n":2}"#.into()),
             (Operation::Delete, b"1", r#"{"_id":1}"#.into()),
         ]
     );
-    assert_eq!(
-        (&*changes[0].database, &*changes[0].table),
-        ("shop", "orders")
-    );
-    assert_eq!(changes[0].event_time_ms, Some(1_700_000_000_000));
+    assert_eq!(changes[0].qualified_table(), format!("{}.orders", shop.0));
+    assert!(changes[0].event_time_ms.is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn update_of_deleted_document_is_flagged_and_lists_changed_fields() {
-    let server = MockReplicaSet::start();
-    let mut source = open(
-        &*source_factory(&server, &json!({"snapshot": "never"})),
-        None,
-    )
-    .await;
-    server.emit(update(7, None));
-    server.remove(7);
+    let (server, shop) = (MongodbTestServer::shared(), Shop::new());
+    shop.put(server, "orders", [7], 1);
+    let factory = shop.factory(&server.address(), &json!({"snapshot": "never"}));
+    let mut source = open(&*factory, None).await;
+    shop.put(server, "orders", [7], 2);
+    shop.remove(server, 7);
     let (changes, _) = read(&mut *source, 2).await;
     let metadata = |name| changes[0].metadata.get(name).map(|text| &**text);
-    assert_eq!(changes[0].operation, Operation::Update);
     assert_eq!(metadata("document_gone"), Some("true"));
-    assert_eq!(
-        metadata("changed_fields"),
-        Some(r#"{"updated":{"n":2,"a.b":1},"removed":["c"]}"#)
-    );
+    let expected = r#"{"updated":{"n":2},"removed":[]}"#;
+    assert_eq!(metadata("changed_fields"), Some(expected));
     assert_eq!(changes[1].operation, Operation::Delete);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn expired_resume_token_stops_source_and_reports_gap() {
-    let server = MockReplicaSet::start();
-    let factory = source_factory(&server, &json!({"snapshot": "never"}));
-    let mut source = open(&*factory, None).await;
-    server.insert(1);
-    let (_, position) = read(&mut *source, 1).await;
-    server.insert(1);
-    server.truncate_oplog();
-    let mut source = open(&*factory, Some(position)).await;
-    let error = read_error(&mut *source).await;
-    assert!(error.is_gap());
-    let report = error.report();
-    for part in [
-        "`orders` since 2024-01-12T21:44:35Z are no longer in the oplog",
-        "take a new snapshot of the collection",
-    ] {
-        assert!(report.contains(part), "{report}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn oversized_event_is_reassembled_or_reported() {
-    let server = MockReplicaSet::start();
-    let factory = source_factory(&server, &json!({"snapshot": "never"}));
-    let mut source = open(&*factory, None).await;
-    let event = update(1, Some(doc! {"_id": 1_i64, "large": "x"}));
-    let fragment = |names: &[&str]| {
-        let fields = event.iter().filter(|(name, _)| names.contains(&&***name));
-        fields
-            .map(|(name, value)| (name.clone(), value.clone()))
-            .collect()
-    };
-    server.emit_fragments(vec![
-        fragment(&["operationType", "documentKey"]),
-        fragment(&["updateDescription"]),
-        fragment(&["fullDocument"]),
-    ]);
-    server.insert(1);
-    let (changes, _) = read(&mut *source, 2).await;
-    assert_eq!(changes[0].payload.bytes(), r#"{"_id":1,"large":"x"}"#);
-    // If the server does not support the stage, the source retries without it.
-    server.inject_error(
-        "$changeStreamSplitLargeEvent",
-        40_324,
-        "Unrecognized pipeline stage name",
+async fn emits_both_images_of_an_event_that_is_too_large_for_one_response() {
+    let (server, shop) = (MongodbTestServer::shared(), Shop::new());
+    let create = doc! {"create": "orders", "changeStreamPreAndPostImages": {"enabled": true}};
+    shop.write(server, create);
+    let large = "x".repeat(9 << 20);
+    let document = doc! {"_id": 1, "n": 1_i64, "large": &large};
+    shop.write(server, doc! {"insert": "orders", "documents": [document]});
+    let config = json!({"snapshot": "never", "images": "recorded", "extended_json": true});
+    let mut source = open(&*shop.factory(&server.address(), &config), None).await;
+    shop.put(server, "orders", [1], 2);
+    let (changes, _) = read(&mut *source, 1).await;
+    let image = |n| format!(r#"{{"_id":1,"n":{{"$numberLong":"{n}"}},"large":"{large}"}}"#);
+    let images = (
+        changes[0].before.clone().unwrap(),
+        changes[0].payload.bytes(),
     );
-    let mut source = open(&*factory, None).await;
-    server.inject_error("getMore", 10_334, "BSONObj size: 17000000 is invalid");
-    let error = read_error(&mut *source).await;
-    assert_eq!(error.kind(), ErrorKind::Corrupt);
-    assert!(error.report().contains("6.0.9"), "{}", error.report());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn resumes_after_dropped_or_renamed_collection_is_recreated() {
-    let server = MockReplicaSet::start();
-    let factory = source_factory(&server, &json!({"snapshot": "never"}));
-    let mut source = open(&*factory, None).await;
-    server.emit(doc! {"operationType": "drop"});
-    server.emit(doc! {"operationType": "invalidate"});
-    server.insert(1);
-    let (_, position) = read(&mut *source, 1).await;
-    assert!(
-        source
-            .report()
-            .warning
-            .unwrap()
-            .contains("no longer exists (drop)")
-    );
-    // The stream was invalidated and restarted after the invalidate event.
-    let streams = server.received("aggregate");
-    let last = streams.last().unwrap().get_array("pipeline").unwrap()[0]
-        .as_document()
-        .unwrap();
-    let stream = last.get_document("$changeStream").unwrap();
-    assert_eq!(stream.get_document("startAfter").unwrap(), &resume_token(2));
-    server.insert(1);
-    let mut source = open(&*factory, Some(position)).await;
-    assert_eq!(
-        read(&mut *source, 1).await.0[0].key.as_deref(),
-        Some(&b"1"[..])
-    );
+    assert!(images == (image(1).into(), image(2).into()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_collection_advances_resume_token() {
-    let server = MockReplicaSet::start();
-    let factory = source_factory(&server, &json!({"heartbeat_ms": 100}));
+    let (server, shop) = (MongodbTestServer::shared(), Shop::new());
+    let config = json!({"heartbeat_ms": 100, "snapshot": "never"});
+    let factory = shop.factory(&server.address(), &config);
     let mut source = open(&*factory, None).await;
-    server.insert(1);
+    shop.put(server, "orders", [1], 1);
     let (_, position) = read(&mut *source, 1).await;
     let mut idle_position = position.clone();
     while idle_position == position {
+        shop.write(server, doc! {"insert": "other", "documents": [{}]});
         let Ok(Ok(ReadOutcome::Batch(batch))) = timeout(TIMEOUT, source.read(LIMIT)).await else {
             panic!("expected only a position");
         };
         assert!(batch.messages.is_empty());
         idle_position = batch.position;
-        // Simulate activity in other collections.
-        server.emit(doc! {"operationType": "create"});
     }
     assert!(factory.covers(&idle_position, &position).unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn resumes_from_the_positions_of_earlier_releases() {
+    let (server, shop) = (MongodbTestServer::shared(), Shop::new());
+    shop.put(server, "orders", 1..=3, 1);
+    let watch = doc! {"aggregate": "orders", "pipeline": [{"$changeStream": {}}], "cursor": {}};
+    let response = server.run(&shop.0, watch);
+    let token = response.get_document("cursor").unwrap();
+    let token = token.get_document("postBatchResumeToken").unwrap();
+    let mut stored =
+        json!({"token": {"_data": token.get_str("_data").unwrap()}, "since": 7, "number": 2});
+    shop.remove(server, 1);
+    let factory = shop.factory(&server.address(), &json!({}));
+    let keys_after = async |stored: &Value, count| {
+        let stored: hermod_connectors::MongodbPosition =
+            serde_json::from_value(stored.clone()).unwrap();
+        let mut source = open(&*factory, Some(Position::encode(1, &stored))).await;
+        let messages = read(&mut *source, count).await.0.into_iter();
+        messages
+            .map(|message| message.key.unwrap())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(keys_after(&stored, 1).await, ["1"]);
+    stored["copied"] = json!({"id": {"$numberLong": "2"}, "opened": 7});
+    assert_eq!(keys_after(&stored, 2).await, ["3", "1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn standalone_server_has_no_change_streams() {
-    let server = MockReplicaSet::start();
-    server.inject_error(
-        "$changeStream",
-        40_573,
-        "The $changeStream stage is only supported on replica sets",
-    );
-    let factory = source_factory(&server, &json!({}));
+    let server = MongodbTestServer::start_standalone();
+    let factory = Shop::new().factory(&server.address(), &json!({}));
     let error = factory.open(None, context()).await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
     assert!(
@@ -287,49 +150,29 @@ async fn standalone_server_has_no_change_streams() {
         error.report()
     );
     let findings = factory.check().await.unwrap();
-    assert!(
-        findings
-            .iter()
-            .all(|finding| finding.weight < FindingSeverity::Fault),
-        "{findings:?}"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn requests_and_emits_pre_and_post_images() {
-    let server = MockReplicaSet::start();
-    let config = json!({"snapshot": "never", "images": "recorded", "extended_json": true});
-    let mut source = open(&*source_factory(&server, &config), None).await;
-    let mut event = update(1, Some(doc! {"_id": 1_i64, "n": 2_i64}));
-    event.insert("fullDocumentBeforeChange", doc! {"_id": 1_i64, "n": 1_i64});
-    server.emit(event);
-    let (changes, _) = read(&mut *source, 1).await;
-    assert_eq!(
-        changes[0].before.as_deref(),
-        Some(&br#"{"_id":{"$numberLong":"1"},"n":{"$numberLong":"1"}}"#[..])
-    );
-    let command = &server.received("aggregate")[0];
-    let stage = command.get_array("pipeline").unwrap()[0]
-        .as_document()
-        .unwrap();
-    let stream = stage.get_document("$changeStream").unwrap();
-    assert_eq!(
-        stream.get_str("fullDocumentBeforeChange").unwrap(),
-        "required"
-    );
+    assert_eq!(findings[0].weight, FindingSeverity::Fault, "{findings:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i13_invalid_utf8_dead_letters_one_document_in_snapshot_and_change_stream() {
-    let server = MockReplicaSet::start();
+    const MARKER: &str = "Latin1-X";
+    let (server, shop) = (MongodbTestServer::shared(), Shop::new());
     let insert = |first: i64| {
-        server.put(doc! {"_id": first});
-        server.put(doc! {"_id": first + 1, "user": {"name": NOT_UTF8}});
-        server.put(doc! {NOT_UTF8: 1, "_id": first + 2});
-        server.put(doc! {"_id": first + 3});
+        let documents = [
+            doc! {"_id": first},
+            doc! {"_id": first + 1, "user": {"name": MARKER}},
+            doc! {"_id": first + 2, MARKER: 1},
+            doc! {"_id": first + 3},
+        ];
+        let command = doc! {"insert": "orders", "documents": documents.to_vec(), "$db": &shop.0};
+        let mut bytes = RawDocumentBuf::try_from(command).unwrap().into_bytes();
+        while let Some(offset) = memchr::memmem::find(&bytes, MARKER.as_bytes()) {
+            bytes[offset + MARKER.len() - 1] = 0xe9;
+        }
+        server.ask(&bytes);
     };
     insert(10);
-    let factory = source_factory(&server, &json!({}));
+    let factory = shop.factory(&server.address(), &json!({}));
     let mut source = open(&*factory, None).await;
     let (snapshot, _) = read(&mut *source, 4).await;
     insert(20);
@@ -346,7 +189,7 @@ async fn i13_invalid_utf8_dead_letters_one_document_in_snapshot_and_change_strea
             );
         }
     }
-    server.put(doc! {"_id": 30_i64});
+    shop.put(server, "orders", [30], 1);
     let (next, _) = read(&mut *open(&*factory, Some(position)).await, 1).await;
-    assert_eq!(next[0].payload.bytes(), r#"{"_id":30}"#);
+    assert_eq!(next[0].payload.bytes(), r#"{"_id":30,"n":1}"#);
 }

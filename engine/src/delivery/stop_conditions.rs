@@ -15,10 +15,12 @@ impl SinkDelivery {
         &self,
         mut records: Vec<SinkRecord>,
     ) -> (Vec<SinkRecord>, Option<StopReason>) {
-        let supported = self.factory.terms().events;
+        let terms = self.factory.terms();
         let unsupported = |record: &SinkRecord| {
             let kind = record.message.table_event()?.kind();
-            (!supported.contains(&kind)).then_some(kind)
+            let is_supported = terms.events.contains(&kind)
+                || (terms.truncates_before_snapshot && precedes_snapshot(&record.message));
+            (!is_supported).then_some(kind)
         };
         let stop_reason = |record: &SinkRecord| {
             if let Some(reason) = record.message.metadata.get(STOP_REASON) {

@@ -7,7 +7,8 @@ use std::{
     time::Duration,
 };
 
-use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
+use bson::doc;
+use hermod_testkit::{MariaDbTestServer, MongodbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
 use crate::{
@@ -395,4 +396,52 @@ fn workflow_file_with_a_polling_source_is_verified_while_it_runs_and_afterward()
     check(3, difference);
     node.stop();
     check(3, difference);
+}
+
+#[test]
+fn i12_mongodb_copy_is_verified_repaired_and_snapshotted_again() {
+    let server = MongodbTestServer::shared();
+    let documents = (0..300).map(|n| match n % 3 {
+        0 => doc! {"_id": n, "total": f64::from(n) / 4.0, "tags": ["a", {"b": n}]},
+        1 => doc! {"_id": format!("key {n}"), "total": n, "at": bson::DateTime::from_millis(5)},
+        _ => doc! {"note": null},
+    });
+    let documents: Vec<_> = documents.collect();
+    server.run("verified", doc! {"insert": "items", "documents": documents});
+    let source = json!({"host": server.address(), "database": "verified", "heartbeat_ms": 100});
+    let sink = json!({"host": server.address(), "database": "verified_copy"});
+    let bundle = workflow_between(("mongodb", source), ("mongodb", sink), None);
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let platform = start_copy(directory, &bundle, 300);
+    let change = doc! {"q": {"_id": 3}, "u": {"$set": {"tags.1.b": 0}}};
+    let delete = doc! {"q": {"_id": "key 1"}, "limit": 1};
+    server.run(
+        "verified_copy",
+        doc! {"update": "items", "updates": [change]},
+    );
+    server.run(
+        "verified_copy",
+        doc! {"delete": "items", "deletes": [delete]},
+    );
+    server.run(
+        "verified_copy",
+        doc! {"insert": "items", "documents": [{"total": 1}]},
+    );
+    let (code, report) = verify(&platform, directory, &[]);
+    let counts = ["changed", "missing", "extra"].map(|kind| report["tables"][0][kind].as_u64());
+    assert_eq!((code, counts), (3, [Some(1); 3]), "{report}");
+    let (code, report) = verify(&platform, directory, &["--repair"]);
+    assert_eq!(code, 0, "{report}");
+    let pipeline = [doc! {"$limit": 10}, doc! {"$out": "items"}].to_vec();
+    server.run(
+        "verified",
+        doc! {"aggregate": "items", "pipeline": pipeline, "cursor": {}},
+    );
+    wait_for("the copy of the new collection", || {
+        let count = server.run("verified_copy", doc! {"count": "items"});
+        (count.get_i32("n").unwrap() == 10).then_some(())
+    });
+    let (code, report) = verify(&platform, directory, &[]);
+    assert_eq!((code, &report["rows"]), (0, &json!(10)), "{report}");
 }

@@ -1,4 +1,4 @@
-//! A scripted stand-in for MongoDB, for features that no available server supports.
+//! A scripted stand-in for MongoDB, for responses that a real server cannot be made to send.
 
 use std::{
     io::BufReader,

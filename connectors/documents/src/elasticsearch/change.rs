@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 use super::{
     config::{ElasticsearchOperation, ElasticsearchOptions},
     index_name,
+    payload_id::PayloadId,
 };
 
 /// Maximum ID length. A longer ID fails the whole request. Source: `IndexRequest.validate` in
@@ -75,13 +76,30 @@ impl DocumentMapper {
         index.filter(|_| self.id.is_none() && !self.is_append_only())
     }
 
+    /// Returns the index that gets all rows of a message's table, if there is one.
+    pub(super) fn table_index(&self, row: &Message) -> Option<Text> {
+        let template = Some(&self.index).filter(|name| name.depends_only_on_table())?;
+        let index = index_name::render(template, &TemplateMessageContext::new(row, None));
+        index.ok().filter(|_| !self.is_append_only())
+    }
+
     /// Converts a message to a document change, or returns why it is invalid.
     pub(super) fn to_change<'a>(&self, message: &'a Message) -> Result<IndexChange<'a>, String> {
         let context = TemplateMessageContext::new(message, self.time_field.as_deref());
         let index = index_name::render(&self.index, &context)?;
-        let id = match &self.id {
-            Some(template) => template.render(&context)?,
-            None => self.default_id(message)?,
+        let is_delete = message.operation == Operation::Delete || message.payload.is_absent();
+        let document =
+            (!is_delete || self.is_append_only()).then(|| self.document(message, &context));
+        let document = document.transpose()?;
+        let payload_id = document.as_deref().and_then(PayloadId::find);
+        let id = match (&self.id, &payload_id) {
+            (Some(template), _) => template.render(&context)?,
+            (None, Some(own))
+                if message.operation == Operation::Event && !self.is_append_only() =>
+            {
+                own.text.as_str().into()
+            }
+            (None, _) => self.default_id(message)?,
         };
         if id.is_empty() {
             return Err("the document ID for this message is empty".to_owned());
@@ -92,11 +110,10 @@ impl DocumentMapper {
                 "the document's `_id` is {length} bytes long; the limit is {ID_BYTES_MAX}"
             ));
         }
-        let is_delete = message.operation == Operation::Delete || message.payload.is_absent();
-        let action = if is_delete && !self.is_append_only() {
-            IndexChangeAction::Delete
-        } else {
-            IndexChangeAction::Put(self.document(message, &context)?)
+        let action = match (payload_id, document) {
+            (Some(payload_id), _) => IndexChangeAction::Put(payload_id.into_body(&id)?),
+            (None, Some(document)) => IndexChangeAction::Put(document),
+            (None, None) => IndexChangeAction::Delete,
         };
         let row = message
             .row()

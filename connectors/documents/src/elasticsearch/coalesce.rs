@@ -10,11 +10,14 @@ use super::{
     unchanged,
     version::VersionBase,
 };
+use crate::truncates::lacks_document;
 
 /// How a message is handled within its batch.
 #[derive(Debug)]
 enum MessageDisposition {
     Rejected(String),
+    /// Nothing needs to be written.
+    Done,
     /// The message is covered by the change at this index.
     Change(usize),
 }
@@ -29,10 +32,12 @@ pub(super) struct CoalescedBatch<'a> {
 }
 
 impl<'a> CoalescedBatch<'a> {
+    /// `is_done` marks the messages to leave out.
     pub(super) fn new(
         mapper: &DocumentMapper,
         base: Option<VersionBase>,
         batch: &'a Batch,
+        is_done: &[bool],
     ) -> Self {
         let count = batch.records.len();
         let mut coalesced = Self {
@@ -42,6 +47,12 @@ impl<'a> CoalescedBatch<'a> {
         };
         let mut slots: HashMap<(Text, Text), usize> = HashMap::with_capacity(count);
         for (index, record) in batch.records.iter().enumerate() {
+            if is_done.get(index) == Some(&true)
+                || (lacks_document(&record.message) && !mapper.is_append_only())
+            {
+                coalesced.dispositions.push(MessageDisposition::Done);
+                continue;
+            }
             let disposition = match mapper.to_change(&record.message) {
                 Err(reason) => MessageDisposition::Rejected(reason),
                 Ok(mut change) => {
@@ -101,6 +112,7 @@ impl<'a> CoalescedBatch<'a> {
         dispositions
             .map(|(index, disposition)| match disposition {
                 MessageDisposition::Rejected(reason) => RecordOutcome::Rejected { reason },
+                MessageDisposition::Done => RecordOutcome::Written,
                 MessageDisposition::Change(slot) => match &change_outcomes[slot] {
                     // Retry this message on its own once the later change has been rejected.
                     RecordOutcome::Rejected { .. } if last_message[slot] != index => {

@@ -47,7 +47,8 @@ pub struct ElasticsearchOptions {
     #[serde(default)]
     pub operation: ElasticsearchOperation,
     /// Template for the document ID (`_id`). Supports the placeholders of `index`, plus `{id}` for
-    /// the message ID. Defaults to the key for table rows and to the message ID otherwise.
+    /// the message ID. Defaults to the key for table rows, the payload's `_id` if it has one, and
+    /// the message ID otherwise.
     #[serde(default)]
     #[schemars(example = "{payload.customer}")]
     pub id: Option<String>,

@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, ErrorKind, OutputFormat, PreflightFinding, RecordOutcome, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
-    TargetScan,
+    Dataset, DeliveryGuarantee, ErrorKind, Message, OutputFormat, PreflightFinding, RecordOutcome,
+    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    TableNotice, TargetScan,
 };
 
 use super::{
@@ -20,7 +20,7 @@ use super::{
     unchanged,
     version::DocumentVersioner,
 };
-use crate::shared_targets::SharedTargets;
+use crate::{shared_targets::SharedTargets, truncates::TargetTruncates};
 
 /// Writes messages as documents to Elasticsearch or OpenSearch.
 ///
@@ -35,17 +35,22 @@ pub struct ElasticsearchSink {
     /// `None` unless documents are rows, in indexes that the sink may create.
     mappings: Option<FieldMappings>,
     shared_targets: SharedTargets,
+    truncates: TargetTruncates,
 }
 
 #[async_trait]
 impl Sink for ElasticsearchSink {
     fn take_notices(&mut self) -> Vec<TableNotice> {
-        std::mem::take(&mut self.shared_targets.notices)
+        let mut notices = std::mem::take(&mut self.truncates.notices);
+        notices.append(&mut self.shared_targets.notices);
+        notices
     }
 
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.shared_targets
             .check(batch, "index", |row| self.mapper.keyed_index(row));
+        let index_of = |row: &Message| self.mapper.table_index(row);
+        let is_done = self.truncates.apply(&self.client, batch, index_of).await?;
         if let Some(mappings) = &mut self.mappings {
             mappings.prepare(&self.client, &self.mapper, batch).await?;
         }
@@ -53,13 +58,16 @@ impl Sink for ElasticsearchSink {
             .versioner
             .as_mut()
             .map(|versioner| versioner.base(batch));
-        let mut coalesced = CoalescedBatch::new(&self.mapper, base, batch);
+        let mut coalesced = CoalescedBatch::new(&self.mapper, base, batch, &is_done);
         unchanged::fetch_and_merge(&self.client, &mut coalesced.changes, self.mapper.format)
             .await?;
         let change_outcomes = self
             .sender
             .send(&self.client, &self.mapper, &coalesced.changes)
             .await?;
+        self.truncates
+            .record_origins(&self.client, batch, index_of)
+            .await;
         let outcomes = coalesced.outcomes(&change_outcomes);
         let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
         Ok(if outcomes.iter().all(is_written) {
@@ -109,6 +117,7 @@ impl SinkConnector for ElasticsearchSink {
         Ok(Self {
             mappings: maps_fields.then(FieldMappings::default),
             shared_targets: SharedTargets::new(options.merge_tables),
+            truncates: TargetTruncates::new(cx.workflow.clone()),
             client: ElasticsearchClient::new(&options)?,
             sender: BulkSender::new(&options),
             versioner: has_versions.then(|| DocumentVersioner::new(&cx)),
@@ -117,7 +126,12 @@ impl SinkConnector for ElasticsearchSink {
     }
 
     fn terms(options: &Self::Config) -> SinkCapabilities {
-        let capabilities = SinkCapabilities::new();
+        let mut capabilities = SinkCapabilities::new();
+        capabilities.truncates_before_snapshot = options.id.is_none()
+            && !options.merge_tables
+            && options.mapper().is_ok_and(|mapper| {
+                !mapper.is_append_only() && mapper.index.depends_only_on_table()
+            });
         if options.versions {
             // No parallel lanes: versions count from the first message written, and a slower lane
             // could start before that message.

@@ -1,5 +1,6 @@
 //! Connection settings shared by the source and the sink.
 
+pub(crate) mod authentication;
 pub(crate) mod connection_string;
 
 use std::{sync::Arc, time::Duration};
@@ -7,22 +8,25 @@ use std::{sync::Arc, time::Duration};
 use hermod_connectors_kit::connection::{
     access::{TlsSettings, check_transport},
     proxy::{ProxySelector, ProxySettings},
-    tls::{DisabledTlsVersions, ServerTrust, build_client_config},
+    tls::{DisabledTlsVersions, ServerTrust, TlsClientIdentity, build_client_config},
 };
 use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
+use mongodb::options::Credential;
 use rustls::ClientConfig;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use connection_string::{MongodbConnectionString, MongodbHost};
+use authentication::MongodbAuthMechanism;
+use connection_string::{MongodbAddress, MongodbConnectionString, MongodbHost};
 
 /// The servers and credentials.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct MongodbServer {
     /// A MongoDB connection string, such as
-    /// `mongodb://user:password@host:27017,other:27017/?replicaSet=rs0`. Options that are set
-    /// separately take precedence.
+    /// `mongodb://user:password@host:27017,other:27017/?replicaSet=rs0` or
+    /// `mongodb+srv://user:password@cluster0.example.mongodb.net`. Options that are set separately
+    /// take precedence.
     #[serde(default)]
     pub uri: Option<Secret>,
     /// Host name or IP address of a server. Defaults to the hosts in `uri`, or `localhost`.
@@ -44,11 +48,17 @@ pub struct MongodbServer {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub auth_source: Option<String>,
+    /// How to authenticate: `scram_sha_256`, `scram_sha_1`, `x509` with the client certificate in
+    /// `tls`, or `plain` for LDAP. Defaults to the mechanism in `uri`, or to the best SCRAM variant
+    /// that the server offers for the user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub auth_mechanism: Option<MongodbAuthMechanism>,
     /// The database to read from or write to.
     #[schemars(example = &"shop")]
     pub database: String,
     /// TLS settings, for a custom CA or a client certificate. Setting this, even to
-    /// `{}`, enables TLS, as does `tls=true` in `uri`.
+    /// `{}`, enables TLS, as do `tls=true` and `mongodb+srv://` in `uri`.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
@@ -57,8 +67,8 @@ pub struct MongodbServer {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Connection timeout per server in milliseconds, including the TLS handshake and
-    /// authentication.
+    /// How long to wait for a connection to a server, or for a primary to be elected, in
+    /// milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
@@ -76,29 +86,29 @@ fn default_timeout_ms() -> u64 {
     60_000
 }
 
-/// The credentials to authenticate with.
-#[derive(Clone)]
-pub(crate) struct MongodbCredentials {
-    pub(crate) user: String,
-    pub(crate) password: String,
-    /// The authentication database.
-    pub(crate) source: String,
-}
-
 /// Everything needed to connect, with secrets resolved.
 #[derive(Clone)]
 pub(crate) struct MongodbConnectOptions {
-    pub(crate) hosts: Vec<MongodbHost>,
-    pub(crate) credentials: Option<MongodbCredentials>,
-    /// The required name of the replica set.
-    pub(crate) replica_set: Option<String>,
-    /// Whether to contact only the listed servers, without discovering other members.
-    pub(crate) is_direct: bool,
+    pub(crate) address: MongodbAddress,
+    pub(crate) credential: Option<Credential>,
     pub(crate) tls: Option<Arc<ClientConfig>>,
     pub(crate) proxy: Option<ProxySelector>,
     pub(crate) database: String,
     pub(crate) connect_timeout: Duration,
     pub(crate) command_timeout: Duration,
+}
+
+impl MongodbConnectOptions {
+    /// Names the user for an error message.
+    pub(crate) fn describe_login(&self) -> String {
+        let credential = self.credential.as_ref();
+        let user = credential.and_then(|credential| credential.username.as_ref());
+        match (user, credential.and_then(|login| login.source.as_ref())) {
+            (Some(user), Some(source)) => format!("user `{user}` in database `{source}`"),
+            (Some(user), None) => format!("user `{user}`"),
+            (None, _) => "the client certificate".to_owned(),
+        }
+    }
 }
 
 impl MongodbServer {
@@ -112,6 +122,7 @@ impl MongodbServer {
             user: None,
             password: None,
             auth_source: None,
+            auth_mechanism: None,
             database: database.into(),
             tls: None,
             proxy: None,
@@ -156,39 +167,43 @@ impl MongodbServer {
             .map(MongodbConnectionString::parse)
             .transpose();
         let parsed = parsed.map_err(invalid)?.unwrap_or_default();
-        let hosts = match &self.host {
-            Some(host) => MongodbHost::parse_all(host, self.port).map_err(invalid)?,
-            None => parsed.hosts(self.port),
-        };
-        let password = resolve(&self.password)?.or(parsed.password);
-        let source = self.auth_source.clone().or(parsed.auth_source);
-        let credentials = self
-            .user
-            .clone()
-            .or(parsed.user)
-            .map(|user| MongodbCredentials {
-                user,
-                password: password.unwrap_or_default(),
-                // Source: the MongoDB driver specification "Connection String".
-                source: source
-                    .or(parsed.database)
-                    .unwrap_or_else(|| "admin".to_owned()),
-            });
-        let is_encrypted = self.tls.is_some() || parsed.is_encrypted;
+        let hosts = self.host.as_deref();
+        let hosts = hosts.map(|host| MongodbHost::parse_all(host, self.port));
+        let hosts = hosts.transpose().map_err(invalid)?;
+        let identity = self.tls.as_ref().and_then(TlsSettings::identity);
+        let identity = identity.or_else(|| {
+            let key = parsed.certificate_key_file.clone()?;
+            let certificate = key.clone();
+            Some(TlsClientIdentity { certificate, key })
+        });
+        let mechanism = self.auth_mechanism.or(parsed.auth_mechanism);
+        let is_x509 = mechanism == Some(MongodbAuthMechanism::X509);
+        if is_x509 && identity.is_none() {
+            return Err(invalid(
+                "X.509 authentication requires `tls.certificate_file` and `tls.key_file`"
+                    .to_owned(),
+            ));
+        }
+        let mut credential = Credential::default();
+        credential.mechanism = mechanism.map(Into::into);
+        credential.username = self.user.clone().or_else(|| parsed.user.clone());
+        if !is_x509 {
+            let password = resolve(&self.password)?.or_else(|| parsed.password.clone());
+            credential.password = Some(password.unwrap_or_default());
+            credential.source = (self.auth_source.clone()).or_else(|| parsed.auth_source.clone());
+        }
+        let is_encrypted = self.tls.is_some() || parsed.is_encrypted || identity.is_some();
         let tls = is_encrypted.then(|| {
-            let trust = match (&self.tls, parsed.ca_file) {
+            let trust = match (&self.tls, &parsed.ca_file) {
                 (Some(tls), _) if tls.ca_file.is_some() => tls.trust(),
-                (_, Some(file)) => ServerTrust::CaFile(file),
+                (_, Some(file)) => ServerTrust::CaFile(file.clone()),
                 _ => ServerTrust::Platform,
             };
-            let identity = self.tls.as_ref().and_then(TlsSettings::identity);
             build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())
         });
         Ok(MongodbConnectOptions {
-            hosts,
-            credentials,
-            replica_set: parsed.replica_set,
-            is_direct: parsed.is_direct,
+            address: MongodbAddress::new(&parsed, hosts, self.port),
+            credential: (is_x509 || credential.username.is_some()).then_some(credential),
             tls: tls.transpose()?.map(Arc::new),
             proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
             database: self.database.clone(),

@@ -6,6 +6,9 @@ use hermod_sdk::{ConnectorError, ErrorKind};
 /// Maximum length of the server's error message to keep.
 const MESSAGE_CHARS_MAX: usize = 500;
 
+const LOGIN_HINT: &str = "check `user` and `password`, and that `auth_source` is the database in \
+                          which the user is defined";
+
 /// An error returned by the server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MongodbServerError {
@@ -43,19 +46,18 @@ impl From<ConnectorError> for MongodbCommandError {
 }
 
 impl MongodbServerError {
-    /// Parses the standard error fields of a document.
-    pub(crate) fn from_document(document: &RawDocument) -> Self {
-        let text = |name: &str| document.get_str(name).unwrap_or_default();
-        let message = text("errmsg");
+    pub(crate) fn new<'a>(
+        code: i32,
+        name: &str,
+        message: &str,
+        mut labels: impl Iterator<Item = &'a str>,
+    ) -> Self {
         let message = match message.char_indices().nth(MESSAGE_CHARS_MAX) {
             Some((end, _)) => format!("{}…", &message[..end]),
             None => message.to_owned(),
         };
-        let labels = document.get_array("errorLabels").ok();
-        let mut labels = labels.into_iter().flatten().filter_map(Result::ok);
+        // Source: the MongoDB driver specifications "Retryable Writes" and "Change Streams".
         let has_retryable_label = labels.any(|label| {
-            // Source: the MongoDB driver specifications "Retryable Writes" and "Change Streams".
-            let label = label.as_str().unwrap_or_default();
             matches!(
                 label,
                 "RetryableWriteError"
@@ -65,11 +67,18 @@ impl MongodbServerError {
             )
         });
         Self {
-            code: get_number(document, "code").unwrap_or_default() as i32,
-            name: text("codeName").to_owned(),
+            code,
+            name: name.to_owned(),
             message,
             has_retryable_label,
         }
+    }
+
+    /// Parses a write error or a write concern error.
+    pub(crate) fn from_document(document: &RawDocument) -> Self {
+        let text = |name: &str| document.get_str(name).unwrap_or_default();
+        let code = get_number(document, "code").unwrap_or_default() as i32;
+        Self::new(code, text("codeName"), text("errmsg"), std::iter::empty())
     }
 
     /// Returns whether the error is a transient server condition, so that a retry may succeed later
@@ -78,10 +87,7 @@ impl MongodbServerError {
     /// Source: MongoDB's `src/mongo/base/error_codes.yml`; the first two lines are the codes from
     /// the "Retryable Writes" specification.
     pub(crate) fn is_transient(&self) -> bool {
-        // FerretDB reports a violated unique index as an internal error.
-        let is_internal = self.code == 1 && !self.message.contains("constraint");
         self.has_retryable_label
-            || is_internal
             || matches!(
                 self.code,
                 6 | 7 | 89 | 91 | 189 | 262 | 9001 | 10107 | 11600 | 11602 | 13435 | 13436
@@ -91,8 +97,8 @@ impl MongodbServerError {
                     | 24 | 46 | 50 | 112 | 202 | 225 | 246 | 14031
                     // Sharded data is being migrated.
                     | 63 | 13388 | 334 | 249 | 250 | 272 | 319 | 342 | 343 | 406 | 414
-                    // Unknown errors, killed operations, and lost connections between servers.
-                    | 8 | 11601 | 237 | 279 | 281 | 290 | 317 | 355 | 358 | 384 | 407
+                    // Internal errors, killed operations, and lost connections between servers.
+                    | 1 | 8 | 11601 | 237 | 279 | 281 | 290 | 317 | 355 | 358 | 384 | 407
                     // Write concerns, conflicting operations, and blocked writes.
                     | 64 | 79 | 100 | 117 | 134 | 175 | 239 | 251 | 267 | 314 | 371 | 412 | 12586 | 12587
                     // Overload and quotas; 16500 is the rate limit of Azure Cosmos DB.
@@ -104,11 +110,7 @@ impl MongodbServerError {
     pub(crate) fn to_connector_error(&self, action: &str) -> ConnectorError {
         let (kind, hint) = match self.code {
             _ if self.is_transient() => (ErrorKind::Unavailable, ""),
-            18 | 391 => (
-                ErrorKind::ACTION_REQUIRED,
-                "check `user` and `password`, and that `auth_source` is the database in which \
-                 the user is defined",
-            ),
+            18 | 391 => (ErrorKind::ACTION_REQUIRED, LOGIN_HINT),
             13 | 8000 => (
                 ErrorKind::ACTION_REQUIRED,
                 "grant the user the required role: db.grantRolesToUser(\"USER\", [{role: \
@@ -151,6 +153,38 @@ impl std::fmt::Display for MongodbServerError {
         }
         write!(f, "{message} (error {code}, {name})")
     }
+}
+
+/// Returns the error for a rejected login.
+pub(crate) fn authentication_error(login: &str, reason: &str) -> ConnectorError {
+    let message = format!("authentication failed for {login}: {reason}");
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+        .denied()
+        .with_remedy(LOGIN_HINT)
+}
+
+/// Returns the first write error of a response, with the number of writes before it.
+///
+/// # Errors
+/// Fails if the writes were applied but could be lost with the primary. Only a retry confirms them.
+pub(crate) fn first_write_error(
+    response: &RawDocument,
+    action: &str,
+) -> Result<Option<(usize, MongodbServerError)>, ConnectorError> {
+    if let Ok(concern) = response.get_document("writeConcernError") {
+        let message = format!(
+            "{action}: the replica set did not acknowledge the write: {}",
+            MongodbServerError::from_document(concern)
+        );
+        return Err(ConnectorError::new(ErrorKind::Unavailable, message));
+    }
+    let errors = response.get_array("writeErrors").ok();
+    let mut errors = errors.into_iter().flatten().filter_map(Result::ok);
+    Ok(errors.find_map(RawBsonRef::as_document).map(|error| {
+        let written = get_number(error, "index").and_then(|index| usize::try_from(index).ok());
+        let error = MongodbServerError::from_document(error);
+        (written.unwrap_or_default(), error)
+    }))
 }
 
 /// Returns a field as an integer, whichever numeric BSON type it has.

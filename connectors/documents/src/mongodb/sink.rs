@@ -6,18 +6,24 @@ mod check;
 mod config;
 mod fold;
 mod name;
+mod origins;
 mod read_back;
+mod tables;
 mod unchanged;
 
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, ReadBack, RecordOutcome, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
+    Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, ReadBack, RecordOutcome,
+    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    TableNotice,
 };
 
-use super::{client::MongodbConnection, config::MongodbConnectOptions};
-use crate::shared_targets::SharedTargets;
+use super::{
+    client::{MongodbClient, MongodbMembers},
+    config::MongodbConnectOptions,
+};
+use crate::{shared_targets::SharedTargets, truncates::TargetTruncates};
 use change::MongodbDocumentMapper;
 use fold::FoldedMongodbBatch;
 
@@ -31,48 +37,48 @@ pub struct MongodbSink {
     connect_options: MongodbConnectOptions,
     mapper: MongodbDocumentMapper,
     /// Opened for the first batch, and reopened after every failure.
-    connection: Option<MongodbConnection>,
+    client: Option<MongodbClient>,
     shared_targets: SharedTargets,
+    truncates: TargetTruncates,
 }
 
 impl MongodbSink {
     async fn try_write(&mut self, batch: &Batch) -> Result<Vec<RecordOutcome>, ConnectorError> {
-        let mut folded = FoldedMongodbBatch::new(&self.mapper, batch);
-        let connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => MongodbConnection::open(&self.connect_options).await?,
+        let client = match self.client.take() {
+            Some(client) => client,
+            None => MongodbClient::open(&self.connect_options, MongodbMembers::Primary).await?,
         };
-        // The connection is kept only on success, because the primary may have changed after a
-        // failure.
-        let connection = self.connection.insert(connection);
-        unchanged::fill_unchanged(connection, &mut folded.changes, self.mapper.format).await?;
-        let change_outcomes =
-            bulk::write(connection, &folded.changes, self.mapper.is_insert_only()).await?;
-        Ok(folded.outcomes(&change_outcomes))
+        let mapper = &self.mapper;
+        let collection_of = |row: &Message| mapper.table_collection(row);
+        let is_done = self.truncates.apply(&client, batch, collection_of).await?;
+        let mut folded = FoldedMongodbBatch::new(mapper, batch, &is_done);
+        unchanged::fill_unchanged(&client, &mut folded.changes, mapper.format).await?;
+        let outcomes = bulk::write(&client, &folded.changes, mapper.is_insert_only()).await?;
+        self.truncates
+            .record_origins(&client, batch, collection_of)
+            .await;
+        self.client = Some(client);
+        Ok(folded.outcomes(&outcomes))
     }
 }
 
 #[async_trait]
 impl Sink for MongodbSink {
     fn take_notices(&mut self) -> Vec<TableNotice> {
-        std::mem::take(&mut self.shared_targets.notices)
+        let mut notices = std::mem::take(&mut self.truncates.notices);
+        notices.append(&mut self.shared_targets.notices);
+        notices
     }
 
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.shared_targets
             .check(batch, "collection", |row| self.mapper.keyed_collection(row));
-        // A canceled write leaves an unread response on the connection.
-        self.connection.take_if(|connection| !connection.is_ready());
-        let was_open = self.connection.is_some();
-        let mut result = self.try_write(batch).await;
-        if result.is_err() {
-            self.connection = None;
+        let was_open = self.client.is_some();
+        let outcomes = match self.try_write(batch).await {
             // Middleboxes often close idle connections. Every write is idempotent, so retry once.
-            if was_open {
-                result = self.try_write(batch).await;
-            }
-        }
-        let outcomes = result.inspect_err(|_| self.connection = None)?;
+            Err(_) if was_open => self.try_write(batch).await,
+            result => result,
+        }?;
         let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
         Ok(if outcomes.iter().all(is_written) {
             SinkWriteResult::All
@@ -87,7 +93,7 @@ impl Sink for MongodbSink {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.connection = None;
+        self.client = None;
         Ok(())
     }
 }
@@ -97,8 +103,7 @@ impl SinkConnector for MongodbSink {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mongodb",
         title: "MongoDB",
-        summary: "Upserts and deletes MongoDB documents to match the messages. Tested against \
-         FerretDB; not verified against MongoDB.",
+        summary: "Upserts and deletes MongoDB documents to match the messages.",
         stability: ConnectorStability::Experimental,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
@@ -107,28 +112,36 @@ impl SinkConnector for MongodbSink {
         // A batch is folded to one change per document, so no change can overtake another.
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("FerretDB 1.24, not a real MongoDB");
+    const VERIFIED: Option<&'static str> = Some("MongoDB 8, as a replica set");
     type Config = MongodbSinkConfig;
     const BATCH: Option<BatchSize> = Some(BatchSize::new(5000, 8 << 20));
 
-    async fn open(config: Self::Config, _: SinkContext) -> Result<Self, ConnectorError> {
+    async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let mapper = MongodbDocumentMapper::from_config(&config);
         Ok(Self {
             connect_options: config.server.connect_options()?,
             mapper: mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
-            connection: None,
+            client: None,
+            truncates: TargetTruncates::new(cx.workflow),
             shared_targets: SharedTargets::new(config.merge_tables),
         })
     }
 
-    fn terms(_config: &Self::Config) -> SinkCapabilities {
-        SinkCapabilities::new().with_parallel_lanes()
+    fn terms(config: &Self::Config) -> SinkCapabilities {
+        let capabilities = SinkCapabilities::new().with_parallel_lanes();
+        let is_copy = config.operation == MongodbOperation::Upsert
+            && config.id.is_none()
+            && !config.merge_tables
+            && name::parse(&config.collection).is_ok_and(|name| name.depends_only_on_table());
+        if is_copy {
+            capabilities.truncating_before_snapshot()
+        } else {
+            capabilities
+        }
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        MongodbConnection::open(&config.server.connect_options()?)
-            .await
-            .map(drop)
+        config.connect().await.map(drop)
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
@@ -142,7 +155,6 @@ impl SinkConnector for MongodbSink {
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
-        connection.collections().await
+        config.connect().await?.discover().await
     }
 }

@@ -1,106 +1,92 @@
-//! The `mongodb` source, which snapshots a collection and follows its change stream.
+//! The `mongodb` source, which snapshots collections and follows their change stream.
 
+mod adjust;
+mod change_stream;
 mod check;
 mod config;
 mod event;
+mod filter;
+mod output;
 mod position;
+mod query;
 mod reader;
-mod repair;
-
-use std::time::{SystemTime, UNIX_EPOCH};
+mod scope;
+mod status;
+mod tables;
 
 use async_trait::async_trait;
-use hermod_connectors_kit::connection::message_queue::PositionedMessages;
+use futures_util::future::BoxFuture;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, SourceReport,
+    SinkDurability, Source, SourceCommand, SourceConnector, SourceContext, SourceReport,
+    TableNotice,
 };
 
-use super::client::MongodbConnection;
-use reader::{MongodbCollectionReader, MongodbFetchFuture, MongodbFetchResult};
+use reader::MongodbReader;
+use status::SharedSourceStatus;
 
-pub use config::{MongodbImages, MongodbSnapshot, MongodbSourceConfig};
+pub use config::{MongodbImages, MongodbReadPreference, MongodbSnapshot, MongodbSourceConfig};
 pub use position::MongodbPosition;
 
-/// Reads the documents of a collection and their changes.
+/// Reads the documents of collections and their changes.
 pub struct MongodbSource {
-    /// `None` while a fetch is in progress, and permanently after a failure.
-    reader: Option<MongodbCollectionReader>,
-    in_flight: Option<MongodbFetchFuture>,
-    ready: PositionedMessages<MongodbPosition>,
-    /// A position without messages, which must be stored before anything else is emitted.
-    pending_position: Option<MongodbPosition>,
+    state: ReaderState,
+    status: SharedSourceStatus,
     generation: u64,
     position_every_message: bool,
-    report: SourceReport,
+}
+
+enum ReaderState {
+    Idle(Box<MongodbReader>),
+    /// The fetch is kept here, so that it continues if a read is canceled.
+    Fetching(BoxFuture<'static, Result<Box<MongodbReader>, ConnectorError>>),
+    /// With the failure, until a read has returned it.
+    Closed(Option<ConnectorError>),
 }
 
 impl MongodbSource {
-    /// Waits for the next batch from the server.
+    /// Finishes the fetch in progress, and returns the reader unless it has failed.
     ///
     /// # Cancel safety
-    /// The in-flight fetch is stored in `self` and resumed by the next call.
-    async fn fetch(&mut self) -> Result<(), ConnectorError> {
-        if self.in_flight.is_none() {
-            let reader = self.reader.take().ok_or_else(|| {
-                let message = "the connection failed earlier; the source must be reopened";
-                ConnectorError::new(ErrorKind::Unavailable, message)
-            })?;
-            self.in_flight = Some(Box::pin(reader.fetch()));
+    /// The next call continues the fetch.
+    async fn idle_reader(&mut self) -> Option<&mut MongodbReader> {
+        if let ReaderState::Fetching(fetch) = &mut self.state {
+            self.state = match fetch.await {
+                Ok(reader) => ReaderState::Idle(reader),
+                Err(error) => ReaderState::Closed(Some(error)),
+            };
         }
-        let Some(in_flight) = &mut self.in_flight else {
-            return Ok(());
-        };
-        let response = in_flight.await;
-        self.in_flight = None;
-        let (reader, fetched) = response?;
-        self.apply_fetched(reader, fetched);
-        Ok(())
+        match &mut self.state {
+            ReaderState::Idle(reader) => Some(reader),
+            _ => None,
+        }
     }
+}
 
-    fn apply_fetched(&mut self, reader: MongodbCollectionReader, fetched: MongodbFetchResult) {
-        self.report.phase = reader.phase().into();
-        self.report.snapshot.clone_from(&reader.progress);
-        self.report.warning.clone_from(&reader.warning);
-        self.reader = Some(reader);
-        self.ready.append(fetched.messages);
-        self.pending_position = fetched.bare_position;
-    }
-
-    fn encode_position(
-        &self,
-        typed_position: &MongodbPosition,
-    ) -> Result<Position, ConnectorError> {
-        Position::try_encode(self.generation, typed_position).map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
-                .with_source(error)
-        })
-    }
+fn closed_error() -> ConnectorError {
+    let message = "the connection has failed; the source must be reopened";
+    ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
 #[async_trait]
 impl Source for MongodbSource {
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        let (generation, marks_each) = (self.generation, self.position_every_message);
         loop {
-            if let Some(typed_position) = self.pending_position.take() {
-                let position = self.encode_position(&typed_position)?;
-                let messages = Vec::new();
-                return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
+            if let Some(reader) = self.idle_reader().await
+                && let Some(batch) = reader.output.take(limit, generation, marks_each)?
+            {
+                return Ok(ReadOutcome::Batch(batch));
             }
-            let (mut messages, positions) = self.ready.take(limit);
-            if let Some(last) = positions.back() {
-                let position = self.encode_position(last)?;
-                if self.position_every_message {
-                    for (message, typed_position) in messages.iter_mut().zip(&positions) {
-                        message.position = Some(self.encode_position(typed_position)?);
-                    }
-                } else if let Some(message) = messages.last_mut() {
-                    message.position = Some(position.clone());
-                }
-                return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
-            }
-            self.fetch().await?;
+            self.state =
+                match std::mem::replace(&mut self.state, ReaderState::Closed(None)) {
+                    ReaderState::Idle(mut reader) => ReaderState::Fetching(Box::pin(async move {
+                        reader.fetch().await.map(|()| reader)
+                    })),
+                    ReaderState::Closed(Some(error)) => return Err(error),
+                    _ => return Err(closed_error()),
+                };
         }
     }
 
@@ -114,12 +100,21 @@ impl Source for MongodbSource {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        (self.in_flight, self.reader) = (None, None);
+        self.state = ReaderState::Closed(None);
         Ok(())
     }
 
     fn report(&self) -> SourceReport {
-        self.report.clone()
+        self.status.lock().report()
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        std::mem::take(&mut self.status.lock().notices)
+    }
+
+    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
+        let reader = self.idle_reader().await.ok_or_else(closed_error)?;
+        reader.execute(command).await
     }
 }
 
@@ -128,8 +123,7 @@ impl SourceConnector for MongodbSource {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mongodb",
         title: "MongoDB",
-        summary: "Takes a snapshot of a MongoDB collection, then follows its change stream; not verified \
-         against MongoDB itself.",
+        summary: "Takes a snapshot of MongoDB collections, then follows their change stream.",
         stability: ConnectorStability::Experimental,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
@@ -137,7 +131,8 @@ impl SourceConnector for MongodbSource {
         rereadable: true,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("a scripted mock, not a real MongoDB");
+    const VERIFIED: Option<&'static str> =
+        Some("MongoDB 8, as a replica set and as a sharded cluster");
     type Config = MongodbSourceConfig;
     type At = MongodbPosition;
 
@@ -147,27 +142,18 @@ impl SourceConnector for MongodbSource {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
         let stored = position.map(|position| position.decode::<MongodbPosition>());
-        let stored = stored.transpose()?;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let now_ms = now.unwrap_or_default().as_millis() as i64;
-        let (reader, fetched) = MongodbCollectionReader::open(config, stored, now_ms).await?;
-        let mut source = Self {
-            reader: None,
-            in_flight: None,
-            ready: PositionedMessages::default(),
-            pending_position: None,
+        let status = SharedSourceStatus::new(&config.server.database);
+        let reader = MongodbReader::open(config, stored.transpose()?, status.clone()).await?;
+        Ok(Self {
+            state: ReaderState::Idle(Box::new(reader)),
+            status,
             generation: cx.generation,
             position_every_message: true,
-            report: SourceReport::default(),
-        };
-        source.apply_fetched(reader, fetched);
-        Ok(source)
+        })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        MongodbConnection::open(&config.server.connect_options()?)
-            .await
-            .map(drop)
+        config.connect().await.map(drop)
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
@@ -175,8 +161,7 @@ impl SourceConnector for MongodbSource {
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
-        connection.collections().await
+        config.connect().await?.discover().await
     }
 
     async fn sample(

@@ -21,6 +21,68 @@ pub(crate) enum BsonJsonMode {
     Extended,
 }
 
+impl BsonJsonMode {
+    pub(crate) fn new(is_extended: bool) -> Self {
+        if is_extended {
+            Self::Extended
+        } else {
+            Self::Plain
+        }
+    }
+}
+
+/// Appends the JSON text of a document.
+pub(crate) fn write_document(
+    document: &RawDocument,
+    mode: BsonJsonMode,
+    out: &mut Vec<u8>,
+) -> Result<(), bson::error::Error> {
+    out.push(b'{');
+    for (index, element) in document.iter().enumerate() {
+        let (name, value) = element?;
+        if index > 0 {
+            out.push(b',');
+        }
+        write_json(name.as_str(), out);
+        out.push(b':');
+        write_value(value, mode, out)?;
+    }
+    out.push(b'}');
+    Ok(())
+}
+
+/// Appends the JSON text of [`value_to_json`], without building it for the common types.
+pub(crate) fn write_value(
+    value: RawBsonRef<'_>,
+    mode: BsonJsonMode,
+    out: &mut Vec<u8>,
+) -> Result<(), bson::error::Error> {
+    match value {
+        RawBsonRef::String(text) => write_json(text, out),
+        RawBsonRef::Int32(number) => write_json(&number, out),
+        RawBsonRef::Int64(number) if mode == BsonJsonMode::Plain => write_json(&number, out),
+        RawBsonRef::Double(number) if number.is_finite() => write_json(&number, out),
+        RawBsonRef::Document(document) => write_document(document, mode, out)?,
+        RawBsonRef::Array(array) => {
+            out.push(b'[');
+            for (index, item) in array.into_iter().enumerate() {
+                if index > 0 {
+                    out.push(b',');
+                }
+                write_value(item?, mode, out)?;
+            }
+            out.push(b']');
+        }
+        value => write_json(&value_to_json(value, mode)?, out),
+    }
+    Ok(())
+}
+
+fn write_json(value: &(impl serde::Serialize + ?Sized), out: &mut Vec<u8>) {
+    // Writing to memory cannot fail.
+    serde_json::to_writer(out, value).ok();
+}
+
 /// Converts a document to JSON.
 pub(crate) fn document_to_json(
     document: &RawDocument,
@@ -98,6 +160,17 @@ pub(crate) fn value_to_string(value: RawBsonRef<'_>) -> Result<String, bson::err
         // The encoding is canonical, so it can serve as a key.
         value => value_to_json(value, BsonJsonMode::Extended)?.to_string(),
     })
+}
+
+/// Returns a number that is equal for values that get the same [`column()`].
+pub(crate) fn type_tag(value: RawBsonRef<'_>) -> u8 {
+    let is_variant = match value {
+        RawBsonRef::Int64(number) => i32::try_from(number).is_err(),
+        RawBsonRef::Double(number) => !number.is_finite(),
+        RawBsonRef::Binary(binary) => binary.subtype == BinarySubtype::Uuid,
+        _ => false,
+    };
+    value.element_type() as u8 | (u8::from(is_variant) << 6)
 }
 
 /// Returns the column for a field whose type is not evident from its JSON.
@@ -192,6 +265,19 @@ mod tests {
             text,
             r#"{"_id":"5e56aabbccddeeff00112233","at":"2026-12-20T10:00:00.25Z","price":12.50,"bytes":"AP8=","uuid":"ffffffff-ffff-ffff-ffff-ffffffffffff","double":1.0,"long":5,"list":[1,{"when":"1970-01-01T00:00:00Z"}],"stamp":"{\"$timestamp\":{\"t\":7,\"i\":1}}","none":"-Infinity"}"#
         );
+    }
+
+    #[test]
+    fn written_text_equals_the_converted_value() {
+        let mut document = document_with_all_types();
+        let more = rawdoc! {"a\"\n": [1e21, 1e-7, -0.0, 0.1, {}, [], null, "\u{1}é"]};
+        document.append(bson::raw::cstr!("more"), more);
+        for mode in [BsonJsonMode::Plain, BsonJsonMode::Extended] {
+            let mut text = Vec::new();
+            write_document(&document, mode, &mut text).unwrap();
+            let value = Value::from(document_to_json(&document, mode).unwrap());
+            assert_eq!(String::from_utf8(text).unwrap(), value.to_string());
+        }
     }
 
     #[test]

@@ -92,6 +92,13 @@ impl MessageTextTemplate {
             .any(|part| matches!(part, TextTemplatePart::Time(_)))
     }
 
+    /// Returns whether all messages of a table get the same text.
+    pub fn depends_only_on_table(&self) -> bool {
+        use TextTemplatePart::{Database, Literal, Schema, Table};
+        let mut parts = self.parts.iter();
+        parts.all(|part| matches!(part, Literal(_) | Database | Schema | Table))
+    }
+
     /// Returns whether the template includes the message ID.
     pub fn has_id(&self) -> bool {
         self.parts.contains(&TextTemplatePart::Id)

@@ -1,6 +1,6 @@
 //! Alerts, alert notifications and audit log export.
 
-use hermod_testkit::{FerretDbTestServer, MockHttpAction, MockHttpServer};
+use hermod_testkit::{MockHttpAction, MockHttpServer, MongodbTestServer};
 use serde_json::{Value, json};
 
 use super::{TestPlatform, post};
@@ -75,28 +75,11 @@ fn dead_letter_alert_is_sent_and_failed_notification_is_retried() {
     );
 }
 
-/// Encodes a MongoDB command whose fields are all strings as BSON.
-fn bson_command(members: &[(&str, &str)]) -> Vec<u8> {
-    let mut body = Vec::new();
-    for (name, text) in members {
-        body.push(2);
-        body.extend_from_slice(name.as_bytes());
-        body.push(0);
-        body.extend_from_slice(&(text.len() as u32 + 1).to_le_bytes());
-        body.extend_from_slice(text.as_bytes());
-        body.push(0);
-    }
-    let mut document = (body.len() as u32 + 5).to_le_bytes().to_vec();
-    document.extend(body);
-    document.push(0);
-    document
-}
-
 #[test]
 fn audit_log_export_to_mongodb_resumes_after_kill() {
     let directory = tempfile::tempdir().unwrap();
     let mut platform = TestPlatform::start(directory.path(), &[]);
-    let server = FerretDbTestServer::shared();
+    let server = MongodbTestServer::shared();
     let sink = json!({
         "id": "trail", "name": "trail", "type": "mongodb",
         "config": {"uri": format!("mongodb://{}", server.address()), "database": "hermod_audit", "collection": "audit", "operation": "insert"},
@@ -107,8 +90,9 @@ fn audit_log_export_to_mongodb_resumes_after_kill() {
     assert_eq!(put_setting(&platform, "audit_sink", &json!("trail")), 200);
     let wait_for_export = |action: &str| {
         wait_for(action, || {
-            let reply = server.ask(&bson_command(&[("find", "audit"), ("$db", "hermod_audit")]));
-            let reply = String::from_utf8_lossy(&reply).into_owned();
+            let reply = server
+                .run("hermod_audit", bson::doc! {"find": "audit"})
+                .to_string();
             reply
                 .contains(action)
                 .then_some(reply.matches("sink.create").count())

@@ -45,7 +45,7 @@ fn keeps_last_change_per_document() {
         row("b", Operation::Delete, ""),
         Message::new("c", "no object"),
     ]);
-    let coalesced = CoalescedBatch::new(&target(ElasticsearchOperation::Index), None, &batch);
+    let coalesced = CoalescedBatch::new(&target(ElasticsearchOperation::Index), None, &batch, &[]);
     let actions: Vec<_> = coalesced
         .changes
         .iter()
@@ -89,7 +89,7 @@ fn unchanged_columns_are_filled_from_previous_change() {
         update(r#"{"id":1,"large":"x","n":1.0}"#, &[2]),
         update(r#"{"id":1,"n":2.0}"#, &[1, 2]),
     ]);
-    let coalesced = CoalescedBatch::new(&target, None, &two_updates);
+    let coalesced = CoalescedBatch::new(&target, None, &two_updates, &[]);
     let change = &coalesced.changes[0];
     assert_eq!(
         change.action,
@@ -97,7 +97,7 @@ fn unchanged_columns_are_filled_from_previous_change() {
     );
     assert_eq!(change.unchanged, ["huge"]);
     let after_delete = batch([row("a", Operation::Delete, ""), update(r#"{"id":1}"#, &[1])]);
-    let coalesced = CoalescedBatch::new(&target, None, &after_delete);
+    let coalesced = CoalescedBatch::new(&target, None, &after_delete, &[]);
     assert!(coalesced.changes[0].unchanged.is_empty());
 }
 
@@ -110,7 +110,8 @@ fn create_mode_rejects_same_id_with_different_content() {
         Message::new("a", text),
         Message::new("a", "{}"),
     ]);
-    let outcomes = CoalescedBatch::new(&target, None, &batch).outcomes(&[RecordOutcome::Written]);
+    let outcomes =
+        CoalescedBatch::new(&target, None, &batch, &[]).outcomes(&[RecordOutcome::Written]);
     assert_eq!(
         outcomes[..2],
         [RecordOutcome::Written, RecordOutcome::Written]

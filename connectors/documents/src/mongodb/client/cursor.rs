@@ -1,91 +1,115 @@
-//! Server-side cursors, which return documents in batches.
+//! Server-side cursors, which return documents in batches of raw BSON.
 
-use bson::{RawDocument, RawDocumentBuf, rawdoc};
+use std::time::Duration;
+
+use bson::{RawDocument, RawDocumentBuf, Timestamp};
+use futures_util::TryStreamExt as _;
 use hermod_sdk::{ConnectorError, ErrorKind};
+use mongodb::{
+    options::RunCursorCommandOptions,
+    raw_batch_cursor::{RawBatch, RawBatchCursor},
+};
 
-use super::MongodbConnection;
-use crate::mongodb::error::{MongodbCommandError, get_number};
+use super::MongodbClient;
+use crate::mongodb::error::MongodbCommandError;
+
+/// The settings for a cursor's later batches.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct MongodbFetchOptions {
+    /// Maximum number of documents. The server also limits each batch to 16 MiB.
+    pub(crate) batch_size: Option<u32>,
+    /// How long a change stream waits for an event.
+    pub(crate) await_time: Option<Duration>,
+}
+
+/// An open cursor. Dropping it closes it on the server.
+pub(crate) struct MongodbCursor {
+    batches: RawBatchCursor,
+    client: MongodbClient,
+}
 
 /// One batch from a cursor.
-#[derive(Debug)]
-pub(crate) struct MongodbCursorBatch {
-    /// The cursor ID for fetching the next batch; zero after the last one.
-    pub(crate) cursor: i64,
-    pub(crate) documents: Vec<RawDocumentBuf>,
-    /// The change stream's resume token after this batch.
-    pub(crate) resume_token: Option<RawDocumentBuf>,
-}
+pub(crate) struct MongodbCursorBatch(RawBatch);
 
 impl MongodbCursorBatch {
-    /// Parses the response to a query or a `getMore`.
-    pub(crate) fn parse(response: &RawDocument) -> Result<Self, ConnectorError> {
-        let parse = || {
-            let cursor = response.get_document("cursor").ok()?;
-            let documents = cursor
-                .get_array("firstBatch")
-                .or_else(|_| cursor.get_array("nextBatch"));
-            let documents = documents.ok()?.into_iter().map(|document| {
-                let document = document.ok()?.as_document()?;
-                Some(document.to_owned())
-            });
-            let token = cursor.get_document("postBatchResumeToken");
-            Some(Self {
-                cursor: get_number(cursor, "id")?,
-                documents: documents.collect::<Option<_>>()?,
-                resume_token: token.ok().map(ToOwned::to_owned),
-            })
-        };
-        parse().ok_or_else(|| {
-            ConnectorError::new(
-                ErrorKind::Unavailable,
-                "cannot parse the server's cursor response",
-            )
+    pub(crate) fn documents(&self) -> Result<Vec<&RawDocument>, ConnectorError> {
+        let documents = self.0.doc_slices().ok().and_then(|documents| {
+            let documents = documents.into_iter();
+            documents
+                .map(|document| document.ok()?.as_document())
+                .collect()
+        });
+        documents.ok_or_else(|| {
+            let message = "cannot parse the server's cursor response";
+            ConnectorError::new(ErrorKind::Unavailable, message)
         })
+    }
+
+    /// Returns the change stream's resume token after this batch.
+    pub(crate) fn resume_token(&self) -> Option<&RawDocument> {
+        let cursor = self.0.as_raw_document().get_document("cursor").ok()?;
+        cursor.get_document("postBatchResumeToken").ok()
+    }
+
+    /// Returns the latest time that the server knows of.
+    pub(crate) fn cluster_time(&self) -> Option<Timestamp> {
+        let time = self.0.as_raw_document().get_document("$clusterTime").ok()?;
+        time.get_timestamp("clusterTime").ok()
     }
 }
 
-impl MongodbConnection {
-    /// Runs a query and returns its first batch.
-    pub(crate) async fn first_batch(
-        &mut self,
+impl MongodbCursor {
+    /// Returns the next batch, which may be empty, or `None` after the last one.
+    pub(crate) async fn next(&mut self) -> Result<Option<MongodbCursorBatch>, MongodbCommandError> {
+        let batch = self.client.within_deadline(self.batches.try_next()).await?;
+        Ok(batch.map(MongodbCursorBatch))
+    }
+}
+
+impl MongodbClient {
+    /// Runs a query.
+    pub(crate) async fn open_cursor(
+        &self,
         command: RawDocumentBuf,
-    ) -> Result<MongodbCursorBatch, MongodbCommandError> {
-        Ok(MongodbCursorBatch::parse(
-            &self.run_command(command, None).await?,
-        )?)
+        fetch: MongodbFetchOptions,
+    ) -> Result<MongodbCursor, MongodbCommandError> {
+        let mut options = RunCursorCommandOptions::default();
+        options.selection_criteria = Some(self.members.clone());
+        (options.batch_size, options.max_time) = (fetch.batch_size, fetch.await_time);
+        let database = self.driver.client.database(&self.database);
+        let command = database.run_raw_cursor_command(command);
+        let batches = command.with_options(options).batch();
+        Ok(MongodbCursor {
+            batches: self.within_deadline(Box::pin(batches)).await?,
+            client: self.clone(),
+        })
     }
 
-    /// Fetches the next batch. `wait_ms` is how long the server may wait for new data.
-    pub(crate) async fn next_batch(
-        &mut self,
-        cursor: i64,
-        collection: &str,
-        wait_ms: Option<i64>,
-    ) -> Result<MongodbCursorBatch, MongodbCommandError> {
-        let mut command = rawdoc! {"getMore": cursor, "collection": collection};
-        if let Some(wait) = wait_ms {
-            command.append(bson::raw::cstr!("maxTimeMS"), wait);
+    /// Runs a query and passes each document to `visit` as it arrives.
+    pub(crate) async fn for_each(
+        &self,
+        command: RawDocumentBuf,
+        action: &str,
+        mut visit: impl FnMut(&RawDocument) + Send,
+    ) -> Result<(), ConnectorError> {
+        let to_error = |failure: MongodbCommandError| failure.into_connector_error(action);
+        let cursor = self.open_cursor(command, MongodbFetchOptions::default());
+        let mut cursor = cursor.await.map_err(to_error)?;
+        while let Some(batch) = cursor.next().await.map_err(to_error)? {
+            batch.documents()?.into_iter().for_each(&mut visit);
         }
-        Ok(MongodbCursorBatch::parse(
-            &self.run_command(command, None).await?,
-        )?)
+        Ok(())
     }
 
-    /// Runs a query on a collection and returns all its documents.
+    /// Runs a query and returns all its documents.
     pub(crate) async fn fetch_all(
-        &mut self,
-        collection: &str,
+        &self,
         command: RawDocumentBuf,
         action: &str,
     ) -> Result<Vec<RawDocumentBuf>, ConnectorError> {
-        let to_error = |failure: MongodbCommandError| failure.into_connector_error(action);
-        let mut batch = self.first_batch(command).await.map_err(to_error)?;
-        let mut documents = std::mem::take(&mut batch.documents);
-        while batch.cursor != 0 {
-            let next = self.next_batch(batch.cursor, collection, None).await;
-            batch = next.map_err(to_error)?;
-            documents.append(&mut batch.documents);
-        }
+        let mut documents = Vec::new();
+        let collect = |document: &RawDocument| documents.push(document.to_owned());
+        self.for_each(command, action, collect).await?;
         Ok(documents)
     }
 }

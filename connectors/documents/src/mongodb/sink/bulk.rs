@@ -3,21 +3,18 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use bson::{RawArrayBuf, RawDocument, RawDocumentBuf, raw::cstr, rawdoc};
+use bson::{RawArrayBuf, RawDocumentBuf, raw::cstr, rawdoc};
 use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome};
 
 use super::{
     change::{DocumentAction, MongodbChange},
-    fold::canonical_id,
     unchanged::find_by_ids,
 };
 use crate::mongodb::{
-    client::{MongodbConnection, frame::DocumentSequence},
-    error::{MongodbCommandError, MongodbServerError, get_number},
+    client::MongodbClient,
+    error::{MongodbCommandError, MongodbServerError, first_write_error},
+    key::canonical_id,
 };
-
-/// Upper bound for the size of a message excluding its documents.
-const OVERHEAD_BYTES_MAX: usize = 16 << 10;
 
 /// Maximum number of IDs per lookup.
 const IDS_MAX: usize = 10_000;
@@ -57,7 +54,7 @@ impl BulkWriteKind {
 
 /// Changes of the same kind to one collection.
 struct MongodbBulkWrite<'a, 'm> {
-    connection: &'a mut MongodbConnection,
+    client: &'a MongodbClient,
     collection: &'a str,
     kind: BulkWriteKind,
     changes: &'a [MongodbChange<'m>],
@@ -73,7 +70,7 @@ struct MongodbBulkWrite<'a, 'm> {
 /// # Errors
 /// Fails if the outcome of some changes is unknown; all of them can safely be written again.
 pub(crate) async fn write(
-    connection: &mut MongodbConnection,
+    client: &MongodbClient,
     changes: &[MongodbChange<'_>],
     insert_only: bool,
 ) -> Result<Vec<RecordOutcome>, ConnectorError> {
@@ -90,7 +87,7 @@ pub(crate) async fn write(
     for indices in order.chunk_by(|a, b| group_key(a) == group_key(b)) {
         let (collection, kind) = group_key(&indices[0]);
         let write = MongodbBulkWrite {
-            connection: &mut *connection,
+            client,
             collection,
             kind,
             changes,
@@ -118,7 +115,7 @@ impl MongodbBulkWrite<'_, '_> {
                 continue;
             }
             self.pending.clear();
-            if let Some((_, server_error)) = self.send(&documents).await? {
+            if let Some((_, server_error)) = self.send(documents).await? {
                 self.outcomes[index] = self.outcome(index, &server_error).await?;
             }
         }
@@ -131,7 +128,7 @@ impl MongodbBulkWrite<'_, '_> {
         if count == 0 {
             return Ok(());
         }
-        let Some((written, server_error)) = self.send(&documents).await? else {
+        let Some((written, server_error)) = self.send(documents).await? else {
             self.pending.drain(..count);
             return Ok(());
         };
@@ -159,17 +156,16 @@ impl MongodbBulkWrite<'_, '_> {
         for index in self.pending.iter().take(IDS_MAX) {
             ids.push(self.changes[*index].id.clone());
         }
-        find_by_ids(self.connection, self.collection, ids, rawdoc! {"_id": 1}).await
+        find_by_ids(self.client, self.collection, ids, rawdoc! {"_id": 1}).await
     }
 
-    /// Encodes the next changes for one message and rejects oversized documents. Returns their
-    /// count and their bytes.
-    fn encode_next(&mut self) -> (usize, Vec<u8>) {
-        let server_info = &self.connection.server_info;
-        let capacity = server_info
-            .message_bytes_max
-            .saturating_sub(OVERHEAD_BYTES_MAX);
-        let (mut count, mut documents) = (0, Vec::new());
+    /// Encodes the next changes for one command and rejects oversized documents. Returns their
+    /// count and their statements.
+    fn encode_next(&mut self) -> (usize, RawArrayBuf) {
+        let server_info = &self.client.server_info;
+        // The server allows a command 16 KiB more than a document, which covers the other fields.
+        let capacity = server_info.document_bytes_max;
+        let (mut count, mut documents) = (0, RawArrayBuf::new());
         while let Some(&index) = self
             .pending
             .get(count)
@@ -191,10 +187,10 @@ impl MongodbBulkWrite<'_, '_> {
                 continue;
             }
             let document = self.kind.statement(change);
-            if count > 0 && documents.len() + document.as_bytes().len() > capacity {
+            if count > 0 && documents.as_bytes().len() + document.as_bytes().len() > capacity {
                 break;
             }
-            documents.extend_from_slice(document.as_bytes());
+            documents.push(document);
             count += 1;
         }
         (count, documents)
@@ -204,24 +200,21 @@ impl MongodbBulkWrite<'_, '_> {
     /// before it.
     async fn send(
         &mut self,
-        documents: &[u8],
+        documents: RawArrayBuf,
     ) -> Result<Option<(usize, MongodbServerError)>, ConnectorError> {
         let collection = self.collection;
         let action = format!("writing to `{collection}`");
         let (mut command, name) = match self.kind {
-            BulkWriteKind::Delete => (rawdoc! {"delete": collection}, "deletes"),
-            BulkWriteKind::Replace => (rawdoc! {"update": collection}, "updates"),
-            BulkWriteKind::Insert => (rawdoc! {"insert": collection}, "documents"),
+            BulkWriteKind::Delete => (rawdoc! {"delete": collection}, cstr!("deletes")),
+            BulkWriteKind::Replace => (rawdoc! {"update": collection}, cstr!("updates")),
+            BulkWriteKind::Insert => (rawdoc! {"insert": collection}, cstr!("documents")),
         };
-        let timeout_ms = self.connection.timeout_ms();
+        command.append(name, documents);
         command.append(cstr!("ordered"), true);
-        // Require an acknowledgment that survives a crash.
-        let concern = rawdoc! {"w": "majority", "j": true, "wtimeout": timeout_ms};
-        command.append(cstr!("writeConcern"), concern);
+        command.append(cstr!("writeConcern"), self.client.write_concern());
         // Prevent a timed-out write from being applied later, when the document may have changed.
-        command.append(cstr!("maxTimeMS"), timeout_ms);
-        let sequence = DocumentSequence { name, documents };
-        let response = match self.connection.run_command(command, Some(sequence)).await {
+        command.append(cstr!("maxTimeMS"), self.client.timeout_ms());
+        let response = match self.client.run_command(command).await {
             Ok(response) => response,
             Err(MongodbCommandError::Server(server_error)) => {
                 let error = server_error.to_connector_error(&action);
@@ -233,25 +226,7 @@ impl MongodbBulkWrite<'_, '_> {
             }
             Err(failure) => return Err(failure.into_connector_error(&action)),
         };
-        if let Ok(concern) = response.get_document("writeConcernError") {
-            // The write was applied but could be lost with the primary; only a retry can confirm
-            // it.
-            let message = format!(
-                "{action}: the replica set did not acknowledge the write: {}",
-                MongodbServerError::from_document(concern)
-            );
-            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
-        }
-        let errors = response.get_array("writeErrors").ok();
-        let mut errors = errors.into_iter().flatten().filter_map(Result::ok);
-        let first: Option<&RawDocument> = errors.find_map(bson::RawBsonRef::as_document);
-        Ok(first.map(|error| {
-            let written = get_number(error, "index").and_then(|index| usize::try_from(index).ok());
-            (
-                written.unwrap_or_default(),
-                MongodbServerError::from_document(error),
-            )
-        }))
+        first_write_error(&response, &action)
     }
 
     /// Returns the outcome of a change that failed on its own.

@@ -82,6 +82,12 @@ impl MongodbDocumentMapper {
             .filter(|_| self.id.is_none() && !self.is_insert_only())
     }
 
+    /// Returns the collection that gets all rows of a message's table, if there is one.
+    pub(crate) fn table_collection(&self, row: &Message) -> Option<Text> {
+        let template = Some(&self.collection).filter(|name| name.depends_only_on_table())?;
+        name::render(template, &TemplateMessageContext::new(row, None)).ok()
+    }
+
     /// Returns the change for a message, or the reason it is invalid. `stream` names the log stream
     /// that assigned its sequence number.
     pub(crate) fn change<'a>(

@@ -10,7 +10,7 @@ use super::{
     change::MongodbDocumentMapper,
     config::{MongodbIdType, MongodbSinkConfig},
 };
-use crate::mongodb::{client::MongodbConnection, error::get_number};
+use crate::mongodb::{client::MongodbClient, error::get_number};
 
 /// Number of documents to sample.
 const SAMPLE_SIZE: i32 = 20;
@@ -19,15 +19,15 @@ const SAMPLE_SIZE: i32 = 20;
 pub(crate) async fn run(
     config: &MongodbSinkConfig,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
-    let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
-    let mut findings = check_server(&mut connection).await;
+    let client = config.connect().await?;
+    let mut findings = check_server(&client).await;
     let mapper = MongodbDocumentMapper::from_config(config);
     let mapper = mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
     let Some(name) = mapper.collection.fixed() else {
         // The collection names depend on the messages.
         return Ok(findings);
     };
-    match connection.collection(name).await {
+    match client.collection(name).await {
         Ok(Some(info)) => findings.extend(check_collection(name, &info)),
         Ok(None) => {
             let text = format!(
@@ -46,9 +46,7 @@ pub(crate) async fn run(
         Err(error) => return Err(error),
     }
     let command = rawdoc! {"find": &**name, "projection": {"_id": 1}, "limit": SAMPLE_SIZE};
-    let documents = connection
-        .fetch_all(name, command, "reading a sample")
-        .await?;
+    let documents = client.fetch_all(command, "reading a sample").await?;
     let ids = documents
         .iter()
         .filter_map(|document| document.get("_id").ok().flatten());
@@ -57,17 +55,17 @@ pub(crate) async fn run(
 }
 
 /// Checks how durable the server's acknowledged writes are.
-async fn check_server(connection: &mut MongodbConnection) -> Vec<PreflightFinding> {
-    if connection.server_info.is_router {
+async fn check_server(client: &MongodbClient) -> Vec<PreflightFinding> {
+    if client.server_info.is_router {
         return Vec::new();
     }
-    if connection.server_info.replica_set.is_none() {
+    if client.server_info.replica_set.is_none() {
         let text = "the server is standalone, so acknowledged writes are stored on only one disk";
         return vec![PreflightFinding::new(FindingSeverity::Note, text)];
     }
     // Most users are not authorized to run this command.
-    let status = connection
-        .run_command_in("admin", rawdoc! {"replSetGetStatus": 1}, None)
+    let status = client
+        .run_command_in("admin", rawdoc! {"replSetGetStatus": 1})
         .await;
     let Ok(status) = status else {
         return Vec::new();

@@ -1,13 +1,16 @@
 //! Configuration for the `mongodb` sink.
 
 use hermod_connectors_kit::text::interpolation::MessageTextTemplate;
-use hermod_sdk::{ConfigProblems, ConnectorConfig, OutputFormat};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, OutputFormat};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::name;
-use crate::mongodb::config::MongodbServer;
+use crate::mongodb::{
+    client::{MongodbClient, MongodbMembers},
+    config::MongodbServer,
+};
 
 /// How existing documents are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -120,6 +123,10 @@ impl MongodbSinkConfig {
             format: OutputFormat::default(),
             extended_json: false,
         }
+    }
+
+    pub(super) async fn connect(&self) -> Result<MongodbClient, ConnectorError> {
+        MongodbClient::open(&self.server.connect_options()?, MongodbMembers::Primary).await
     }
 }
 

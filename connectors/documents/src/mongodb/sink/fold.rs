@@ -3,21 +3,20 @@
 
 use std::collections::{HashMap, hash_map::Entry};
 
-use bson::{
-    RawDocumentBuf,
-    raw::{RawBsonRef, cstr},
-};
 use hermod_sdk::{Batch, RecordOutcome, Text};
 
 use super::{
     change::{DocumentAction, MongodbChange, MongodbDocumentMapper},
     unchanged,
 };
+use crate::{mongodb::key::canonical_id, truncates::lacks_document};
 
 /// What happens to a message.
 #[derive(Debug)]
 enum MongodbMessageDisposition {
     Rejected(String),
+    /// Nothing needs to be written.
+    Done,
     /// The message is written as part of the change at this index.
     Change(usize),
 }
@@ -32,7 +31,8 @@ pub(crate) struct FoldedMongodbBatch<'a> {
 }
 
 impl<'a> FoldedMongodbBatch<'a> {
-    pub(crate) fn new(mapper: &MongodbDocumentMapper, batch: &'a Batch) -> Self {
+    /// `is_done` marks the messages to leave out.
+    pub(crate) fn new(mapper: &MongodbDocumentMapper, batch: &'a Batch, is_done: &[bool]) -> Self {
         let count = batch.records.len();
         let mut folded = Self {
             changes: Vec::with_capacity(count),
@@ -41,6 +41,12 @@ impl<'a> FoldedMongodbBatch<'a> {
         };
         let mut slots: HashMap<(Text, Vec<u8>), usize> = HashMap::with_capacity(count);
         for (index, record) in batch.records.iter().enumerate() {
+            if is_done.get(index) == Some(&true)
+                || (lacks_document(&record.message) && !mapper.is_insert_only())
+            {
+                folded.dispositions.push(MongodbMessageDisposition::Done);
+                continue;
+            }
             let disposition = match mapper.change(&batch.token.stream, record) {
                 Err(reason) => MongodbMessageDisposition::Rejected(reason),
                 Ok(change) => match slots.entry((
@@ -96,6 +102,7 @@ impl<'a> FoldedMongodbBatch<'a> {
         dispositions
             .map(|(index, disposition)| match disposition {
                 MongodbMessageDisposition::Rejected(reason) => RecordOutcome::Rejected { reason },
+                MongodbMessageDisposition::Done => RecordOutcome::Written,
                 MongodbMessageDisposition::Change(slot) => match &change_outcomes[slot] {
                     // Retry the earlier message on its own, once the later one has been dealt with.
                     RecordOutcome::Rejected { .. } if last_message[slot] != index => {
@@ -109,20 +116,6 @@ impl<'a> FoldedMongodbBatch<'a> {
             })
             .collect()
     }
-}
-
-/// Returns a key that is equal for IDs the server treats as equal, such as numbers of different
-/// types with the same value.
-pub(crate) fn canonical_id(id: RawBsonRef<'_>) -> Vec<u8> {
-    let mut key = RawDocumentBuf::new();
-    match id {
-        RawBsonRef::Int32(number) => key.append(cstr!(""), i64::from(number)),
-        RawBsonRef::Double(number) if number.fract() == 0.0 && number.abs() < 9e15 => {
-            key.append(cstr!(""), number as i64);
-        }
-        id => key.append(cstr!(""), id),
-    }
-    key.into_bytes()
 }
 
 #[cfg(test)]

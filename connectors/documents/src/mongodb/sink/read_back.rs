@@ -11,7 +11,7 @@ use super::{
     config::{MongodbDocumentLayout, MongodbSinkConfig},
 };
 use crate::mongodb::{
-    client::MongodbConnection,
+    client::{MongodbClient, MongodbMembers},
     config::MongodbConnectOptions,
     to_json::{BsonJsonMode, document_to_json},
 };
@@ -74,7 +74,7 @@ impl ReadBack for MongodbReadBack {
         after: &str,
         limit: usize,
     ) -> Result<Vec<ReadBackMessage>, ConnectorError> {
-        let mut connection = MongodbConnection::open(&self.connect_options).await?;
+        let client = MongodbClient::open(&self.connect_options, MongodbMembers::Primary).await?;
         // No string with this prefix sorts after the prefix followed by the highest code point.
         let range = rawdoc! {"$gt": after.max(prefix), "$lt": format!("{prefix}\u{10ffff}")};
         let command = rawdoc! {
@@ -84,9 +84,7 @@ impl ReadBack for MongodbReadBack {
             "limit": i64::try_from(limit).unwrap_or(i64::MAX),
         };
         let action = format!("reading back `{}`", self.collection);
-        let documents = connection
-            .fetch_all(&self.collection, command, &action)
-            .await?;
+        let documents = client.fetch_all(command, &action).await?;
         // Skip documents that other clients wrote.
         Ok(documents
             .iter()

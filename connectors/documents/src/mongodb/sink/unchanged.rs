@@ -10,18 +10,15 @@ use bson::{
 };
 use hermod_sdk::{ConnectorError, OutputFormat};
 
-use super::{
-    change::{DocumentAction, MongodbChange},
-    fold::canonical_id,
-};
-use crate::mongodb::client::MongodbConnection;
+use super::change::{DocumentAction, MongodbChange};
+use crate::mongodb::{client::MongodbClient, key::canonical_id};
 
 /// Maximum number of documents to read at a time.
 const DOCUMENTS_MAX: usize = 500;
 
 /// Fills in the unchanged fields of each change from the stored document.
 pub(crate) async fn fill_unchanged(
-    connection: &mut MongodbConnection,
+    client: &MongodbClient,
     changes: &mut [MongodbChange<'_>],
     format: OutputFormat,
 ) -> Result<(), ConnectorError> {
@@ -34,7 +31,7 @@ pub(crate) async fn fill_unchanged(
             for change in chunk.iter() {
                 ids.push(change.id.clone());
             }
-            let stored = find_by_ids(connection, &chunk[0].collection, ids, rawdoc! {}).await?;
+            let stored = find_by_ids(client, &chunk[0].collection, ids, rawdoc! {}).await?;
             for change in chunk {
                 // If the document does not exist, it is created from the known fields.
                 if let Some(document) = stored.get(&canonical_id(change.id.as_raw_bson_ref())) {
@@ -49,7 +46,7 @@ pub(crate) async fn fill_unchanged(
 
 /// Returns the documents with the given IDs, keyed by [canonical ID](canonical_id).
 pub(crate) async fn find_by_ids(
-    connection: &mut MongodbConnection,
+    client: &MongodbClient,
     collection: &str,
     ids: RawArrayBuf,
     projection: RawDocumentBuf,
@@ -60,7 +57,7 @@ pub(crate) async fn find_by_ids(
         "projection": projection,
     };
     let action = format!("reading documents from `{collection}`");
-    let documents = connection.fetch_all(collection, command, &action).await?;
+    let documents = client.fetch_all(command, &action).await?;
     let documents = documents.into_iter().filter_map(|document| {
         let id = document.get("_id").ok().flatten().map(canonical_id)?;
         Some((id, document))

@@ -1,11 +1,15 @@
 //! Configuration for the `mongodb` source.
 
-use hermod_sdk::{ConfigProblems, ConnectorConfig};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use crate::mongodb::config::MongodbServer;
+use super::filter::DocumentFilter;
+use crate::mongodb::{
+    client::{MongodbClient, MongodbMembers},
+    config::MongodbServer,
+};
 
 /// Whether the source takes an initial snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -17,6 +21,39 @@ pub enum MongodbSnapshot {
     Initial,
     /// Stream only changes from now on.
     Never,
+    /// Like `initial`, and take a new snapshot if the oplog no longer has the changes to resume from.
+    WhenNeeded,
+}
+
+/// The replica set members that the source reads from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum MongodbReadPreference {
+    /// Only the primary.
+    Primary,
+    /// The primary, or a secondary while there is none.
+    #[serde(alias = "primaryPreferred")]
+    PrimaryPreferred,
+    /// Only secondaries.
+    Secondary,
+    /// A secondary, or the primary while there is none.
+    #[serde(alias = "secondaryPreferred")]
+    SecondaryPreferred,
+    /// The member with the lowest latency.
+    Nearest,
+}
+
+impl MongodbReadPreference {
+    fn mode(self) -> &'static str {
+        match self {
+            Self::Primary => "primary",
+            Self::PrimaryPreferred => "primaryPreferred",
+            Self::Secondary => "secondary",
+            Self::SecondaryPreferred => "secondaryPreferred",
+            Self::Nearest => "nearest",
+        }
+    }
 }
 
 /// How the full document for a change is obtained.
@@ -41,11 +78,29 @@ pub struct MongodbSourceConfig {
     /// The servers and credentials.
     #[serde(flatten)]
     pub server: MongodbServer,
-    /// The collection to read.
+    /// The collection to read. If neither this nor `collections` is set, the whole database is read.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(example = &"orders")]
     pub collection: String,
-    /// Whether to take an initial snapshot: `initial` reads all existing documents first, and
-    /// `never` reads only changes from now on.
+    /// The collections to read, instead of `collection`. `*` matches any characters.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub collections: Vec<String>,
+    /// Collections to leave out. `*` matches any characters.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-advanced" = true))]
+    pub exclude_collections: Vec<String>,
+    /// A MongoDB query in Extended JSON, such as `{"status": "paid"}`. Only matching documents are
+    /// read, and a document that stops matching is delivered as a delete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub filter: Option<Map<String, Value>>,
+    /// The members to read from: `primary`, `primary_preferred`, `secondary`, `secondary_preferred`
+    /// or `nearest`. Defaults to the read preference in `uri`, or `primary`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub read_preference: Option<MongodbReadPreference>,
+    /// When to take a snapshot: `initial` reads all existing documents first, `when_needed` also does
+    /// so again if the oplog has lost unread changes, and `never` reads only changes from now on.
     #[serde(default)]
     pub snapshot: MongodbSnapshot,
     /// How the full document for a change is obtained: `lookup` reads the current document, which
@@ -66,7 +121,7 @@ pub struct MongodbSourceConfig {
 }
 
 fn default_heartbeat_ms() -> u64 {
-    60_000
+    10_000
 }
 
 impl MongodbSourceConfig {
@@ -75,19 +130,53 @@ impl MongodbSourceConfig {
         Self {
             server,
             collection: collection.into(),
+            collections: Vec::new(),
+            exclude_collections: Vec::new(),
+            filter: None,
+            read_preference: None,
             snapshot: MongodbSnapshot::default(),
             images: MongodbImages::default(),
             extended_json: false,
             heartbeat_ms: default_heartbeat_ms(),
         }
     }
+
+    pub(super) async fn connect(&self) -> Result<MongodbClient, ConnectorError> {
+        let mut options = self.server.connect_options()?;
+        if let Some(preference) = self.read_preference {
+            options.address.set_read_preference(preference.mode());
+        }
+        MongodbClient::open(&options, MongodbMembers::Preferred).await
+    }
+
+    pub(super) fn document_filter(&self) -> Result<DocumentFilter, ConnectorError> {
+        DocumentFilter::parse(self.filter.as_ref()).map_err(|reason| {
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, format!("`filter` {reason}"))
+        })
+    }
 }
 
 impl ConnectorConfig for MongodbSourceConfig {
     fn check(&self, problems: &mut ConfigProblems) {
         self.server.check(problems);
-        if self.collection.is_empty() || self.collection.contains(['$', '\0']) {
+        if self.collection.contains(['$', '\0']) {
             problems.add("/collection", "is not a valid collection name");
+        }
+        for (key, names) in [
+            ("collections", &self.collections),
+            ("exclude_collections", &self.exclude_collections),
+        ] {
+            if !names.is_empty() && !self.collection.is_empty() {
+                problems.add(format!("/{key}"), "cannot be combined with `collection`");
+            }
+            for (index, name) in names.iter().enumerate() {
+                if name.is_empty() || name.contains(['$', '\0']) {
+                    problems.add(format!("/{key}/{index}"), "is not a valid collection name");
+                }
+            }
+        }
+        if let Err(reason) = DocumentFilter::parse(self.filter.as_ref()) {
+            problems.add("/filter", reason);
         }
     }
 

@@ -4,130 +4,131 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use bson::raw::{RawBsonRef, RawDocument};
-use hermod_sdk::{
-    Column, ConnectorError, ErrorKind, Message, Operation, RowMetadata, RowSchema, fingerprint,
+use bson::{
+    RawDocumentBuf,
+    raw::{RawBsonRef, RawDocument, cstr},
 };
-use serde_json::{Value, json};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, Message, Operation, RowMetadata, RowSchema, Text, fingerprint,
+};
+use serde_json::json;
 
-use super::repair::repair;
-use crate::mongodb::{
-    error::get_number,
-    to_json::{
-        BsonJsonMode, column, document_to_json, id_column, value_to_json as spelled,
-        value_to_string,
+use super::config::MongodbSourceConfig;
+use crate::{
+    DOCUMENT_GONE_KEY,
+    mongodb::{
+        invalid_text::repair,
+        to_json::{
+            BsonJsonMode, column, id_column, type_tag, value_to_json, value_to_string,
+            write_document,
+        },
     },
 };
 
 /// Maximum number of cached row schemas, since documents can vary without limit (I9).
 const CACHED_SCHEMAS_MAX: usize = 1000;
 
-/// Metadata key that marks an update whose document was deleted before it could be looked up.
-const DOCUMENT_GONE_KEY: &str = "document_gone";
 /// Metadata key for the fields that an update set and removed.
 const CHANGED_FIELDS_KEY: &str = "changed_fields";
-
-/// A decoded change event.
-#[derive(Debug)]
-pub(crate) enum MongodbChangeEvent {
-    Message(Box<Message>),
-    /// The collection was dropped or renamed.
-    CollectionGone(String),
-    /// An event that does not concern a document.
-    Other,
-}
 
 /// Converts documents to messages.
 #[derive(Debug)]
 pub(crate) struct MongodbMessageConverter {
-    pub(crate) json_mode: BsonJsonMode,
-    schemas: HashMap<Vec<Column>, Arc<RowSchema>>,
+    database: Text,
+    /// The collection of the previous message, whose name most messages share.
+    collection: Text,
+    json_mode: BsonJsonMode,
+    /// By the names and types of a document's fields.
+    schemas: HashMap<Vec<u8>, Arc<RowSchema>>,
+    signature: Vec<u8>,
 }
 
 impl MongodbMessageConverter {
-    pub(crate) fn new(is_extended: bool) -> Self {
-        let json_mode = if is_extended {
-            BsonJsonMode::Extended
-        } else {
-            BsonJsonMode::Plain
-        };
+    pub(crate) fn new(config: &MongodbSourceConfig) -> Self {
         Self {
-            json_mode,
+            database: config.server.database.as_str().into(),
+            collection: Text::new(),
+            json_mode: BsonJsonMode::new(config.extended_json),
             schemas: HashMap::new(),
+            signature: Vec::new(),
         }
     }
 
     /// Converts a snapshot document to a message, or to a dead letter (I13).
-    pub(crate) fn convert_document(
-        &mut self,
-        database: &str,
-        collection: &str,
-        document: &RawDocument,
-    ) -> Message {
-        self.try_convert_document(database, collection, document)
-            .unwrap_or_else(|error| {
-                let repaired = repair(document).and_then(|repaired| {
-                    let message = self
-                        .try_convert_document(database, collection, &repaired.document)
-                        .ok()?;
-                    Some(with_defect(message, &repaired.defect))
-                });
-                repaired.unwrap_or_else(|| malformed(collection, document, &error))
-            })
+    pub(crate) fn convert_document(&mut self, collection: &str, document: &RawDocument) -> Message {
+        let message = self.try_convert_document(collection, document);
+        let message = message.unwrap_or_else(|error| {
+            let repaired = repair(document).and_then(|repaired| {
+                let message = self.try_convert_document(collection, &repaired.document);
+                Some(with_defect(message.ok()?, collection, &repaired.defect))
+            });
+            repaired.unwrap_or_else(|| malformed(collection, document, &error))
+        });
+        self.with_origin(message, collection)
     }
 
-    /// Converts a change event to a message, or to a dead letter (I13).
-    pub(crate) fn convert_event(
+    /// Converts a change event to a message, or to a dead letter (I13). Returns `None` if it does
+    /// not concern a document.
+    pub(crate) fn convert_event(&mut self, event: &RawDocument) -> Option<Message> {
+        let operation = match event.get_str("operationType").ok()? {
+            "insert" => Operation::Create,
+            "update" | "replace" => Operation::Update,
+            "delete" => Operation::Delete,
+            _ => return None,
+        };
+        let collection = collection_of(event).unwrap_or_default();
+        let message = self.try_convert_event(operation, event);
+        let message = message.unwrap_or_else(|error| {
+            let repaired = repair(event).and_then(|repaired| {
+                let message = self.try_convert_event(operation, &repaired.document);
+                Some(with_defect(message.ok()?, collection, &repaired.defect))
+            });
+            repaired.unwrap_or_else(|| malformed(collection, event, &error))
+        });
+        Some(self.with_origin(message, collection))
+    }
+
+    /// Returns the delete for a document that does not exist.
+    pub(crate) fn convert_absence(
         &mut self,
         collection: &str,
-        event: &RawDocument,
-    ) -> MongodbChangeEvent {
-        self.try_convert_event(event).unwrap_or_else(|error| {
-            let repaired = repair(event).and_then(|repaired| {
-                match self.try_convert_event(&repaired.document) {
-                    Ok(MongodbChangeEvent::Message(message)) => {
-                        Some(with_defect(*message, &repaired.defect))
-                    }
-                    _ => None,
-                }
-            });
-            let message = repaired.unwrap_or_else(|| malformed(collection, event, &error));
-            MongodbChangeEvent::Message(Box::new(message))
-        })
+        id: RawBsonRef<'_>,
+    ) -> Result<Message, ConnectorError> {
+        let mut key = RawDocumentBuf::new();
+        key.append(cstr!("_id"), id);
+        let mut message = self.try_convert_document(collection, &key)?;
+        (message.operation, message.before) = (Operation::Delete, Some(message.payload.bytes()));
+        Ok(self.with_origin(message, collection))
+    }
+
+    fn with_origin(&mut self, mut message: Message, collection: &str) -> Message {
+        if self.collection != collection {
+            self.collection = collection.into();
+        }
+        (message.database, message.table) = (self.database.clone(), self.collection.clone());
+        message
     }
 
     fn try_convert_document(
         &mut self,
-        database: &str,
         collection: &str,
         document: &RawDocument,
     ) -> Result<Message, ConnectorError> {
         let id = document.get("_id").map_err(invalid_bson_error)?;
         let id = id.ok_or_else(|| missing_field_error("`_id`"))?;
         let key = value_to_string(id).map_err(invalid_bson_error)?;
-        let mut message = Message::new(format!("{collection}/{key}"), self.payload(document)?)
+        let message_id = [collection, "/", &key].concat();
+        Ok(Message::new(message_id, self.payload(document)?)
             .with_operation(Operation::Snapshot)
-            .with_table(collection)
             .with_key(key)
-            .with_row(self.row(id, Some(document))?);
-        message.database = database.into();
-        Ok(message)
+            .with_row(self.row(id, Some(document))?))
     }
 
     fn try_convert_event(
         &mut self,
+        operation: Operation,
         event: &RawDocument,
-    ) -> Result<MongodbChangeEvent, ConnectorError> {
-        let kind = event.get_str("operationType").map_err(invalid_bson_error)?;
-        let operation = match kind {
-            "insert" => Operation::Create,
-            "update" | "replace" => Operation::Update,
-            "delete" => Operation::Delete,
-            "drop" | "rename" | "dropDatabase" => {
-                return Ok(MongodbChangeEvent::CollectionGone(kind.to_owned()));
-            }
-            _ => return Ok(MongodbChangeEvent::Other),
-        };
+    ) -> Result<Message, ConnectorError> {
         let document_key = event
             .get_document("documentKey")
             .map_err(invalid_bson_error)?;
@@ -158,21 +159,18 @@ impl MongodbMessageConverter {
                 .transpose()?
                 .map(Into::into),
         };
-        if let Ok(namespace) = event.get_document("ns") {
-            message.database = namespace.get_str("db").unwrap_or_default().into();
-            message.table = namespace.get_str("coll").unwrap_or_default().into();
-        }
         message.event_time_ms = time_ms(event);
         if is_gone {
             message.metadata.set(DOCUMENT_GONE_KEY, "true");
             message.metadata.set(CHANGED_FIELDS_KEY, self.delta(event)?);
         }
-        Ok(MongodbChangeEvent::Message(Box::new(message)))
+        Ok(message)
     }
 
-    fn payload(&self, document: &RawDocument) -> Result<String, ConnectorError> {
-        let fields = document_to_json(document, self.json_mode).map_err(invalid_bson_error)?;
-        Ok(Value::Object(fields).to_string())
+    fn payload(&self, document: &RawDocument) -> Result<Vec<u8>, ConnectorError> {
+        let mut json = Vec::with_capacity(document.as_bytes().len() * 5 / 4);
+        write_document(document, self.json_mode, &mut json).map_err(invalid_bson_error)?;
+        Ok(json)
     }
 
     /// Builds the row schema of a whole document or, without one, of its ID alone.
@@ -181,21 +179,29 @@ impl MongodbMessageConverter {
         id: RawBsonRef<'_>,
         document: Option<&RawDocument>,
     ) -> Result<RowMetadata, ConnectorError> {
-        let mut key = id_column(id);
-        key.dynamic = document.is_some();
-        let mut columns = vec![key];
+        self.signature.clear();
+        self.signature.push(type_tag(id));
         for element in document.into_iter().flatten() {
             let (name, value) = element.map_err(invalid_bson_error)?;
-            if name != "_id" {
-                columns.extend(column(name.as_str(), value, self.json_mode));
-            }
+            self.signature.extend_from_slice(name.as_str().as_bytes());
+            self.signature.extend([0, type_tag(value)]);
         }
+        if let Some(schema) = self.schemas.get(&self.signature) {
+            return Ok(RowMetadata::new(Arc::clone(schema)));
+        }
+        let mut key = id_column(id);
+        key.dynamic = document.is_some();
+        let fields = document.into_iter().flatten().filter_map(Result::ok);
+        let fields = fields.filter(|(name, _)| name.as_str() != "_id");
+        let columns =
+            fields.filter_map(|(name, value)| column(name.as_str(), value, self.json_mode));
+        let schema = RowSchema::new([key].into_iter().chain(columns).collect());
         if self.schemas.len() >= CACHED_SCHEMAS_MAX {
             self.schemas.clear();
         }
-        let schema = self.schemas.entry(columns);
-        let schema = schema.or_insert_with_key(|columns| RowSchema::new(columns.clone()));
-        Ok(RowMetadata::new(Arc::clone(schema)))
+        self.schemas
+            .insert(self.signature.clone(), Arc::clone(&schema));
+        Ok(RowMetadata::new(schema))
     }
 
     /// Returns the fields that an update set and removed.
@@ -206,7 +212,7 @@ impl MongodbMessageConverter {
         let field = |name: &str| {
             let field = change.get(name).ok().flatten();
             field
-                .map(|field| spelled(field, self.json_mode).map_err(invalid_bson_error))
+                .map(|field| value_to_json(field, self.json_mode).map_err(invalid_bson_error))
                 .transpose()
         };
         let delta = json!({
@@ -218,12 +224,9 @@ impl MongodbMessageConverter {
 }
 
 /// Marks the message of a repaired document as unreadable.
-fn with_defect(message: Message, defect: &str) -> Message {
+fn with_defect(message: Message, collection: &str, defect: &str) -> Message {
     let id = String::from_utf8_lossy(message.key.as_deref().unwrap_or_default());
-    let reason = format!(
-        "cannot read document `{id}` in `{}`: {defect}",
-        message.table
-    );
+    let reason = format!("cannot read document `{id}` in `{collection}`: {defect}");
     message.with_unreadable(reason)
 }
 
@@ -242,7 +245,6 @@ fn malformed(collection: &str, document: &RawDocument, error: &ConnectorError) -
         format!("{collection}/{:016x}", fingerprint(bytes)),
         bytes.to_vec(),
     )
-    .with_table(collection)
     .with_unreadable(format!(
         "cannot read {subject} in `{collection}`: {}",
         error.report()
@@ -258,10 +260,9 @@ fn time_ms(event: &RawDocument) -> Option<i64> {
     Some(i64::from(time.time) * 1000)
 }
 
-/// Returns the fragment number of a split event and the total number of fragments.
-pub(crate) fn fragment(event: &RawDocument) -> Option<(i64, i64)> {
-    let split = event.get_document("splitEvent").ok()?;
-    Some((get_number(split, "fragment")?, get_number(split, "of")?))
+/// Returns the collection that an event concerns.
+pub(crate) fn collection_of(event: &RawDocument) -> Option<&str> {
+    event.get_document("ns").ok()?.get_str("coll").ok()
 }
 
 fn missing_field_error(field: &str) -> ConnectorError {

@@ -1,39 +1,76 @@
 //! The source position: after a snapshot document, or after a change event.
 
-use bson::{Bson, Document, RawDocumentBuf, raw::RawBsonRef};
+use std::cmp::Ordering;
+
+use bson::{Bson, Document, RawDocument, RawDocumentBuf, raw::RawBsonRef};
 use hermod_sdk::{ConnectorError, ErrorKind, TypedPosition};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// A position in a collection's snapshot or change stream.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+use super::{change_stream::StreamStart, scope::ScopeSettings};
+
+/// I9: maximum number of stale collections. Beyond it, the oldest are forgotten.
+const STALE_MAX: usize = 1000;
+
+/// Maximum number of collection names in a position that is attached to every message.
+const COMPACT_NAMES_MAX: usize = 16;
+
+/// A position in a snapshot or in the change stream.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MongodbPosition {
     /// The change stream resume token, as Extended JSON. After a snapshot, streaming starts from
     /// this token.
-    pub(crate) token: Map<String, Value>,
+    token: Map<String, Value>,
     /// When the source was first opened, in milliseconds since the Unix epoch. Positions with
     /// different values are not comparable.
     #[serde(rename = "since")]
     pub(crate) started_ms: i64,
-    /// The number of changes since streaming started, or of snapshot documents since the source was
-    /// last opened.
+    /// Counts messages, to order those that have the same token.
     pub(crate) number: u64,
-    /// Present during the snapshot.
+    /// Present during a snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "copied")]
     pub(crate) snapshot: Option<MongodbSnapshotCursor>,
+    /// When the latest snapshot began, which identifies it. Zero for the initial one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) round: i64,
+    /// What was being captured. Earlier releases did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) scope: Option<ScopeSettings>,
+    /// Whether the token comes from a stream with another scope.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) has_foreign_token: bool,
+    /// The collections that were dropped, renamed or removed from the scope. Their copies are
+    /// truncated if they come back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) stale: Vec<String>,
+    /// The collections that were replaced as a whole and have not been snapshotted since.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) replaced: Vec<String>,
 }
 
 /// The progress of a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MongodbSnapshotCursor {
-    /// ID of the last document as Extended JSON; `None` before the first one.
+    /// ID of the last document as Extended JSON; `None` before the collection's first one.
     pub(crate) id: Option<Value>,
-    /// When the source instance that read the document was opened, in milliseconds since the Unix
-    /// epoch.
+    /// When the snapshot was last started or resumed, in milliseconds since the Unix epoch.
     #[serde(rename = "opened")]
     pub(crate) opened_ms: i64,
+    /// The collection being read. Those that sort before it are done.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) collection: Option<String>,
+    /// The collections to read. If empty, all are read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) only: Vec<String>,
+    /// Whether the copies of each collection are truncated first.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) truncates: bool,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl TypedPosition for MongodbPosition {
@@ -43,21 +80,26 @@ impl TypedPosition for MongodbPosition {
         if self.started_ms != other.started_ms {
             return false;
         }
-        match (&self.snapshot, &other.snapshot) {
-            (None, Some(_)) => true,
-            (Some(_), None) => false,
-            (None, None) => self.number >= other.number,
+        // Source: "Resume Tokens" in the MongoDB manual says that they sort as their events do.
+        let tokens = self.token_text().zip(other.token_text());
+        let order = tokens.map(|(ours, theirs)| ours.cmp(theirs));
+        match (&self.snapshot, &other.snapshot, order) {
+            (None, Some(_), _) => self.round == other.round || other.round == 0,
             // Counts from different opens are not comparable, because documents are added and
             // removed in between.
-            (Some(ours), Some(theirs)) => {
+            (Some(ours), Some(theirs), _) if self.round == other.round => {
                 ours.opened_ms == theirs.opened_ms && self.number >= other.number
             }
+            (Some(_), Some(_), _) => other.round == 0,
+            (Some(_), None, _) if self.round == other.round => false,
+            (_, None, Some(Ordering::Equal) | None) => self.number >= other.number,
+            (_, None, Some(order)) => order.is_gt(),
         }
     }
 }
 
 /// Encodes a resume token losslessly as JSON.
-pub(crate) fn encode_token(token: &RawDocumentBuf) -> Result<Map<String, Value>, ConnectorError> {
+pub(crate) fn encode_token(token: &RawDocument) -> Result<Map<String, Value>, ConnectorError> {
     let document = Document::try_from(token).map_err(invalid_token_error)?;
     match Bson::Document(document).into_canonical_extjson() {
         Value::Object(fields) => Ok(fields),
@@ -87,15 +129,79 @@ fn invalid_token_error(error: bson::error::Error) -> ConnectorError {
 }
 
 impl MongodbPosition {
-    /// Returns the time of the change that the position follows, for display only.
-    ///
-    /// Source: the MongoDB driver specification "Change Streams" declares the token opaque, but it
-    /// starts with the timestamp as encoded by the server's `key_string`.
+    pub(crate) fn new(started_ms: i64) -> Self {
+        Self {
+            started_ms,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn set_token(&mut self, token: Map<String, Value>) {
+        (self.token, self.has_foreign_token) = (token, false);
+    }
+
+    fn token_text(&self) -> Option<&str> {
+        self.token.get("_data")?.as_str()
+    }
+
+    /// Returns whether a token is later than this position, or cannot be compared with it.
+    pub(crate) fn precedes(&self, token: &RawDocument) -> bool {
+        let tokens = self.token_text().zip(token.get_str("_data").ok());
+        tokens.is_none_or(|(ours, theirs)| ours < theirs)
+    }
+
+    pub(super) fn stream_start(&self) -> Result<StreamStart, ConnectorError> {
+        if let Some(time) = self.timestamp().filter(|_| self.has_foreign_token) {
+            return Ok(StreamStart::At(time));
+        }
+        let token = match decode_value(&self.token.clone().into())? {
+            Bson::Document(token) => RawDocumentBuf::try_from(token).ok(),
+            _ => None,
+        };
+        let token = token.filter(|token| !token.is_empty());
+        token.map(StreamStart::After).ok_or_else(|| {
+            ConnectorError::new(
+                ErrorKind::Corrupt,
+                "the stored position has no resume token",
+            )
+        })
+    }
+
+    /// Returns the cluster time of the token, which starts with it as encoded by the server's
+    /// `key_string`.
+    pub(crate) fn timestamp(&self) -> Option<bson::Timestamp> {
+        let text = self.token_text()?.strip_prefix("82")?;
+        let number =
+            |range| u32::from_str_radix(text.get::<std::ops::Range<usize>>(range)?, 16).ok();
+        Some(bson::Timestamp {
+            time: number(0..8)?,
+            increment: number(8..16)?,
+        })
+    }
+
+    /// Returns the time of the change that the position follows.
     pub(crate) fn time(&self) -> Option<Timestamp> {
-        let text = self.token.get("_data")?.as_str()?;
-        let seconds = text.strip_prefix("82")?.get(..8)?;
-        let seconds = i64::from_str_radix(seconds, 16).ok()?;
-        Timestamp::from_second(seconds).ok()
+        Timestamp::from_second(self.timestamp()?.time.into()).ok()
+    }
+
+    pub(crate) fn mark_stale(&mut self, collection: &str) {
+        self.replaced.retain(|name| name != collection);
+        self.stale.retain(|name| name != collection);
+        self.stale.push(collection.to_owned());
+        self.stale
+            .drain(..self.stale.len().saturating_sub(STALE_MAX));
+    }
+
+    pub(crate) fn mark_replaced(&mut self, collection: &str) {
+        self.stale.retain(|name| name != collection);
+        self.replaced.retain(|name| name != collection);
+        self.replaced.push(collection.to_owned());
+    }
+
+    pub(crate) fn is_compact(&self) -> bool {
+        let only = self.snapshot.as_ref().map_or(0, |cursor| cursor.only.len());
+        let scope = self.scope.as_ref().map_or(0, ScopeSettings::pattern_count);
+        only + scope + self.stale.len() + self.replaced.len() <= COMPACT_NAMES_MAX
     }
 }
 
@@ -112,9 +218,10 @@ mod tests {
             started_ms: 7,
             number,
             snapshot: snapshot_opened_ms.map(|opened_ms| MongodbSnapshotCursor {
-                id: None,
                 opened_ms,
+                ..MongodbSnapshotCursor::default()
             }),
+            ..MongodbPosition::default()
         }
     }
 
@@ -133,6 +240,20 @@ mod tests {
         let mut other = position(1, None);
         other.started_ms = 8;
         assert!(!position(2, None).covers(&other));
+    }
+
+    #[test]
+    fn i12_later_snapshot_covers_only_the_changes_before_it() {
+        let at = |increment: u8, round, snapshot| {
+            let mut position = position(1, snapshot);
+            let token = rawdoc! {"_data": format!("8265A1B2C3000000{increment:02X}")};
+            position.set_token(encode_token(&token).unwrap());
+            position.round = round;
+            position
+        };
+        let snapshot = at(5, 9, Some(9));
+        assert!(snapshot.covers(&at(4, 0, None)) && !snapshot.covers(&at(6, 0, None)));
+        assert!(!at(6, 0, None).covers(&snapshot) && at(6, 9, None).covers(&snapshot));
     }
 
     #[test]

@@ -98,6 +98,16 @@ const NEW_IN_CDC_SOURCES: &[&str] = &[
     "on_schema_change",
 ];
 
+/// The configuration keys of the MongoDB connectors that level 6 does not support.
+const NEW_IN_MONGODB: &[&str] = &[
+    "auth_mechanism",
+    "collections",
+    "exclude_collections",
+    "filter",
+    "merge_tables",
+    "read_preference",
+];
+
 #[derive(Deserialize)]
 struct ReleasePromises {
     /// The keys of each connector and their allowed values, by direction and connector type.
@@ -355,13 +365,18 @@ fn config_unsupported_at_level_6(
     let new_keys = match direction {
         ConnectorDirection::Source if CDC_SOURCES.contains(&kind) => NEW_IN_CDC_SOURCES,
         ConnectorDirection::Sink if SQL_SINKS.contains(&kind) => NEW_IN_SQL_SINKS,
+        _ if kind == "mongodb" => NEW_IN_MONGODB,
         _ => return Vec::new(),
     };
     let used = new_keys.iter().filter(|name| !config[**name].is_null());
     let mut problems: Vec<_> = used
         .map(|name| problem(member, &format!("/config/{name}"), name))
         .collect();
-    if kind == "mysql_cdc" && config["snapshot"] == "when_needed" {
+    let is_mongodb_source = (direction, kind) == (ConnectorDirection::Source, "mongodb");
+    if is_mongodb_source && problems.is_empty() && config["collection"].is_null() {
+        problems.push(problem(member, "/config/database", "database"));
+    }
+    if (kind == "mysql_cdc" || is_mongodb_source) && config["snapshot"] == "when_needed" {
         problems.push(problem(member, "/config/snapshot", "when_needed"));
     }
     let tables = config["tables"].as_array().into_iter().flatten();

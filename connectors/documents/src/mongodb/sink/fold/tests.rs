@@ -56,7 +56,7 @@ fn keeps_last_change_per_document() {
         row(Operation::Delete, "2", Payload::absent()),
         row(Operation::Update, "1", r#"{"n":3}"#),
     ]);
-    let folded = FoldedMongodbBatch::new(&target, &batch);
+    let folded = FoldedMongodbBatch::new(&target, &batch, &[]);
     let actions: Vec<&DocumentAction> =
         folded.changes.iter().map(|change| &change.action).collect();
     assert_eq!(
@@ -90,7 +90,7 @@ fn equal_numbers_are_the_same_id() {
         row(Operation::Update, "1", r#"{"id":1,"n":3}"#).with_row(RowMetadata::new(schema)),
         Message::new("d", r#"{"_id":"1","n":4}"#),
     ]);
-    let folded = FoldedMongodbBatch::new(&target, &batch);
+    let folded = FoldedMongodbBatch::new(&target, &batch, &[]);
     assert_eq!(folded.changes.len(), 2);
     let expected = rawdoc! {"_id": 1_i64, "id": 1_i64, "n": 3};
     assert_eq!(folded.changes[0].action, DocumentAction::Put(expected));
@@ -112,7 +112,7 @@ fn unchanged_columns_are_filled_from_previous_change() {
             row(Operation::Create, "1", r#"{"n":1,"large":"x"}"#).with_row(row_info(&[2])),
             row(Operation::Update, "1", r#"{"n":2}"#).with_row(row_info(&[1, 2])),
         ]);
-        let folded = FoldedMongodbBatch::new(&target, &batch);
+        let folded = FoldedMongodbBatch::new(&target, &batch, &[]);
         let change = &folded.changes[0];
         let DocumentAction::Put(document) = &change.action else {
             panic!("expected a put")
@@ -134,7 +134,7 @@ fn insert_mode_derives_ids_from_log_position() {
         row(Operation::Update, "1", r#"{"n":1}"#),
         row(Operation::Delete, "1", Payload::absent()),
     ]);
-    let folded = FoldedMongodbBatch::new(&insert, &batch);
+    let folded = FoldedMongodbBatch::new(&insert, &batch, &[]);
     let ids = folded.changes.iter().map(|change| change.id.clone());
     assert_eq!(
         ids.collect::<Vec<_>>(),
@@ -145,7 +145,8 @@ fn insert_mode_derives_ids_from_log_position() {
         .map(Into::into)
     );
     let payload = target(&json!({"operation": "insert"}));
-    let outcomes = FoldedMongodbBatch::new(&payload, &batch).outcomes(&[RecordOutcome::Written]);
+    let outcomes =
+        FoldedMongodbBatch::new(&payload, &batch, &[]).outcomes(&[RecordOutcome::Written]);
     assert!(reason(&outcomes[1]).contains("a delete has no document to insert"));
 }
 
@@ -167,7 +168,7 @@ fn invalid_document_is_rejected_individually_with_reason() {
         (&target(&json!({"document": "text"})), "[1]", ""),
     ] {
         let batch = batch([Message::new("m", text)]);
-        let folded = FoldedMongodbBatch::new(target, &batch);
+        let folded = FoldedMongodbBatch::new(target, &batch, &[]);
         let written = vec![RecordOutcome::Written; folded.changes.len()];
         let outcomes = folded.outcomes(&written);
         let reason = reason(&outcomes[0]);
