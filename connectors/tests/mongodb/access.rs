@@ -219,3 +219,10 @@ fn rejects_invalid_config_before_connecting() {
         assert!(!problems.to_string().contains("secret"));
     }
 }
+
+#[tokio::test]
+async fn suggests_tls_if_the_server_closes_a_plaintext_connection() {
+    let server = hermod_testkit::FakeMongodb::start(|_| None);
+    let (_, report) = probe_error(&server.address(), json!({})).await;
+    assert!(report.contains("set `tls: {}`"), "{report}");
+}

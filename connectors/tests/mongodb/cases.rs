@@ -258,3 +258,20 @@ async fn reads_back_stored_dead_letters() {
     let error = templated.read_back().await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Invalid);
 }
+
+#[tokio::test]
+async fn write_concern_is_journaled_majority_regardless_of_uri() {
+    let (server, database) = (MongodbTestServer::shared(), unique_name());
+    server.run(&database, doc! {"profile": 2});
+    let uri = format!("mongodb://{}/?w=0&journal=false", server.address());
+    let config = json!({"uri": uri, "host": null, "database": database, "operation": "insert"});
+    let mut sink = open(&*factory("", "c", &config)).await;
+    write(&mut *sink, &batch([Message::new("a", "{}")])).await;
+    let query = doc! {
+        "command.insert": "c",
+        "command.writeConcern.w": "majority",
+        "command.writeConcern.j": true,
+    };
+    let logged = server.run(&database, doc! {"count": "system.profile", "query": query});
+    assert_eq!(logged.get_i32("n").unwrap(), 1);
+}
