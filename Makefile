@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster test test-databases outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster test test-databases outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 # `cargo install` puts tools there; it is not on everyone's PATH.
@@ -119,7 +119,7 @@ licenses: ## Checks dependencies for licenses, banned crates and advisories
 	$(CARGO) deny check --hide-inclusion-graph licenses bans sources
 	@scripts/advisories
 
-bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
+bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
 bench-wal: ## WAL against the raw device and other logs; writes target/bench/wal.json
@@ -172,6 +172,9 @@ bench-history: ## Metrics history for 30 days and 1,000 workflows; writes target
 bench-search: ## Elasticsearch sink against raw bulk requests; writes target/bench/search.json
 	@scripts/servers bench
 	$(CARGO) run --release -p hermod-benches -- search
+
+bench-mongodb: ## MongoDB snapshot against the official driver; writes target/bench/mongodb.json
+	$(CARGO) run --release -p hermod-benches -- mongodb
 
 # Unavailable tools are reported and their rows omitted.
 bench-brokers: ## Kafka, NATS, Redis and RabbitMQ connectors against the brokers' own tools; writes target/bench/brokers.json

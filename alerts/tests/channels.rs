@@ -31,6 +31,10 @@ async fn test_notification_is_sent_on_all_channels_in_order() {
     };
     for part in [
         "this is a test",
+        "Message-ID: <",
+        "@example.org>",
+        "MIME-Version: 1.0",
+        "Auto-Submitted: auto-generated",
         "ann@example.org",
         "bob@example.org",
         "https://hermod.example.org/settings",

@@ -15,7 +15,6 @@
 //! The rates that the tools report exclude their startup time, so the connectors are timed from the
 //! first message.
 
-mod connector;
 mod kafka;
 mod nats;
 mod rabbitmq;

@@ -1,6 +1,6 @@
 //! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|brokers|cluster|all`
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|mongodb|brokers|cluster|all`
 //! measures Hermod against a reference, interleaving both in the same run. It prints a table and
 //! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
@@ -13,6 +13,7 @@ mod brokers;
 mod case;
 mod cdc;
 mod cluster;
+mod connector;
 mod deployment;
 mod drive;
 mod engine;
@@ -22,6 +23,7 @@ mod history;
 mod http_client;
 mod ingest;
 mod metadata;
+mod mongodb;
 mod options;
 mod postgres;
 mod raw;
@@ -52,7 +54,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
 /// All benchmarks, in the order in which `all` runs them.
-const BENCHES: [(&str, BenchFn); 15] = [
+const BENCHES: [(&str, BenchFn); 16] = [
     ("wal", wal::run),
     ("engine", engine::run),
     ("nodes", steps::run),
@@ -66,6 +68,7 @@ const BENCHES: [(&str, BenchFn); 15] = [
     ("metadata", metadata::run),
     ("history", history::run),
     ("search", search::run),
+    ("mongodb", mongodb::run),
     ("brokers", brokers::run),
     ("cluster", cluster::run),
 ];

@@ -92,6 +92,11 @@ pub use hermod_connectors_files::objects::{
 pub use hermod_connectors_files::stdout::{StdoutSink, StdoutSinkConfig};
 pub use hermod_connectors_kit::connection::{
     access::{AuthSettings, TlsSettings},
+    compression::RequestCompression,
+    identity::{
+        AwsIdentity, AzureIdentity, GoogleIdentity, IdentitySettings, OAuth2ClientAuth,
+        OAuth2Identity,
+    },
     proxy::ProxySettings,
     service::WebAccess,
 };
@@ -115,6 +120,7 @@ pub use hermod_connectors_sql::sink::{
 };
 pub use hermod_connectors_sql::sqlite::{SqliteSink, SqliteSinkOptions};
 pub use hermod_connectors_sql::tls_mode::PostgresTlsMode;
+pub use hermod_connectors_web::compat::WebhookSource;
 pub use hermod_connectors_web::http::source::{
     HttpChangeTracking, HttpFormat, HttpPagination, HttpPollingSource, HttpPosition,
     HttpSourceConfig, HttpSourceMethod, HttpTimeFormat, HttpTimeUnit,
@@ -123,7 +129,8 @@ pub use hermod_connectors_web::http::{
     HttpMethod, HttpMode, HttpOptions, HttpSink, HttpSinkConfig, HttpSinkConnector,
 };
 pub use hermod_connectors_web::push::{
-    GraphqlConfig, GraphqlSource, GrpcConfig, GrpcSource, WebhookConfig, WebhookSource,
+    GraphqlConfig, GraphqlSource, GrpcConfig, GrpcSource, WebhookConfig, WebhookEndpoint,
+    WebhookOptions, WebhookProvider,
 };
 pub use hermod_connectors_web::sse::{
     SsePosition, SseSink, SseSinkConfig, SseSource, SseSourceConfig,
@@ -168,7 +175,7 @@ pub static SOURCES: &[SourceEntry] = &[
     SourceEntry::of::<ObjectSource<S3>>(),
     SourceEntry::verifiable::<SqlQuerySource>(),
     SourceEntry::of::<SseSource>(),
-    SourceEntry::push::<WebhookSource>(),
+    SourceEntry::push::<WebhookEndpoint>(),
     SourceEntry::of::<WebSocketSource>(),
 ];
 

@@ -110,7 +110,11 @@ impl<'a> ResourceFinder<'a> {
             self.add("/host", hosts::from_list(list, port.or(default_port)));
         }
         if let Some(address) = self.text("/addr") {
-            self.add("/addr", hosts::from_list(address, default_port));
+            let sentinel_port = self.text("/sentinel_master").map(|_| 26_379);
+            self.add(
+                "/addr",
+                hosts::from_list(address, sentinel_port.or(default_port)),
+            );
         }
         let brokers = self.config["brokers"].as_array().into_iter().flatten();
         for (index, broker) in brokers.enumerate() {

@@ -8,6 +8,7 @@ mod discovery;
 mod kills;
 mod offsets;
 mod source;
+mod topics;
 
 use std::sync::{Arc, LazyLock};
 

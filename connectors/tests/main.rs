@@ -21,6 +21,8 @@ mod kafka;
 #[cfg(test)]
 mod lookups;
 #[cfg(test)]
+mod managed;
+#[cfg(test)]
 #[cfg(feature = "mongodb")]
 mod mongodb;
 #[cfg(test)]

@@ -3,6 +3,7 @@
 mod access;
 mod cases;
 mod contract;
+mod deployments;
 mod groups;
 mod kills;
 mod sink;

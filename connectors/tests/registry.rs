@@ -175,6 +175,10 @@ fn defaults_and_examples_pass_their_own_validation() {
             );
             minimal.insert(field.to_owned(), entry.example[field].clone());
         }
+        // A schema cannot say that `topics` is required unless `topic_pattern` is set.
+        if properties.contains_key("topic_pattern") {
+            minimal.insert("topic_pattern".to_owned(), json!("a.*"));
+        }
         if let Err(problems) = (entry.configure)(&Value::Object(minimal.clone())) {
             panic!("{name}: the required fields alone are rejected: {problems}");
         }

@@ -4,6 +4,7 @@
 mod access;
 mod cases;
 mod contract;
+mod features;
 mod kills;
 #[cfg(feature = "parquet")]
 pub(crate) mod parquet;
@@ -134,7 +135,11 @@ async fn flush(sink: &mut dyn Sink) {
 
 /// Returns the lines of an object, decompressed if its name ends in `.gz`.
 fn lines(bucket: &str, name: &str) -> Vec<String> {
-    let bytes = S3TestServer::shared().get(bucket, name);
+    lines_on(S3TestServer::shared(), bucket, name)
+}
+
+fn lines_on(server: &S3TestServer, bucket: &str, name: &str) -> Vec<String> {
+    let bytes = server.get(bucket, name);
     let mut text = String::new();
     if name.rsplit('.').next() == Some("gz") {
         GzDecoder::new(&*bytes).read_to_string(&mut text).unwrap();

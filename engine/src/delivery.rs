@@ -11,6 +11,7 @@ mod committed;
 mod controls;
 mod dead_letters;
 pub(crate) mod dispatcher;
+mod duplicates;
 mod failed_rows;
 mod flow;
 mod input;
@@ -129,6 +130,7 @@ pub(crate) struct SinkDelivery {
     writes: IntCounter,
     write_errors: IntCounter,
     skipped: IntCounter,
+    duplicates: duplicates::DuplicateTally,
     errors: IntCounter,
     duration: Histogram,
     position_comparer: Option<Arc<dyn SourceFactory>>,
@@ -181,6 +183,9 @@ impl SinkDelivery {
             writes: metrics.sink_writes.with_label_values(&labels),
             write_errors: metrics.sink_write_errors.with_label_values(&labels),
             skipped: metrics.sink_skipped.with_label_values(&labels),
+            duplicates: duplicates::DuplicateTally::new(
+                metrics.sink_duplicates.with_label_values(&labels),
+            ),
             errors: metrics.errors.with_label_values(&stage_labels),
             duration: metrics.duration.with_label_values(&[labels[0]]),
             workflow: context.workflow.clone(),

@@ -353,6 +353,7 @@ pub(crate) fn with_plain_payload(
         };
         plain = plain.with_header(name, value);
     }
+    crate::schema_header::remove(&mut plain, crate::schema_header::VALUE);
     plain
 }
 

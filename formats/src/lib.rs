@@ -46,6 +46,7 @@ mod protobuf;
 pub mod records;
 mod registry;
 mod schema_codec;
+mod schema_header;
 mod syslog;
 mod text;
 

@@ -6,7 +6,7 @@ use hermod_schemas::{Schema, SchemaDefinition, SchemaKind, SchemaViolation};
 use hermod_sdk::{ConfigProblems, Message, RowMetadata, TransformError};
 use serde_json::Value;
 
-use crate::{Decoder, DecoderOutput, Encoder, format::set_content_type};
+use crate::{Decoder, DecoderOutput, Encoder, format::set_content_type, schema_header};
 
 /// Encodes and decodes with one schema. Schema errors have already been reported during
 /// configuration validation.
@@ -46,6 +46,7 @@ fn violation_error(violation: &SchemaViolation) -> TransformError {
 pub(crate) fn with_document(message: &Message, document: Value) -> Message {
     let mut decoded = message.clone();
     decoded.payload = document.into();
+    schema_header::remove(&mut decoded, schema_header::VALUE);
     set_content_type(&mut decoded, "application/json");
     decoded
 }
@@ -81,6 +82,7 @@ pub(crate) fn encode(message: &mut Message, schema: &Schema) -> Result<Vec<u8>, 
     let document = message.payload.value();
     let document = document.map_err(|error| TransformError::new(error.to_string()))?;
     let data = schema.encode(document);
+    schema_header::remove(message, schema_header::VALUE);
     data.map_err(|violation| violation_error(&violation))
 }
 

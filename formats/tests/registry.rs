@@ -122,3 +122,89 @@ async fn cached_schemas_decode_during_registry_outage_and_others_wait() {
     registry.restart();
     reader.prepare(&unknown).unwrap().await.unwrap();
 }
+
+#[tokio::test]
+async fn keys_round_trip_and_stale_schema_headers_are_dropped() {
+    let registry = SchemaRegistryTestServer::start();
+    let key_schema = r#"{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}"#;
+    let mut config = json!({"format": "registry", "url": registry.url(), "subject": "k-value", "type": "avro", "schema": "\"long\"", "key_schema": key_schema});
+    config["auto_register"] = false.into();
+    let error = encoder(config.as_object().unwrap())
+        .unwrap()
+        .prepare()
+        .unwrap()
+        .await
+        .unwrap_err();
+    assert!(
+        error.report().contains("not registered under `k-value`"),
+        "{}",
+        error.report()
+    );
+    config["auto_register"] = true.into();
+    let encoder = encoder(config.as_object().unwrap()).unwrap();
+    encoder.prepare().unwrap().await.unwrap();
+    assert!(registry.ask("GET", "/subjects", "").contains("k-key"));
+    let decoder = decoder(
+        json!({"format": "registry", "url": registry.url(), "keys": true})
+            .as_object()
+            .unwrap(),
+    )
+    .unwrap();
+    for payload in [
+        hermod_sdk::Payload::from("7"),
+        hermod_sdk::Payload::absent(),
+    ] {
+        let is_delete = payload.is_absent();
+        let mut message = Message::new("1", payload)
+            .with_key(r#"{"id":5}"#)
+            .with_header("__key_schema_id", "stale");
+        if !is_delete {
+            message = message.with_header("__value_schema_id", "stale");
+        }
+        let record = encoder.encode(message).unwrap();
+        assert!(record.headers().is_empty());
+        assert_eq!(record.key.as_ref().unwrap()[5..], [10]);
+        if let Some(fetch) = decoder.prepare(&record) {
+            fetch.await.unwrap();
+        }
+        let mut out = DecoderOutput::default();
+        decoder.decode(&record, &mut out).unwrap();
+        let result = out.take().remove(0).message;
+        assert_eq!(
+            (result.key.as_deref(), result.payload.is_absent()),
+            (Some(&br#"{"id":5}"#[..]), is_delete)
+        );
+    }
+}
+
+#[tokio::test]
+async fn only_the_registry_itself_can_say_that_a_schema_is_missing() {
+    let server = hermod_testkit::MockHttpServer::start();
+    let not_found = |body: &str| hermod_testkit::MockHttpAction::status(404).with_body(body);
+    server.script([
+        not_found("<html>"),
+        not_found(r#"{"error_code":404}"#),
+        not_found(r#"{"error_code":40403}"#),
+    ]);
+    let decoder = decoder(
+        json!({"format": "registry", "url": server.url("/")})
+            .as_object()
+            .unwrap(),
+    )
+    .unwrap();
+    let message = Message::new("1", vec![0, 0, 0, 0, 9, 2]);
+    for _ in 0..2 {
+        assert_eq!(
+            decoder.prepare(&message).unwrap().await.unwrap_err().kind(),
+            ErrorKind::Unavailable
+        );
+    }
+    decoder.prepare(&message).unwrap().await.unwrap();
+    assert!(
+        decoder
+            .decode(&message, &mut DecoderOutput::default())
+            .unwrap_err()
+            .reason
+            .contains("not found")
+    );
+}

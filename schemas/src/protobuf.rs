@@ -4,6 +4,7 @@
 //! `.proto` file, and bytes are base64-encoded. Source: "ProtoJSON Format" and the language guides
 //! of Protocol Buffers.
 
+mod built_in;
 mod columns;
 mod decode;
 mod encode;

@@ -313,6 +313,11 @@ impl Message {
         });
     }
 
+    /// Removes all binary headers with this name.
+    pub fn remove_header(&mut self, name: &str) {
+        self.update_detail(|detail| detail.headers.retain(|(existing, _)| existing != name));
+    }
+
     /// Returns the binary headers, in order.
     pub fn headers(&self) -> &[(Text, Bytes)] {
         let detail = self.metadata.detail.as_ref();

@@ -102,7 +102,8 @@ pub use path::{FieldPath, PathError, get_path, path_prefix, set_path};
 pub use payload::{Payload, PayloadModifyError, PayloadParseError};
 pub use position::{Position, PositionError, TypedPosition};
 pub use push::{
-    PushConnector, PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource,
+    PushConnector, PushProtocol, PushRejection, PushRejectionKind, PushReply, PushRequest,
+    PushSource,
 };
 pub use read_back::{ReadBack, ReadBackMessage, TargetScan};
 pub use reference::{ReferenceKey, reference_keys};

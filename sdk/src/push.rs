@@ -88,6 +88,27 @@ impl PushRejection {
     }
 }
 
+/// A response with status 200 that a source words itself, because the sender expects that form.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PushReply {
+    /// The response headers.
+    pub headers: HeaderMap,
+    /// The response body.
+    pub body: Bytes,
+}
+
+impl PushReply {
+    /// Creates a reply with a body.
+    pub fn new(content_type: &'static str, body: impl Into<Bytes>) -> Self {
+        let content_type = http::HeaderValue::from_static(content_type);
+        Self {
+            headers: HeaderMap::from_iter([(http::header::CONTENT_TYPE, content_type)]),
+            body: body.into(),
+        }
+    }
+}
+
 /// An open push source. It authenticates and parses requests without I/O; the engine appends the
 /// messages and responds.
 pub trait PushSource: Send + Sync {
@@ -105,6 +126,25 @@ pub trait PushSource: Send + Sync {
     /// Returns a [`PushRejection`], in which case nothing from the request is stored.
     fn accept(&self, request: &PushRequest<'_>, body: Bytes)
     -> Result<Vec<Message>, PushRejection>;
+
+    /// Answers a request with which a sender verifies the endpoint. Such a request is not stored. It
+    /// is called before [`accept`](Self::accept), and with an empty body for methods other than
+    /// `POST`.
+    ///
+    /// # Errors
+    /// Returns a [`PushRejection`] for a verification request that is not authentic.
+    fn handshake(
+        &self,
+        _request: &PushRequest<'_>,
+        _body: &Bytes,
+    ) -> Result<Option<PushReply>, PushRejection> {
+        Ok(None)
+    }
+
+    /// Returns the response to a stored request, if it differs from the protocol's usual one.
+    fn acknowledgment(&self) -> Option<PushReply> {
+        None
+    }
 }
 
 /// A push source type that can be added to the source registry.

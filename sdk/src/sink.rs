@@ -102,6 +102,12 @@ pub trait Sink: Send {
     /// Flushes the sink and releases its resources.
     async fn close(&mut self) -> Result<(), ConnectorError>;
 
+    /// Returns the IDs of the messages that were confirmed since the last call without being
+    /// written, because the target already had them. The engine counts and logs them.
+    fn take_duplicates(&mut self) -> Vec<crate::Text> {
+        Vec::new()
+    }
+
     /// Returns the notices since the last call. It is called after every write, even a failed one,
     /// and before the cursor advances.
     fn take_notices(&mut self) -> Vec<crate::TableNotice> {

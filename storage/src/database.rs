@@ -1,10 +1,14 @@
-//! Code shared by the SQL-backed stores: the group commit queue and the in-process state.
+//! Code shared by the stores that live in a database: the group commit queue and the in-process state.
 
+mod cache;
 mod queue;
 mod shared;
+mod working_set;
 
+pub(crate) use cache::{DatabaseObjectCache, ObjectCacheUpdate};
 pub(crate) use queue::{DatabaseWriteJob, DatabaseWriteQueue, DatabaseWriteReceiver, fail_batch};
 pub(crate) use shared::{DatabaseHead, SharedDatabaseState, StopOnPanicGuard};
+pub(crate) use working_set::{DatabaseWorkingSet, touched_rows};
 
 use std::time::Duration;
 

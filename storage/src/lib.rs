@@ -29,6 +29,8 @@ mod feed;
 mod lease;
 pub mod limits;
 mod memory;
+#[cfg(feature = "mongodb")]
+mod mongodb;
 mod object;
 mod operation;
 mod raft;
@@ -39,6 +41,8 @@ mod sqlite;
 mod state;
 mod store;
 
+#[cfg(feature = "mongodb")]
+pub use self::mongodb::MongodbStore;
 pub use archive::{ArchiveError, IDENTITY, StoreArchive};
 pub use audit_log::{AuditEntry, AuditEntryDraft, AuditQuery};
 #[doc(hidden)]

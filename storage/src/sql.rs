@@ -34,16 +34,16 @@ use tokio_util::{
     task::TaskTracker,
 };
 
-use self::{cache::SqlObjectCache, follow::SqlChangePoller, writer::SqlStoreWriter};
 pub use self::{
     connection_string::{ConnectionStringError, SqlStoreDialect, mask_connection_string},
     open::SqlOpenError,
 };
+use self::{follow::SqlChangePoller, writer::SqlStoreWriter};
 use crate::{
     AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
     ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreHealth, StoreObject,
     StoreOperation, StoreWatch,
-    database::{DatabaseWriteQueue, SharedDatabaseState},
+    database::{DatabaseObjectCache, DatabaseWriteQueue, SharedDatabaseState},
 };
 
 /// How long a call waits for a slot in the write queue.
@@ -61,7 +61,7 @@ pub struct SqlStore {
     created: bool,
     dialect: SqlStoreDialect,
     shared: Arc<SharedDatabaseState>,
-    cache: Arc<SqlObjectCache>,
+    cache: Arc<DatabaseObjectCache>,
     readers: AnyPool,
     queue: DatabaseWriteQueue,
     tasks: TaskTracker,
@@ -91,7 +91,7 @@ impl SqlStore {
         shared.set_clock(opened.clock_ms);
         let (objects, next_change) =
             cache::read_all_objects(&mut opened.connection, dialect).await?;
-        let cache = Arc::new(SqlObjectCache::new(objects, next_change));
+        let cache = Arc::new(DatabaseObjectCache::new(objects, next_change));
         let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
         let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, closing.clone());
         let readers = opened.options.read_pool()?;

@@ -4,6 +4,8 @@
 mod conformance;
 mod memory;
 mod migration;
+#[cfg(feature = "mongodb")]
+mod mongodb;
 mod raft;
 mod remote;
 mod sql;

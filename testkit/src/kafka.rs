@@ -63,7 +63,7 @@ const USER: (&str, &str) = ("hermod", "pass word");
 
 /// A running Apache Kafka broker: one node in KRaft mode with its own data directory.
 ///
-/// It has plaintext listeners with and without SASL (PLAIN and SCRAM). The SASL user is `hermod`
+/// It has plaintext listeners with and without SASL (PLAIN, SCRAM, and OAUTHBEARER with unsigned tokens). The SASL user is `hermod`
 /// with the password `pass word`. Topics are created automatically on first use.
 pub struct KafkaTestBroker {
     daemon: ServerDaemon,
@@ -265,7 +265,8 @@ listeners=PLAINTEXT://127.0.0.1:{port},SASL://127.0.0.1:{sasl},WIRE://127.0.0.1:
 advertised.listeners=PLAINTEXT://127.0.0.1:{port},SASL://127.0.0.1:{sasl},WIRE://127.0.0.1:{told}{listeners}
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT,WIRE:PLAINTEXT,CONTROLLER:PLAINTEXT{protocols}
 inter.broker.listener.name=PLAINTEXT
-sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
+listener.name.sasl.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=\"broker\";
 listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_{user}=\"{password}\";
 listener.name.sasl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;

@@ -53,7 +53,7 @@ pub use opensearch::OpenSearchTestServer;
 pub use postgres::{FrozenPostgresClient, PostgresTestServer};
 pub use proxy::ForwardTestProxy;
 pub use rabbitmq::RabbitMqTestBroker;
-pub use redis::RedisTestServer;
+pub use redis::{RedisTestDeployment, RedisTestServer};
 pub use registry::SchemaRegistryTestServer;
 pub use s3::S3TestServer;
 pub use smtp::SmtpTestServer;

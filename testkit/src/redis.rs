@@ -1,5 +1,7 @@
 //! Redis servers for tests: dedicated, or shared by all tests in a binary.
 
+mod deployment;
+
 use std::{
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
@@ -10,6 +12,8 @@ use crate::{
     daemon::{ServerDaemon, ServerProgram},
     free_port,
 };
+
+pub use deployment::RedisTestDeployment;
 
 /// No graceful shutdown is needed to keep acknowledged writes.
 static PROGRAM: ServerProgram = ServerProgram {
@@ -24,6 +28,8 @@ pub struct RedisTestServer {
     daemon: ServerDaemon,
     port: u16,
     settings: Vec<String>,
+    /// Arguments that must come first: the configuration file of a sentinel.
+    leading: Vec<String>,
 }
 
 impl RedisTestServer {
@@ -65,12 +71,38 @@ impl RedisTestServer {
         let mut redis = Self {
             daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
+            leading: Vec::new(),
             settings: settings
                 .flat_map(|(name, value)| [format!("--{name}"), (*value).to_owned()])
                 .collect(),
         };
         redis.launch();
         redis
+    }
+
+    /// Starts a sentinel with these lines in its configuration file.
+    fn start_sentinel(configuration: &str) -> Self {
+        let daemon = ServerDaemon::new(&PROGRAM);
+        let file = daemon.dir().join("sentinel.conf");
+        std::fs::write(&file, configuration).expect("failed to write the configuration");
+        let leading = vec![file.display().to_string(), "--sentinel".to_owned()];
+        let mut sentinel = Self {
+            daemon,
+            port: free_port(),
+            settings: Vec::new(),
+            leading,
+        };
+        sentinel.launch();
+        sentinel
+    }
+
+    /// Like [`cli`](Self::cli), but returns `None` if the server is down or the command fails.
+    pub fn try_cli(&self, arguments: &[&str]) -> Option<String> {
+        let output = run_cli(&find_binary("redis-cli"), self.port, arguments);
+        output
+            .status
+            .success()
+            .then(|| String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
     /// Returns the server's port on 127.0.0.1.
@@ -123,6 +155,7 @@ impl RedisTestServer {
             .flat_map(|(name, value)| [name.to_owned(), value])
             .collect();
         arguments.extend_from_slice(&self.settings);
+        arguments.splice(0..0, self.leading.iter().cloned());
         let (client, port) = (find_binary("redis-cli"), self.port);
         self.daemon
             .launch(&find_binary("redis-server"), &arguments, || {

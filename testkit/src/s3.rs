@@ -1,34 +1,36 @@
 //! An S3-compatible server shared by all tests in a binary.
 
 use std::{
-    io::{self, Read as _, Write as _},
-    net::TcpStream,
+    io::Write as _,
+    path::Path,
+    process::{Command, Stdio},
     sync::LazyLock,
-    time::Duration,
 };
 
 use crate::{
+    conda,
     daemon::{ServerDaemon, ServerProgram},
-    free_port, pypi,
+    free_port,
 };
 
 static PROGRAM: ServerProgram = ServerProgram {
-    title: "moto",
+    title: "MinIO",
     user: None,
-    package: "python3-venv",
+    package: "curl",
     stop_signal: "KILL",
 };
 
-/// A running moto server, which implements S3 and stores objects in memory, so they do not survive
-/// a restart.
+/// A running MinIO server. Tests read and write it with `curl`, independently of Hermod's client.
 pub struct S3TestServer {
-    _daemon: ServerDaemon,
+    daemon: ServerDaemon,
     port: u16,
 }
 
 impl S3TestServer {
-    /// Access key ID and secret. The server accepts any credentials.
+    /// Access key ID and secret.
     pub const KEY: (&str, &str) = ("test", "secret-of-a-test");
+    /// The name of the server's only KMS key.
+    pub const KMS_KEY: &str = "test-key";
 
     /// Returns the server shared by all tests in a binary. It starts on first use and stops when
     /// the test process exits for any reason. Each test uses its own bucket.
@@ -41,16 +43,37 @@ impl S3TestServer {
         &SERVER
     }
 
-    fn start() -> Self {
-        let (mut daemon, port) = (ServerDaemon::new(&PROGRAM), free_port());
-        let arguments = ["-H", "127.0.0.1", "-p", &port.to_string()].map(str::to_owned);
-        daemon.launch(&pypi::binary_path("moto"), &arguments, || {
-            http_request(port, "GET", "/", &[], b"").is_ok_and(|(status, _)| status == 200)
+    /// Starts a dedicated server.
+    pub fn start() -> Self {
+        let mut server = Self {
+            daemon: ServerDaemon::new(&PROGRAM),
+            port: free_port(),
+        };
+        server.restart();
+        server
+    }
+
+    /// Kills the server with SIGKILL, if it runs, and starts it with the same port and files.
+    pub fn restart(&mut self) {
+        self.daemon.kill();
+        let (directory, url) = (self.daemon.dir().display().to_string(), self.url());
+        let arguments = [
+            format!("MINIO_ROOT_USER={}", Self::KEY.0),
+            format!("MINIO_ROOT_PASSWORD={}", Self::KEY.1),
+            format!("MINIO_KMS_SECRET_KEY={}:{}=", Self::KMS_KEY, "A".repeat(43)),
+            "MINIO_UPDATE=off".to_owned(),
+            "MINIO_BROWSER=off".to_owned(),
+            format!("HOME={directory}"),
+            conda::install("minio").join("minio").display().to_string(),
+            "server".to_owned(),
+            format!("{directory}/data"),
+            "--quiet".to_owned(),
+            format!("--address=127.0.0.1:{}", self.port),
+            format!("--console-address=127.0.0.1:{}", free_port()),
+        ];
+        self.daemon.launch(Path::new("env"), &arguments, || {
+            curl("GET", &format!("{url}/"), &[], b"").0 == 200
         });
-        Self {
-            _daemon: daemon,
-            port,
-        }
     }
 
     /// Returns the server's port on 127.0.0.1.
@@ -113,7 +136,11 @@ impl S3TestServer {
             let after = names.last().map_or_else(String::new, |name| {
                 format!("&start-after={}", percent_encode(name))
             });
-            let page = self.request("GET", &format!("/{bucket}?list-type=2{after}"), b"");
+            let page = self.request(
+                "GET",
+                &format!("/{bucket}?list-type=2{}", after.replace('/', "%2F")),
+                b"",
+            );
             let page = String::from_utf8(page).expect("the listing is not valid UTF-8");
             let keys = page.split("<Key>").skip(1);
             let keys =
@@ -126,16 +153,19 @@ impl S3TestServer {
     }
 
     fn request(&self, method: &str, path: &str, body: &[u8]) -> Vec<u8> {
-        let authorization = format!("authorization: AWS {}:none", Self::KEY.0);
-        let response = http_request(self.port, method, path, &[&authorization], body);
-        let (status, response_body) =
-            response.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
-        let body_text = String::from_utf8_lossy(&response_body);
+        self.request_with(method, path, &[], body)
+    }
+
+    /// Sends a signed request and returns the response body, or the headers for `HEAD`. Query
+    /// parameters must be sorted and have an `=`.
+    pub fn request_with(&self, method: &str, path: &str, headers: &[&str], body: &[u8]) -> Vec<u8> {
+        let (status, response) = curl(method, &format!("{}{path}", self.url()), headers, body);
         assert!(
             (200..300).contains(&status),
-            "{method} {path}: {status} {body_text}"
+            "{method} {path}: {status} {}",
+            String::from_utf8_lossy(&response)
         );
-        response_body
+        response
     }
 }
 
@@ -152,34 +182,47 @@ fn percent_encode(name: &str) -> String {
         .collect()
 }
 
-/// Sends a request with a minimal hand-written client, so that Hermod's writes are verified
-/// independently of its own client.
-fn http_request(
-    port: u16,
-    method: &str,
-    path: &str,
-    headers: &[&str],
-    body: &[u8],
-) -> io::Result<(u16, Vec<u8>)> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port))?;
-    stream.set_read_timeout(Some(Duration::from_mins(1)))?;
-    let length = body.len();
-    let extra_headers = headers.iter().fold(String::new(), |extra_headers, header| {
-        extra_headers + header + "\r\n"
-    });
-    let head = format!(
-        "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n{extra_headers}content-length: {length}\r\n\r\n"
-    );
-    stream.write_all(head.as_bytes())?;
-    stream.write_all(body)?;
-    let mut response = Vec::new();
-    stream.read_to_end(&mut response)?;
-    let end = response.windows(4).position(|window| window == b"\r\n\r\n");
-    let status = response
-        .get(9..12)
-        .and_then(|text| str::from_utf8(text).ok()?.parse().ok());
-    let (Some(end), Some(status)) = (end, status) else {
-        return Err(io::ErrorKind::UnexpectedEof.into());
+/// Returns the status, which is 0 without a response, and the body.
+fn curl(method: &str, url: &str, headers: &[&str], body: &[u8]) -> (u16, Vec<u8>) {
+    let (user, secret) = S3TestServer::KEY;
+    let mut command = Command::new("curl");
+    command.args([
+        "-s",
+        "--noproxy",
+        "*",
+        "--path-as-is",
+        "-w",
+        "%{http_code}",
+        "--aws-sigv4",
+        "aws:amz:us-east-1:s3",
+    ]);
+    command.args(["-u", &format!("{user}:{secret}"), url]);
+    for header in ["x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+        .iter()
+        .chain(headers)
+    {
+        command.args(["-H", header]);
+    }
+    match method {
+        "HEAD" => command.arg("-I"),
+        "PUT" => command.args(["-X", method, "--data-binary", "@-"]),
+        _ => command.args(["-X", method]),
     };
-    Ok((status, response.split_off(end + 4)))
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("failed to run `curl`");
+    let mut input = child.stdin.take().expect("standard input is piped");
+    input.write_all(body).expect("failed to write to `curl`");
+    drop(input);
+    let mut response = child
+        .wait_with_output()
+        .expect("failed to wait for `curl`")
+        .stdout;
+    let status = response.split_off(response.len().saturating_sub(3));
+    (
+        String::from_utf8_lossy(&status).parse().unwrap_or(0),
+        response,
+    )
 }

@@ -63,6 +63,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-alerts",
             "hermod-api",
             "hermod-chaos",
+            "hermod-connection",
             "hermod-connectors",
             "hermod-engine",
             "hermod-history",
@@ -212,12 +213,22 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-connectors-kit",
         directory: "connectors/kit",
-        allowed_dependencies: &["hermod-formats", "hermod-sdk"],
+        allowed_dependencies: &["hermod-connection", "hermod-formats", "hermod-sdk"],
     },
     PackageRule {
         package: "hermod-formats",
         directory: "formats",
-        allowed_dependencies: &["hermod-schemas", "hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &[
+            "hermod-connection",
+            "hermod-schemas",
+            "hermod-sdk",
+            "hermod-testkit",
+        ],
+    },
+    PackageRule {
+        package: "hermod-connection",
+        directory: "connection",
+        allowed_dependencies: &["hermod-sdk", "hermod-testkit"],
     },
     PackageRule {
         package: "hermod-language",

@@ -9,6 +9,7 @@ pub(crate) mod grpc;
 pub(crate) mod path;
 
 mod body;
+mod handshake;
 mod response;
 
 use axum::body::Body;
@@ -20,16 +21,6 @@ use crate::{
     ErrorCode, Node, PushIngress, http::problem::HttpProblem, ingress::state::IngressState,
 };
 
-/// The outcome of a request that was not rejected.
-enum PushRequestOutcome {
-    /// Stored locally. Holds the response body.
-    Accepted(String),
-    /// A `HEAD` or `OPTIONS` request that only checks whether the source exists.
-    Probed(Response<Body>),
-    /// Forwarded or held. Holds the owner's response.
-    Forwarded(Box<Response<Body>>),
-}
-
 /// Handles one push request over HTTP.
 pub(crate) async fn handle<N: Node>(
     state: &IngressState<N>,
@@ -37,9 +28,7 @@ pub(crate) async fn handle<N: Node>(
     request: hyper::Request<Incoming>,
 ) -> Response<Body> {
     match process(state, protocol, request).await {
-        Ok(PushRequestOutcome::Accepted(text)) => response::success(text),
-        Ok(PushRequestOutcome::Probed(response)) => response,
-        Ok(PushRequestOutcome::Forwarded(response)) => *response,
+        Ok(response) => response,
         Err(problem) => {
             let status = problem.status().as_u16();
             tracing::debug!(status, ?protocol, "rejected push request");
@@ -52,7 +41,7 @@ async fn process<N: Node>(
     state: &IngressState<N>,
     protocol: PushProtocol,
     request: hyper::Request<Incoming>,
-) -> Result<PushRequestOutcome, HttpProblem> {
+) -> Result<Response<Body>, HttpProblem> {
     let (head, body) = request.into_parts();
     let Some(path) = path::source_path(protocol, head.uri.path()) else {
         return Err(body::close_if_unread(
@@ -68,28 +57,31 @@ async fn process<N: Node>(
     }
     let Some(ingress) = ingress else {
         let forwarded = Box::pin(forward::forward_http(state, protocol, &path, &head, body));
-        return forwarded
-            .await
-            .map(Box::new)
-            .map(PushRequestOutcome::Forwarded);
+        return forwarded.await;
     };
-    if let Some(response) = response::probe_response(&head.method) {
-        return Ok(PushRequestOutcome::Probed(response));
-    }
-    if head.method != Method::POST {
-        return Err(body::close_if_unread(
-            &body,
-            response::method_not_allowed(protocol),
-        ));
-    }
-    let limit = ingress.source().body_bytes_max();
-    let body = body::read(&head.headers, body, limit, state.options.body_timeout).await?;
     let request = PushRequest {
         method: &head.method,
         path: &path,
         query: head.uri.query().unwrap_or_default(),
         headers: &head.headers,
     };
+    let source = ingress.source();
+    if head.method != Method::POST {
+        let answer = handshake::answer(protocol, source, &request, &Bytes::new());
+        let answer =
+            answer.and_then(|answer| answer.ok_or_else(|| response::method_not_allowed(protocol)));
+        return answer.map_err(|problem| body::close_if_unread(&body, problem));
+    }
+    let body = body::read(
+        &head.headers,
+        body,
+        source.body_bytes_max(),
+        state.options.body_timeout,
+    )
+    .await?;
+    if let Some(response) = handshake::answer(protocol, source, &request, &body)? {
+        return Ok(response);
+    }
     let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
     let result = ingest_or_wait(&*state.node, protocol, &ingress, &request, &body, reply);
     match result.await {
@@ -97,10 +89,9 @@ async fn process<N: Node>(
             let request = forward::to_forwarded(protocol, &request, body);
             let holding = forward::hold::hold(&*state.node, request, problem, None);
             let response = Box::pin(holding).await?.into_response();
-            let response = response.ok_or_else(forward::invalid_response)?;
-            Ok(PushRequestOutcome::Forwarded(Box::new(response)))
+            response.ok_or_else(forward::invalid_response)
         }
-        result => result.map(PushRequestOutcome::Accepted),
+        result => result.map(|text| handshake::acknowledge(source, text)),
     }
 }
 

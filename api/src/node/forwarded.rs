@@ -33,7 +33,14 @@ const HOP_BY_HOP_HEADERS: [HeaderName; 9] = [
 ];
 
 /// Response headers that are relayed to the client.
-const RELAYED_RESPONSE_HEADERS: [HeaderName; 3] = [CONTENT_TYPE, RETRY_AFTER, ALLOW];
+const RELAYED_RESPONSE_HEADERS: [HeaderName; 6] = [
+    CONTENT_TYPE,
+    RETRY_AFTER,
+    ALLOW,
+    HeaderName::from_static("x-content-type-options"),
+    HeaderName::from_static("webhook-allowed-origin"),
+    HeaderName::from_static("webhook-allowed-rate"),
+];
 
 /// A push request being forwarded to the node that runs its source. It is sent verbatim, because
 /// signatures cover the raw body.

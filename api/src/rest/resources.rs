@@ -98,8 +98,8 @@ async fn workflow_violations(
     let uses = resources.into_iter().map(|mut usage| {
         let is_unchanged = existing.iter().any(|existing| {
             existing.resource == usage.resource
-                && sibling_url(stored_steps, &existing.pointer)
-                    == sibling_url(steps, &usage.pointer)
+                && enclosing_destination(stored_steps, &existing.pointer)
+                    == enclosing_destination(steps, &usage.pointer)
         });
         usage.pointer.insert_str(0, &format!("{prefix}/nodes"));
         (usage, is_unchanged)
@@ -135,7 +135,10 @@ fn connection_uses(
             Some(pointer) => destination
                 .changed_key(&stored_destination, pointer)
                 .is_none(),
-            None => sibling_url(&document, &usage.pointer) == sibling_url(&stored, &usage.pointer),
+            None => {
+                enclosing_destination(&document, &usage.pointer)
+                    == enclosing_destination(&stored, &usage.pointer)
+            }
         };
         let is_unchanged = has_same_destination && existing.contains(&usage);
         (usage, is_unchanged)
@@ -143,10 +146,14 @@ fn connection_uses(
     .collect()
 }
 
-/// Returns the `url` field next to a value, which is where a schema registry's password is sent.
-fn sibling_url<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
-    let (parent, _) = pointer.rsplit_once('/')?;
-    root.pointer(parent)?.get("url")
+/// Returns where the resource at `pointer` is sent: the destination of the closest enclosing object
+/// that has a `url`, such as a schema registry's settings.
+fn enclosing_destination(root: &Value, pointer: &str) -> Option<SecretDestination> {
+    let ancestors = pointer
+        .rmatch_indices('/')
+        .filter_map(|(end, _)| root.pointer(&pointer[..end]));
+    let mut endpoints = ancestors.filter(|object| object.get("url").is_some());
+    Some(SecretDestination::from_config(endpoints.next()?, None))
 }
 
 async fn violations(

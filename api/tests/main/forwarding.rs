@@ -303,7 +303,7 @@ async fn i9_request_too_large_for_any_source_is_not_forwarded() {
         .await;
     let response = client.read_response().await;
     assert_eq!((response.status, &*response.code()), (413, "HMD-0102"));
-    let response = request(server.address, "GET", WEBHOOK, "").await;
+    let response = request(server.address, "PUT", WEBHOOK, "").await;
     assert_eq!((response.status, &*response.code()), (405, "HMD-0101"));
     assert!(gateway.forwarded.lock().unwrap().is_empty());
 }

@@ -3,8 +3,10 @@
 use hermod_testkit::KafkaTestBroker;
 use serde_json::json;
 
-use super::{BrokerBench, connector};
-use crate::{case::BenchCase, records::RECORD_BYTES, report::BenchReport, tool::parse_rate};
+use super::BrokerBench;
+use crate::{
+    case::BenchCase, connector, records::RECORD_BYTES, report::BenchReport, tool::parse_rate,
+};
 
 const PRODUCER: &str = "producer-perf-test";
 const CONSUMER: &str = "consumer-perf-test";

@@ -5,9 +5,10 @@ use std::{path::Path, process::Command};
 use hermod_testkit::NatsTestServer;
 use serde_json::json;
 
-use super::{BrokerBench, connector};
+use super::BrokerBench;
 use crate::{
     case::BenchCase,
+    connector,
     records::RECORD_BYTES,
     report::BenchReport,
     tool::{find, parse_rate, run as run_tool},

@@ -9,9 +9,10 @@ use std::process::Command;
 use hermod_testkit::RedisTestServer;
 use serde_json::json;
 
-use super::{BrokerBench, connector};
+use super::BrokerBench;
 use crate::{
     case::BenchCase,
+    connector,
     records::RECORD_BYTES,
     report::BenchReport,
     tool::{parse_rate, run as run_tool},

@@ -9,6 +9,7 @@ mod config;
 mod error;
 mod preflight;
 mod record;
+mod sasl;
 mod scanner;
 mod sink;
 mod source;

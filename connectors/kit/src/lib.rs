@@ -9,7 +9,8 @@
 //!   [`idempotency`]: deduplication settings.
 //! - [`schedule`]: cron schedules; [`finding`]: errors as preflight findings.
 
-pub mod connection;
+pub use hermod_connection as connection;
+
 pub mod disk;
 pub mod finding;
 pub mod http_status;

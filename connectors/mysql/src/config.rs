@@ -9,7 +9,8 @@ use std::{
 
 use hermod_connectors_kit::connection::{
     access::TlsSettings,
-    proxy::ProxySelector,
+    identity::{Identity, IdentitySettings, IdentityTarget},
+    proxy::{ProxySelector, ProxySettings},
     tls::{DisabledTlsVersions, ServerTrust, TlsClientIdentity, build_client_config},
 };
 use hermod_sdk::{ConnectorError, ErrorKind};
@@ -45,6 +46,8 @@ pub(crate) struct MysqlConnectOptions {
     pub(crate) port: u16,
     pub(crate) user: String,
     pub(crate) password: Option<String>,
+    /// The source of tokens that replace the password.
+    pub(crate) identity: Option<Identity>,
     pub(crate) database: Option<String>,
     pub(crate) mode: MysqlTlsMode,
     /// Present unless the mode is `disable`.
@@ -62,11 +65,12 @@ pub(crate) struct MysqlConnectParams {
     pub(crate) port: Option<u16>,
     pub(crate) user: Option<String>,
     pub(crate) password: Option<String>,
+    pub(crate) identity: Option<IdentitySettings>,
     pub(crate) database: Option<String>,
     pub(crate) mode: Option<MysqlTlsMode>,
     pub(crate) ca_file: Option<PathBuf>,
     pub(crate) tls: TlsSettings,
-    pub(crate) proxy: Option<ProxySelector>,
+    pub(crate) proxy: Option<ProxySettings>,
 }
 
 const DEFAULT_PORT: u16 = 3306;
@@ -83,18 +87,27 @@ impl MysqlConnectOptions {
             Some(url) => params.with_url(&url),
             None => params,
         };
-        let mode = params.mode.unwrap_or_default();
+        let mode = match params.mode.unwrap_or_default() {
+            // I10: the server asks for a token as a cleartext password.
+            MysqlTlsMode::Prefer if params.identity.is_some() => MysqlTlsMode::Require,
+            mode => mode,
+        };
+        let host = params.host.unwrap_or_else(|| "localhost".to_owned());
+        let identity = params
+            .identity
+            .map(|identity| identity.open(IdentityTarget::Database, &host, params.proxy.as_ref()));
         let ca_file = params.ca_file.or(params.tls.ca_file.clone());
         let tls = tls_config(mode, ca_file.as_deref(), params.tls.identity().as_ref())?;
         Ok(Self {
-            host: params.host.unwrap_or_else(|| "localhost".to_owned()),
+            host,
+            identity,
             port: params.port.unwrap_or(DEFAULT_PORT),
             user: params.user.unwrap_or_else(|| "root".to_owned()),
             password: params.password,
             database: params.database,
             mode,
             tls: tls.map(Arc::new),
-            proxy: params.proxy,
+            proxy: params.proxy.as_ref().map(ProxySettings::open).transpose()?,
             timeout,
         })
     }
@@ -168,6 +181,7 @@ impl MysqlConnectParams {
                 .ca_file
                 .or_else(|| parameter(&["sslrootcert", "ssl-ca", "ssl_ca"]).map(PathBuf::from)),
             url: None,
+            identity: self.identity,
             tls: self.tls,
             proxy: self.proxy,
         }

@@ -32,6 +32,9 @@ pub(crate) enum MysqlSessionError {
     /// The configuration or the account does not permit access.
     #[error("{0}")]
     Login(String),
+    /// No token could be obtained for the login.
+    #[error("{}", .0.report())]
+    Identity(Box<ConnectorError>),
 }
 
 impl MysqlSessionError {
@@ -48,6 +51,7 @@ impl MysqlSessionError {
         let code = match self {
             Self::Server { code, .. } => *code,
             Self::Login(_) => return ErrorKind::ACTION_REQUIRED,
+            Self::Identity(error) => return error.kind(),
             Self::Io { source, .. } => {
                 return hermod_connectors_kit::connection::proxy::connect_error_kind(source);
             }
@@ -71,6 +75,10 @@ impl MysqlSessionError {
 
 impl From<MysqlSessionError> for ConnectorError {
     fn from(error: MysqlSessionError) -> Self {
+        if let MysqlSessionError::Identity(error) = error {
+            return *error;
+        }
+
         // 1049 is an unknown database.
         let is_misconfigured =
             matches!(error, MysqlSessionError::Login(_)) || error.code() == Some(1049);

@@ -13,6 +13,7 @@
 mod client;
 mod config;
 mod error;
+mod managed;
 pub mod reader;
 mod scan;
 mod sink;

@@ -8,7 +8,7 @@ use std::{collections::HashMap, time::Duration};
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::{
     access::{check_host, check_transport},
-    proxy::ProxySettings,
+    identity::IdentityTarget,
 };
 use hermod_connectors_sql::{
     name::SqlTableName,
@@ -47,6 +47,13 @@ pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
     let ca = config.sslrootcert.as_ref().map(|_| "sslrootcert");
     check_transport((config.tls.as_ref(), config.proxy.as_ref()), ca, problems);
     check_host(config.host.as_deref(), problems);
+    if let Some(identity) = &config.identity {
+        identity.check(
+            IdentityTarget::Database,
+            &[("password", config.password.is_some())],
+            problems,
+        );
+    }
     let text = config.connection_string.as_ref().and_then(Secret::literal);
     if let Some(Err(message)) = text.map(parse_url) {
         problems.add("/connection_string", message);
@@ -75,11 +82,12 @@ fn connect_options(config: &SqlReaderConfig) -> Result<MysqlConnectOptions, Conn
         port: config.port,
         user: config.user.clone(),
         password: resolve(&config.password)?,
+        identity: config.identity.clone(),
         database: config.dbname.clone(),
         mode,
         ca_file: config.sslrootcert.clone(),
         tls: config.tls.clone().unwrap_or_default(),
-        proxy: config.proxy.as_ref().map(ProxySettings::open).transpose()?,
+        proxy: config.proxy.clone(),
     };
     MysqlConnectOptions::from_params(params, Duration::from_millis(config.connect_timeout_ms))
 }

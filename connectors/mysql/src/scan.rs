@@ -35,6 +35,7 @@ macro_rules! reader_config {
             port: $config.port,
             user: $config.user.clone(),
             password: $config.password.clone(),
+            identity: $config.identity.clone(),
             dbname: $config.dbname.clone(),
             sslmode: $config.sslmode.map(reader_tls_mode),
             sslrootcert: $config.sslrootcert.clone(),

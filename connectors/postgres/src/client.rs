@@ -99,7 +99,7 @@ async fn connect_to(
     server: &PgHost,
     statement_timeout_ms: u64,
 ) -> Result<PgClientHandle, ConnectorError> {
-    let mut options = settings.options.clone();
+    let mut options = settings.login_options(server).await?;
     options.host(&server.host).port(server.port);
     if let Some(ip) = server.address {
         options.hostaddr(ip);

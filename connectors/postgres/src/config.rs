@@ -8,6 +8,7 @@ use std::path::Path;
 
 use hermod_connectors_kit::connection::{
     access::{TlsSettings, check_host, check_transport},
+    identity::{IdentitySettings, IdentityTarget},
     proxy::ProxySettings,
 };
 use hermod_connectors_sql::tls_mode::PostgresTlsMode;
@@ -24,6 +25,7 @@ pub(crate) struct PgConnectionFields<'a> {
     pub(crate) port: u16,
     pub(crate) user: Option<&'a str>,
     pub(crate) password: Option<&'a Secret>,
+    pub(crate) identity: Option<&'a IdentitySettings>,
     pub(crate) dbname: Option<&'a str>,
     pub(crate) sslmode: Option<PostgresTlsMode>,
     pub(crate) sslrootcert: Option<&'a Path>,
@@ -89,6 +91,13 @@ impl<'a> PgConnectionFields<'a> {
                     "cannot be combined with `connection_string`; set it there instead",
                 );
             }
+        }
+        if let Some(identity) = self.identity {
+            identity.check(
+                IdentityTarget::Database,
+                &[("password", self.password.is_some())],
+                problems,
+            );
         }
         self.check_connectable(problems);
     }

@@ -17,6 +17,7 @@ mod client;
 pub mod compat;
 mod config;
 mod error;
+mod managed;
 mod name;
 mod quote;
 pub mod reader;

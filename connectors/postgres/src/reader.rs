@@ -52,6 +52,7 @@ fn with_connection_fields<T>(
         port: config.port.unwrap_or(default_port()),
         user: config.user.as_deref(),
         password: config.password.as_ref(),
+        identity: config.identity.as_ref(),
         dbname: config.dbname.as_deref(),
         sslmode: config.sslmode,
         sslrootcert: config.sslrootcert.as_deref(),

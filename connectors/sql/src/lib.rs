@@ -16,6 +16,7 @@
 
 pub mod filter;
 mod hex;
+pub mod managed;
 pub mod name;
 pub mod query;
 pub mod scan;

@@ -151,6 +151,11 @@ impl GroupMemberState {
         }
     }
 
+    pub(super) fn take_duplicates(&mut self) -> Vec<hermod_sdk::Text> {
+        let sink = self.sink.as_mut();
+        sink.map_or_else(Vec::new, |sink| sink.take_duplicates())
+    }
+
     /// Returns the sink's notices, each naming the member.
     pub(super) fn take_notices(&mut self) -> Vec<TableNotice> {
         self.keep_notices();

@@ -271,6 +271,13 @@ impl Sink for GroupSink {
         join_all(closing).await.into_iter().collect()
     }
 
+    fn take_duplicates(&mut self) -> Vec<hermod_sdk::Text> {
+        let members = self.members.iter_mut();
+        members
+            .flat_map(GroupMemberState::take_duplicates)
+            .collect()
+    }
+
     fn take_notices(&mut self) -> Vec<TableNotice> {
         let members = self.members.iter_mut();
         members.flat_map(GroupMemberState::take_notices).collect()

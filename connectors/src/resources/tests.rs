@@ -12,11 +12,13 @@ const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.usern
     idempotency_namespace inbox_prefix incremental_column index items key key_field key_header key_metadata key_prefix \
     message_id pages.parameter pages.path pattern payload_field pipeline primary_id proxy.username publication_name query \
     queue queue_name schedule sheet sink_ids slot_name stream stream_name subject subprotocols suffix table tables time \
-    timezone token_topic topic topics user username vhost";
+    timezone identity.access_key identity.audience identity.client_id identity.external_id identity.profile identity.region \
+    identity.role_arn identity.scope identity.service identity.tenant_id include_headers kms_key_id public_url sentinel_master \
+    sentinel_username topic_pattern token_topic topic topics user username vhost";
 
 /// String keys that resource discovery inspects.
 const RESOURCE_KEYS: &str = "account addr brokers bucket connection_string endpoint filename host local_path path \
-    proxy.url region spool_dir sslrootcert tls.ca_file tls.certificate_file tls.key_file tls_ca_file uri url";
+    identity.ca_file identity.token_url proxy.url region spool_dir sslrootcert tls.ca_file tls.certificate_file tls.key_file tls_ca_file uri url";
 
 fn collect_string_keys(schema: &Value, name: &str, keys: &mut BTreeSet<String>) {
     let branches = ["anyOf", "oneOf", "allOf"].map(|key| schema[key].as_array());
@@ -92,6 +94,9 @@ fn finds_resources_in_every_config_notation() {
         ["sqlite", {"path": "x.db"}, "path x.db"],
         ["webhook", {"path": "orders"}, ""],
         ["redis", {"addr": "rediss://a/2"}, "a:6379"],
+        ["redis", {"addr": "a, b:7", "sentinel_master": "m"}, "a:26379, b:7"],
+        ["kafka", {"brokers": ["a:1"], "identity": {"type": "aws", "instance_credentials": "yes"}}, "InstanceCredentials, a:1"],
+        ["http", {"url": "http://a/", "identity": {"type": "oauth2", "token_url": "https://i/t", "ca_file": "/c"}}, "i:443, tls /c, a:80"],
         ["kafka", {"brokers": "a:1, [::1]:2"}, "a:1, [::1]:2"],
         ["nats", {"url": "nats://a, b:5"}, "a:4222, b:5"],
         ["s3", {"bucket": "b", "region": "r", "instance_credentials": "true"}, "InstanceCredentials, s3.r.amazonaws.com:443"],

@@ -4,7 +4,9 @@ mod scan;
 
 use std::path::PathBuf;
 
-use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
+use hermod_connectors_kit::connection::{
+    access::TlsSettings, identity::IdentitySettings, proxy::ProxySettings,
+};
 use hermod_connectors_mysql::reader::{self as mysql_reader, MysqlReader};
 use hermod_connectors_postgres::reader::{self as postgres_reader, PostgresReader};
 use hermod_connectors_sql::{
@@ -65,6 +67,11 @@ pub struct SqlQueryConfig {
     /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
+    /// Logs in with short-lived tokens instead of a password: IAM authentication of Amazon RDS or
+    /// Cloud SQL, or Microsoft Entra ID. TLS is then required unless `sslmode` is `disable`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// The database name.
     #[serde(default)]
     pub dbname: Option<String>,
@@ -151,6 +158,7 @@ impl SqlQueryConfig {
             port: None,
             user: None,
             password: None,
+            identity: None,
             dbname: None,
             sslmode: None,
             sslrootcert: None,
@@ -229,6 +237,7 @@ impl SqlQueryConfig {
             port: self.port,
             user: self.user.clone(),
             password: self.password.clone(),
+            identity: self.identity.clone(),
             dbname: self.dbname.clone(),
             sslmode: self.sslmode,
             sslrootcert: self.sslrootcert.clone(),

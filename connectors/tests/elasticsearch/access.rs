@@ -131,3 +131,27 @@ fn rejects_invalid_config() {
         assert!(!problems.to_string().contains("secret"));
     }
 }
+
+#[tokio::test]
+async fn compressed_and_signed_requests_are_indexed() {
+    let (server, index) = (OpenSearchTestServer::shared(), unique_name());
+    let identity =
+        json!({"type": "aws", "access_key": "a", "secret_key": "b", "region": "eu-west-1"});
+    let config = json!({"compression": "gzip", "identity": identity});
+    let mut sink = open(&*factory(&server.url(), &index, config.clone())).await;
+    let outcomes = write(&mut *sink, &batch([Message::new("1", r#"{"n":1}"#)])).await;
+    assert_eq!(outcomes, [RecordOutcome::Written]);
+    assert_eq!(
+        stored_documents(server, &index),
+        [("1".to_owned(), r#"{"n":1}"#.to_owned())]
+    );
+
+    let observer = MockHttpServer::start_with(|_| MockHttpAction::status(403));
+    probe_error(&observer.url(""), config).await;
+    let requests = observer.seen();
+    let signature = requests[0].header("authorization").unwrap();
+    assert!(
+        signature.contains("/eu-west-1/es/aws4_request"),
+        "{signature}"
+    );
+}

@@ -45,17 +45,88 @@ async fn expired_page_token_restarts_poll_from_watermark() {
 }
 
 #[tokio::test]
-async fn repeated_page_token_is_reported_instead_of_looping() {
-    let server = MockHttpServer::start_with(|_| reply(&json!({"data": [1], "next": "same"})));
-    let overrides = json!({"data_path": "data", "pages": cursor()});
+async fn poll_ends_on_any_cycle_of_page_tokens_and_emits_each_record_once() {
+    // Each page is its token, its record and the next token.
+    let cycles: [&'static [(&str, u64, &str)]; 4] = [
+        &[("", 1, "A"), ("A", 2, "B"), ("B", 3, "B")],
+        &[("", 1, "A"), ("A", 2, "B"), ("B", 3, "A")],
+        &[("", 1, "A"), ("A", 2, "B"), ("B", 3, "C"), ("C", 1, "A")],
+        &[("", 1, "A"), ("A", 1, "A")],
+    ];
+    for pages in cycles {
+        let server = MockHttpServer::start_with(move |request| {
+            let token = request
+                .target
+                .split_once('=')
+                .map_or("", |(_, token)| token);
+            let (_, record, next) = pages.iter().find(|page| page.0 == token).unwrap();
+            reply(&json!({"data": [record], "next": next}))
+        });
+        let overrides = json!({"data_path": "data", "pages": cursor(), "poll_interval_ms": 60_000});
+        let mut reader = open(&config(&server, &overrides), None).await;
+        let expected = if pages.len() == 2 {
+            &["1"][..]
+        } else {
+            &["1", "2", "3"]
+        };
+        assert_eq!(reader.payloads(expected.len()).await, expected);
+        assert!(
+            tokio::time::timeout(Duration::from_millis(300), reader.payloads(1))
+                .await
+                .is_err()
+        );
+        assert!(server.seen().len() <= pages.len() + 1);
+        let warning = reader.source.report().warning;
+        assert_eq!(
+            warning.is_some_and(|text| text.contains("repeats the first")),
+            pages.len() == 2
+        );
+    }
+}
+
+#[tokio::test]
+async fn reads_every_page_of_a_scroll_whose_token_never_changes() {
+    let page = std::sync::atomic::AtomicU64::new(1);
+    let server = MockHttpServer::start_with(move |_| {
+        let number = page.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        let data: Vec<u64> = (number <= 4).then_some(number).into_iter().collect();
+        reply(&json!({"data": data, "next": "same"}))
+    });
+    let overrides = json!({"data_path": "data", "pages": cursor(), "poll_interval_ms": 60_000});
     let mut reader = open(&config(&server, &overrides), None).await;
-    let error = reader.read_error().await;
-    assert!(
-        error
-            .report()
-            .contains("links to a next page that was already read")
-    );
-    assert_eq!(server.seen().len(), 2);
+    assert_eq!(reader.payloads(4).await, ["1", "2", "3", "4"]);
+}
+
+#[tokio::test]
+async fn two_equal_numbered_pages_do_not_end_the_poll() {
+    let server = MockHttpServer::start_with(|request| {
+        let page: usize = parameter(request, "page").unwrap().parse().unwrap();
+        reply(&json!(
+            [1, 2, 2, 3].get(page - 1).into_iter().collect::<Vec<_>>()
+        ))
+    });
+    let overrides =
+        json!({"pages": {"type": "number", "parameter": "page"}, "poll_interval_ms": 60_000});
+    let mut reader = open(&config(&server, &overrides), None).await;
+    assert_eq!(reader.payloads(4).await, ["1", "2", "2", "3"]);
+}
+
+#[tokio::test]
+async fn error_in_a_successful_response_is_not_an_empty_page() {
+    for body in [
+        json!({"ok": false, "error": "invalid_token"}),
+        json!({"data": null, "errors": [{"message": "invalid_token"}]}),
+    ] {
+        let server = MockHttpServer::start_with(move |_| reply(&body));
+        let overrides = json!({"data_path": "data", "data_optional": true});
+        let mut reader = open(&config(&server, &overrides), None).await;
+        let error = reader.read_batch().await.unwrap_err();
+        assert!(
+            error.report().contains("invalid_token"),
+            "{}",
+            error.report()
+        );
+    }
 }
 
 #[tokio::test]

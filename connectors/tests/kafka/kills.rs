@@ -14,7 +14,7 @@ use hermod_testkit::{KafkaTestBroker, KafkaTestRecord, SeverableTcpProxy, SweepR
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::{batch, context, killable_server, source};
+use super::{batch, context, source};
 
 /// Number of seeds in a regular test run.
 const RUNS: u64 = 1;
@@ -34,8 +34,10 @@ struct CopiedRecordLog {
 struct KafkaSweep<'a> {
     seed: u64,
     rng: SweepRng,
-    server: &'a mut KafkaTestBroker,
-    proxy: SeverableTcpProxy,
+    brokers: &'a mut [KafkaTestBroker],
+    proxies: Vec<SeverableTcpProxy>,
+    /// The broker that is killed and stays down for the rest of the run.
+    victim: usize,
     source: Value,
     sink: Value,
     log: CopiedRecordLog,
@@ -76,11 +78,11 @@ impl KafkaSweep<'_> {
             .is_some_and(|threshold| self.log.written >= threshold)
         {
             self.kill_at = None;
-            self.server.restart();
-            self.record_fault("killed the server");
+            self.brokers[self.victim].kill();
+            self.record_fault("killed a broker");
         }
         if self.rng.roll(12) == 0 {
-            self.proxy.cut();
+            self.proxies.iter().for_each(SeverableTcpProxy::cut);
             self.record_fault("cut the connections");
         }
     }
@@ -207,7 +209,8 @@ fn normalized_records(server: &KafkaTestBroker, topic: &str) -> Vec<KafkaTestRec
     records
 }
 
-async fn sweep(server: &mut KafkaTestBroker, seed: u64) -> BTreeMap<&'static str, u32> {
+async fn sweep(cluster: &mut [KafkaTestBroker], seed: u64) -> BTreeMap<&'static str, u32> {
+    let server = &cluster[0];
     let (from, to) = (format!("from-{seed}"), format!("to-{seed}"));
     server.create(&from, PARTITIONS as u32, &[]);
     server.create(&to, PARTITIONS as u32, &[]);
@@ -215,26 +218,32 @@ async fn sweep(server: &mut KafkaTestBroker, seed: u64) -> BTreeMap<&'static str
         .map(|number| KafkaTestRecord::new(&format!("k{}", number % 50), &number.to_string()));
     server.produce(&from, &records.collect::<Vec<_>>());
 
-    let (advertised_port, broker_port) = server.wire();
-    let proxy = SeverableTcpProxy::between(advertised_port, broker_port).await;
-    let brokers = [format!("127.0.0.1:{advertised_port}")];
+    let (mut proxies, mut brokers) = (Vec::new(), Vec::new());
+    for (advertised_port, broker_port) in cluster.iter().map(KafkaTestBroker::wire) {
+        proxies.push(SeverableTcpProxy::between(advertised_port, broker_port).await);
+        brokers.push(format!("127.0.0.1:{advertised_port}"));
+    }
     let mut rng = SweepRng::of(seed);
     let kill_at = RECORDS / 4 + rng.roll(RECORDS as u64 / 2) as usize;
     let sink = json!({"brokers": brokers});
+    let victim = rng.roll(cluster.len() as u64) as usize;
     let mut sweep = KafkaSweep {
         seed,
         rng,
-        proxy,
+        proxies,
+        victim,
         source: json!({"brokers": brokers, "topics": [from]}),
         sink: super::config(server, &to, sink),
         log: CopiedRecordLog::default(),
         kill_at: Some(kill_at),
         faults: BTreeMap::new(),
         started: Instant::now(),
-        server,
+        brokers: cluster,
     };
     sweep.run().await;
     let faults = sweep.faults;
+    cluster[victim].restart();
+    let server = &cluster[0];
     let (expected, actual) = (
         normalized_records(server, &from),
         normalized_records(server, &to),
@@ -253,12 +262,12 @@ async fn sweep(server: &mut KafkaTestBroker, seed: u64) -> BTreeMap<&'static str
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_record_arrives_exactly_once_despite_kills() {
-    let mut server = killable_server().await;
+    let mut cluster = KafkaTestBroker::start_three();
     let mut faults: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);
     for seed in seeds.clone() {
         println!("seed {seed}");
-        for (fault, count) in sweep(&mut server, seed).await {
+        for (fault, count) in sweep(&mut cluster, seed).await {
             *faults.entry(fault).or_default() += count;
         }
     }

@@ -88,6 +88,57 @@ async fn detects_recreated_topic() {
 }
 
 #[tokio::test]
+async fn i3_topic_recreated_while_running_is_not_read_from_the_old_offset() {
+    let server = shared();
+    let fill = |count: usize| {
+        server.create("k2-live", 1, &[]);
+        server.produce("k2-live", &vec![KafkaTestRecord::new("k", "v"); count]);
+    };
+    fill(1);
+    let mut reader = open(server, "k2-live", json!({}), None).await;
+    reader.read(1).await;
+    server.remove("k2-live");
+    fill(3);
+    reader
+        .try_next()
+        .await
+        .expect_err("the recreated topic must be detected");
+}
+
+#[tokio::test]
+async fn reads_partitions_added_while_running_and_after_a_crash() {
+    let server = shared();
+    server.create("k3-live", 1, &[]);
+    let grow = |partition: i32| {
+        server.grow("k3-live", partition as u32 + 1);
+        let record = KafkaTestRecord {
+            partition: Some(partition),
+            ..KafkaTestRecord::new("k", "v")
+        };
+        server.produce("k3-live", &[record]);
+    };
+    server.produce("k3-live", &[KafkaTestRecord::new("k", "v")]);
+    let mut reader = open(server, "k3-live", json!({}), None).await;
+    reader.read(1).await;
+    let patience = Duration::from_mins(1);
+    grow(1);
+    assert_eq!(
+        &*timeout(patience, reader.read(1)).await.unwrap()[0].id,
+        "k3-live/1/0"
+    );
+    // Without `close`, the static member keeps its place and its assignment.
+    let position = reader.position.clone();
+    drop(reader);
+    grow(2);
+    let mut reader = open(server, "k3-live", json!({}), position).await;
+    assert_eq!(
+        &*timeout(patience, reader.read(1)).await.unwrap()[0].id,
+        "k3-live/2/0"
+    );
+    reader.source.close().await.unwrap();
+}
+
+#[tokio::test]
 async fn reads_added_partition_from_beginning() {
     let server = shared();
     server.create("k3", 1, &[]);

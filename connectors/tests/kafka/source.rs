@@ -163,6 +163,32 @@ async fn source_kafka() {
 }
 
 #[tokio::test]
+async fn shares_a_group_with_a_member_that_uses_an_eager_assignor() {
+    let server = shared();
+    for assignor in ["RangeAssignor", "RoundRobinAssignor"] {
+        server.create(assignor, 4, &[]);
+        server.join_with_assignor(assignor, assignor, assignor);
+        let mut reader = open(server, assignor, json!({"group_id": assignor}), None).await;
+        while server.assigned(assignor) != 2 {
+            let read = tokio::time::timeout(Duration::from_millis(200), reader.next()).await;
+            assert!(read.is_err(), "no new messages: {read:?}");
+        }
+        let records = (0..4).map(|partition| KafkaTestRecord {
+            partition: Some(partition),
+            ..KafkaTestRecord::new("k", "v")
+        });
+        server.produce(assignor, &records.collect::<Vec<_>>());
+        let ours = reader.read(2).await;
+        let mut ids: Vec<_> = ours.iter().map(|message| message.id.to_string()).collect();
+        let theirs = server.leave(assignor, 2).into_iter();
+        ids.extend(theirs.map(|record| format!("{assignor}/{}/0", record.partition.unwrap())));
+        ids.sort();
+        assert_eq!(ids, [0, 1, 2, 3].map(|n| format!("{assignor}/{n}/0")));
+        reader.source.close().await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn moved_partition_has_one_owner_and_only_its_offset_is_dropped() {
     let server = shared();
     server.create("shared-out", 4, &[]);

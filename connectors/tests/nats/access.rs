@@ -210,3 +210,32 @@ fn rejects_invalid_config_before_connecting() {
     let multiple_servers = json!({"url": "nats://a:4222, tls://b", "subject": "x"});
     assert!(entry.configure(&multiple_servers).is_ok());
 }
+
+#[tokio::test]
+async fn connection_limit_is_an_outage_and_is_named() {
+    let server = NatsTestServer::start_with("max_connections: 1");
+    let _only_client = NatsTestClient::connect(&server).await;
+    let (kind, report) = probe(&server, json!({})).await.unwrap_err();
+    assert_eq!(kind, ErrorKind::Unavailable, "{report}");
+    assert!(report.contains("`max_connections`"), "{report}");
+}
+
+#[tokio::test]
+async fn i3_different_payload_with_a_known_id_is_rejected_and_a_repeat_is_counted() {
+    let client = NatsTestClient::connect(NatsTestServer::shared()).await;
+    let name = client.create_stream(stream::Config::default()).await;
+    let factory = client.sink(&format!("{name}.orders"), json!({}));
+    let mut sink = open_sink(&*factory).await;
+    for (payload, is_written, duplicates) in
+        [("placed", true, 0), ("placed", true, 1), ("paid", false, 0)]
+    {
+        let outcomes = write(&mut *sink, &batch([Message::new("order-7", payload)])).await;
+        assert_eq!(
+            outcomes == [RecordOutcome::Written],
+            is_written,
+            "{outcomes:?}"
+        );
+        assert_eq!(sink.take_duplicates().len(), duplicates, "{payload}");
+    }
+    assert_eq!(client.stored_messages(&name).await.len(), 1);
+}

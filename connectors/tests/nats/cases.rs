@@ -104,6 +104,24 @@ async fn verifies_duplicates_reported_by_server() {
 }
 
 #[tokio::test]
+async fn i3_different_message_with_a_known_id_is_rejected_after_a_restart() {
+    let client = NatsTestClient::connect(NatsTestServer::shared()).await;
+    let name = client.create_stream(stream::Config::default()).await;
+    let factory = client.sink(&format!("{name}.x"), no_overrides());
+    write(
+        &mut *open_sink(&*factory).await,
+        &batch([Message::new("1", "a")]),
+    )
+    .await;
+    let outcomes = write(
+        &mut *open_sink(&*factory).await,
+        &batch([Message::new("1", "b")]),
+    )
+    .await;
+    assert!(reasons(&outcomes)[0].contains("already has another message"));
+}
+
+#[tokio::test]
 async fn intentional_resend_needs_new_id() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;

@@ -97,3 +97,28 @@ async fn connects_through_proxy() {
     write(&mut *sink, &text_batch(&["1"])).await;
     assert_eq!(proxy.seen().await, [format!("127.0.0.1:{}", server.port())]);
 }
+
+#[tokio::test]
+async fn connection_limit_is_an_outage_and_not_a_permission_problem() {
+    let server = RabbitMqTestBroker::shared().read().await;
+    server.eval(
+        "rabbit_vhost:add(<<\"full\">>, <<\"t\">>), \
+         rabbit_auth_backend_internal:set_permissions(<<\"guest\">>, <<\"full\">>, <<\".*\">>, <<\".*\">>, <<\".*\">>, <<\"t\">>), \
+         rabbit_vhost_limit:set(<<\"full\">>, [{<<\"max-connections\">>, 0}], <<\"t\">>).",
+    );
+    let refused = probe(server.port(), json!({"vhost": "full"})).await;
+    let (kind, report) = refused.unwrap_err();
+    assert_eq!(kind, ErrorKind::Unavailable, "{report}");
+    assert!(report.contains("raise the limit"), "{report}");
+}
+
+#[tokio::test]
+async fn reserved_name_is_not_a_permission_problem() {
+    let server = RabbitMqTestBroker::shared().read().await;
+    let overrides = json!({"queue_name": "amq.orders", "create": "classic"});
+    let factory = sink_factory("rabbitmq_queue", &config(server.port(), &overrides));
+    let opened = factory.open(super::sink_context()).await;
+    let error = opened.map(drop).unwrap_err();
+    assert!(!error.is_denied(), "{}", error.report());
+    assert!(error.report().contains("`amq.`"), "{}", error.report());
+}

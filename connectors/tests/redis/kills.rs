@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use hermod_sdk::{Batch, ConnectorError, ErrorPolicy, Message, Sink, SinkWriteResult};
-use hermod_testkit::{RedisTestServer, SweepRng, sweep_seeds};
+use hermod_testkit::{RedisTestDeployment, RedisTestServer, SweepRng, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
@@ -183,6 +183,12 @@ async fn read(seed: u64, config: Value, acknowledges: bool) -> Vec<u64> {
     stored
 }
 
+fn stored_numbers(server: &RedisTestServer, stream: &str) -> Vec<u64> {
+    let entries = "local all = {} for _, e in ipairs(redis.call('XRANGE', KEYS[1], '-', '+')) do all[#all + 1] = e[2][#e[2]] end return all";
+    let entries = server.cli(&["EVAL", entries, "1", stream]);
+    entries.lines().map(|line| line.parse().unwrap()).collect()
+}
+
 async fn sweep(server: RedisTestServer, seed: u64) -> RedisTestServer {
     let stream = format!("sweep-{seed}");
     let config = super::config(&server, &stream, &json!({}));
@@ -194,9 +200,7 @@ async fn sweep(server: RedisTestServer, seed: u64) -> RedisTestServer {
         read(seed, grouped, true)
     );
     let expected: Vec<u64> = (0..MESSAGES).collect();
-    let entries = "local all = {} for _, e in ipairs(redis.call('XRANGE', KEYS[1], '-', '+')) do all[#all + 1] = e[2][#e[2]] end return all";
-    let entries = server.cli(&["EVAL", entries, "1", &stream]);
-    let entries: Vec<u64> = entries.lines().map(|line| line.parse().unwrap()).collect();
+    let entries = stored_numbers(&server, &stream);
     assert!(
         entries == expected,
         "seed {seed}: the stream holds {} entries",
@@ -223,4 +227,91 @@ async fn each_message_is_stored_once_and_read_despite_kills() {
         println!("seed {seed}");
         server = sweep(server, seed).await;
     }
+}
+
+/// Writes all messages, retrying as the engine does, and signals when `threshold` is reached.
+async fn write_through_failover(
+    seed: u64,
+    config: Value,
+    threshold: u64,
+    reached: tokio::sync::oneshot::Sender<()>,
+) {
+    let (mut rng, mut reached) = (SweepRng::of(seed), Some(reached));
+    let mut sink = open(seed, &config).await;
+    let (mut next, deadline) = (0, Instant::now() + 2 * TIMEOUT);
+    while next < MESSAGES {
+        assert!(
+            Instant::now() < deadline,
+            "seed {seed}: {next} were written"
+        );
+        if let Some(reached) = reached.take_if(|_| next >= threshold) {
+            reached.send(()).unwrap();
+        }
+        let last = (next + 1 + rng.roll(30)).min(MESSAGES);
+        match sink.write(&messages(next..last)).await {
+            Ok(result) => {
+                assert_eq!(result, SinkWriteResult::All, "seed {seed}");
+                next = last;
+            }
+            Err(error) => assert_retryable(seed, &error),
+        }
+        sleep(Duration::from_millis(2)).await;
+    }
+}
+
+/// Kills the stream's primary while it is written and read.
+async fn sweep_failovers(mut deployment: RedisTestDeployment, overrides: Value) {
+    for seed in sweep_seeds(1) {
+        println!("seed {seed}");
+        let stream = format!("sweep-{seed}");
+        let mut config = super::config(&deployment.nodes[0], &stream, &overrides);
+        config["addr"] = deployment.address().into();
+        let mut grouped = config.clone();
+        grouped["group"] = json!("g");
+        let (reached, wait) = tokio::sync::oneshot::channel();
+        let key = stream.clone();
+        let fault = spawn_blocking(move || {
+            wait.blocking_recv().unwrap();
+            deployment.fail_over(&key);
+            deployment
+        });
+        let threshold = 500 + SweepRng::of(!seed).roll(MESSAGES / 2);
+        let ((), standalone, in_group) = tokio::join!(
+            write_through_failover(seed, config.clone(), threshold, reached),
+            read(seed, config, false),
+            read(seed, grouped, true)
+        );
+        deployment = fault.await.unwrap();
+        let primary = &deployment.nodes[deployment.primary_of(&stream).unwrap()];
+        let expected: Vec<u64> = (0..MESSAGES).collect();
+        assert!(
+            stored_numbers(primary, &stream) == expected,
+            "seed {seed}: the stream differs"
+        );
+        // Entries that only the old primary had may have been read twice.
+        for read in [standalone, in_group] {
+            assert!(
+                read.into_iter()
+                    .collect::<BTreeSet<u64>>()
+                    .iter()
+                    .eq(&expected),
+                "seed {seed}: a reader missed messages"
+            );
+        }
+        primary.cli(&["FLUSHALL"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i3_confirmed_messages_survive_sentinel_failovers() {
+    sweep_failovers(
+        RedisTestDeployment::start_sentinel(),
+        json!({"sentinel_master": "main"}),
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i3_confirmed_messages_survive_cluster_failovers() {
+    sweep_failovers(RedisTestDeployment::start_cluster(), json!({})).await;
 }

@@ -19,12 +19,35 @@ use super::{
 /// In other tools, one key with an empty path segment fails every listing.
 #[tokio::test]
 async fn malformed_key_is_reported_and_does_not_block_others() {
-    let (server, bucket) = (S3TestServer::shared(), create_bucket());
-    server.put(&bucket, "in/a.json", b"{\"a\":1}");
-    server.put(&bucket, "in//b.json", b"{\"b\":1}");
-    server.put(&bucket, "in/", b"");
-    server.put(&bucket, "in/c d%2F&e.json", b"{\"c\":1}");
-    let config = shared_config(&bucket, &json!({"key_prefix": "in/", "mode": "once"}));
+    // Amazon S3 allows such keys, but MinIO does not.
+    let server = hermod_testkit::MockHttpServer::start_with(|request| {
+        let time =
+            "<LastModified>2026-01-01T00:00:00Z</LastModified><ETag>\"1\"</ETag><Size>7</Size>";
+        let keys = ["in/", "in//b.json", "in/a.json", "in/c d%2F&amp;e.json"];
+        let listing = keys
+            .map(|key| format!("<Contents><Key>{key}</Key>{time}</Contents>"))
+            .concat();
+        let action = hermod_testkit::MockHttpAction::status;
+        let object = |body| {
+            action(206)
+                .with_header("content-range", "bytes 0-6/7")
+                .with_header("etag", "\"1\"")
+                .with_body(body)
+        };
+        match &*request.target {
+            "/b/in/a.json" => object("{\"a\":1}"),
+            "/b/in/c%20d%252F%26e.json" => object("{\"c\":1}"),
+            path if path.contains("list-type") => {
+                action(200).with_body(format!("<ListBucketResult>{listing}</ListBucketResult>"))
+            }
+            _ => action(404),
+        }
+    });
+    let config = config(
+        &server.url(""),
+        "b",
+        &json!({"key_prefix": "in/", "mode": "once"}),
+    );
     let mut reader = S3TestReader::open(&config, None).await;
     assert_eq!(reader.read_to_end().await, ["{\"a\":1}", "{\"c\":1}"]);
     let warning = reader.source.report().warning.expect("a warning about b");

@@ -1,18 +1,25 @@
-//! Injects every kind of fault at random times while messages are written to objects and read back.
+//! Kills the server, cuts connections and cancels calls at random times while messages are written to objects and read back.
 //! Afterward every message must be present in sequence order, and each stored line must have been
 //! read exactly once.
 //!
 //! `make sweep-s3` runs more seeds. The seed determines the faults, but not the interleaving of
 //! server and clients.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use hermod_sdk::{ConnectorError, ErrorPolicy, Position, ReadLimit, Sink};
 use hermod_testkit::{S3TestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
 
-use super::{S3TestReader, config, create_bucket, lines, numbered_batch, open_at_epoch, payload};
+use super::{S3TestReader, config, lines_on, numbered_batch, open_at_epoch, payload};
 
 /// Number of seeds in a regular test run.
 const RUNS: u64 = 2;
@@ -40,6 +47,9 @@ enum SinkRunOutcome {
 struct S3Sweep {
     seed: u64,
     rng: SweepRng,
+    server: Arc<Mutex<S3TestServer>>,
+    /// Number of calls before the one during which the server is killed.
+    calls_until_kill: Option<u64>,
     proxy: SeverableTcpProxy,
     config: Value,
     /// Number of messages the engine has checkpointed as delivered.
@@ -48,14 +58,26 @@ struct S3Sweep {
 }
 
 impl S3Sweep {
-    /// Awaits a call, but may cancel it or cut its connections. Returns `None` if it fails or is
+    /// Awaits a call, but may cancel it, cut its connections or kill the server. Returns `None` if it fails or is
     /// canceled.
     async fn with_fault<T>(
         &mut self,
         call: impl Future<Output = Result<T, ConnectorError>>,
     ) -> Option<T> {
         let delay = Duration::from_micros(self.rng.roll(30_000));
+        let is_kill_due = self.calls_until_kill == Some(0);
+        self.calls_until_kill = self.calls_until_kill.and_then(|calls| calls.checked_sub(1));
         let result = match self.rng.roll(8) {
+            _ if is_kill_due => {
+                let server = Arc::clone(&self.server);
+                let kill = async {
+                    sleep(delay / 4).await;
+                    spawn_blocking(move || server.lock().unwrap().restart())
+                        .await
+                        .unwrap();
+                };
+                tokio::join!(call, kill).0
+            }
             0 => timeout(delay, call).await.ok()?,
             1 | 2 => {
                 let cut = async {
@@ -146,9 +168,12 @@ async fn read(sweep: &mut S3Sweep) -> Vec<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_messages_are_stored_and_read_once_despite_faults() {
+    let server = Arc::new(Mutex::new(S3TestServer::start()));
+    let port = server.lock().unwrap().port();
     for seed in sweep_seeds(RUNS) {
-        let (bucket, mut rng) = (create_bucket(), SweepRng::of(seed));
-        let proxy = SeverableTcpProxy::to(S3TestServer::shared().port()).await;
+        let (bucket, mut rng) = (format!("seed-{seed}"), SweepRng::of(seed));
+        server.lock().unwrap().make(&bucket);
+        let proxy = SeverableTcpProxy::to(port).await;
         let url = format!("http://127.0.0.1:{}", proxy.port());
         let compression = ["none", "gzip"][rng.roll(2) as usize];
         let overrides = json!({"timeout_ms": 2000});
@@ -156,6 +181,8 @@ async fn all_messages_are_stored_and_read_once_despite_faults() {
         config["compression"] = compression.into();
         let mut sweep = S3Sweep {
             seed,
+            server: Arc::clone(&server),
+            calls_until_kill: Some(rng.roll(15)),
             rng,
             proxy,
             config,
@@ -166,8 +193,9 @@ async fn all_messages_are_stored_and_read_once_despite_faults() {
 
         let mut counts: BTreeMap<u64, u32> = BTreeMap::new();
         let mut written = Vec::new();
-        for name in S3TestServer::shared().list(&bucket) {
-            let numbers = lines(&bucket, &name).into_iter();
+        let names = server.lock().unwrap().list(&bucket);
+        for name in names {
+            let numbers = lines_on(&server.lock().unwrap(), &bucket, &name).into_iter();
             let numbers: Vec<u64> = numbers
                 .map(|text| text[5..text.len() - 1].parse().unwrap())
                 .collect();
@@ -186,6 +214,7 @@ async fn all_messages_are_stored_and_read_once_despite_faults() {
         );
 
         sweep.config.as_object_mut().unwrap().remove("compression");
+        sweep.calls_until_kill = Some(sweep.rng.roll(30));
         let read_back = read(&mut sweep).await;
         assert_eq!(read_back, written, "seed {seed}: data read back");
     }

@@ -91,11 +91,13 @@ async fn parquet_columns_use_source_column_types() {
     .await;
     flush(&mut *sink).await;
     assert_eq!(S3TestServer::shared().list(&bucket).len(), 2);
-    let rows = S3TestReader::open(&source_config(&bucket), None)
+    let mut rows = S3TestReader::open(&source_config(&bucket), None)
         .await
         .read_to_end()
         .await;
-    assert_eq!(rows, [text, text, r#"{"id":"a"}"#]);
+    // The two objects are uploaded concurrently.
+    rows.sort();
+    assert_eq!(rows, [r#"{"id":"a"}"#, text, text]);
 }
 
 #[tokio::test]
@@ -265,4 +267,45 @@ async fn i13_an_oversized_file_is_one_dead_letter() {
     let reason = batch[0].unreadable().unwrap();
     assert!(reason.contains("more than 512 MiB"), "{reason}");
     assert_eq!(reader.read_to_end().await, [r#"{"took":"P0M0DT0.000S"}"#]);
+}
+
+#[tokio::test]
+async fn reads_every_codec() {
+    use parquet::{
+        basic::{BrotliLevel, Compression, GzipLevel, ZstdLevel},
+        data_type::Int64Type,
+        file::{properties::WriterProperties, writer::SerializedFileWriter},
+        schema::parser::parse_message_type,
+    };
+    let codecs = [
+        Compression::UNCOMPRESSED,
+        Compression::SNAPPY,
+        Compression::GZIP(GzipLevel::default()),
+        Compression::BROTLI(BrotliLevel::default()),
+        Compression::LZ4,
+        Compression::LZ4_RAW,
+        Compression::ZSTD(ZstdLevel::default()),
+    ];
+    for codec in codecs {
+        let schema = parse_message_type("message row { required int64 n; }").unwrap();
+        let properties = WriterProperties::builder().set_compression(codec).build();
+        let mut file =
+            SerializedFileWriter::new(Vec::new(), schema.into(), properties.into()).unwrap();
+        let mut group = file.next_row_group().unwrap();
+        let mut column = group.next_column().unwrap().unwrap();
+        column
+            .typed::<Int64Type>()
+            .write_batch(&[1, 2], None, None)
+            .unwrap();
+        column.close().unwrap();
+        group.close().unwrap();
+        let bucket = create_bucket();
+        S3TestServer::shared().put(&bucket, "a.parquet", &file.into_inner().unwrap());
+        let mut reader = S3TestReader::open(&source_config(&bucket), None).await;
+        assert_eq!(
+            reader.read_to_end().await,
+            [r#"{"n":1}"#, r#"{"n":2}"#],
+            "{codec}"
+        );
+    }
 }

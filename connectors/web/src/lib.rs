@@ -11,7 +11,7 @@
     reason = "the docs of this internal crate are read with its source"
 )]
 
-mod compat;
+pub mod compat;
 pub mod http;
 pub mod push;
 pub mod sse;

@@ -95,6 +95,11 @@ impl Sink for ReauthenticatingSink {
         }
     }
 
+    fn take_duplicates(&mut self) -> Vec<hermod_sdk::Text> {
+        let sink = self.sink.as_mut();
+        sink.map_or_else(Vec::new, |sink| sink.take_duplicates())
+    }
+
     fn take_notices(&mut self) -> Vec<TableNotice> {
         let sink = self.sink.as_mut();
         sink.map_or_else(Vec::new, |sink| sink.take_notices())

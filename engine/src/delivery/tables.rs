@@ -24,6 +24,8 @@ impl SinkDelivery {
         sink: &mut dyn Sink,
         records: &[SinkRecord],
     ) -> Result<Vec<TableNotice>, StopReason> {
+        self.duplicates
+            .record(&self.workflow, &self.id, &sink.take_duplicates());
         let notices = sink.take_notices();
         self.tables.tracker.apply_notices(Some(&self.id), &notices);
         // After the notices, because the reset for such a truncate repairs nothing.

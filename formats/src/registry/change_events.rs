@@ -4,14 +4,11 @@ use hermod_schemas::SchemaKind;
 use hermod_sdk::{Message, TransformError};
 use serde_json::Value;
 
-use super::{
-    RegistryDecoder,
-    frame::{RegistryFrame, SchemaId},
-};
+use super::{RegistryDecoder, frame::RegistryFrame};
 use crate::{
     Decoder, DecoderOutput, FormatPrepareFuture,
     debezium::{self, ChangeKey},
-    schema_codec,
+    schema_codec, schema_header,
 };
 
 pub(super) struct ChangeEventDecoder(pub(super) RegistryDecoder);
@@ -23,7 +20,11 @@ impl ChangeEventDecoder {
         message: &Message,
         frame: &RegistryFrame<'_>,
     ) -> Result<(Message, Value), TransformError> {
-        let schema = self.0.0.schema(&frame.id).map_err(TransformError::new)?;
+        let schema = self
+            .0
+            .client
+            .schema(&frame.id)
+            .map_err(TransformError::new)?;
         if schema.kind() != SchemaKind::Avro {
             let reason = "`envelope: debezium` requires Avro, but the schema is of another type";
             return Err(TransformError::new(reason));
@@ -38,16 +39,17 @@ impl ChangeEventDecoder {
 
     /// Reads the key. One in Avro is replaced with its JSON, which sinks can use as an ID.
     fn take_key(&self, message: &mut Message) -> Result<Option<ChangeKey>, TransformError> {
-        let bytes = message.key.clone().unwrap_or_default();
-        let Ok(frame) = RegistryFrame::parse(&[], &bytes) else {
+        let original = message.clone();
+        let Some(frame) = RegistryFrame::of_key(&original) else {
             return Ok(ChangeKey::from_json(message));
         };
         let (_, document) = self.document(message, &frame)?;
         message.key = Some(document.to_string().into());
+        schema_header::remove(message, schema_header::KEY);
         let Value::Object(fields) = document else {
             return Ok(None);
         };
-        let row_type = self.0.0.row_type(&frame.id);
+        let row_type = self.0.client.row_type(&frame.id);
         Ok(Some(ChangeKey { fields, row_type }))
     }
 }
@@ -63,7 +65,7 @@ impl Decoder for ChangeEventDecoder {
         let frame = RegistryFrame::parse(message.headers(), &data)?;
         let (decoded, mut envelope) = self.document(&message, &frame)?;
         // I12: without the types, a date would pass as a number.
-        let row_type = self.0.0.row_type(&frame.id).ok_or_else(|| {
+        let row_type = self.0.client.row_type(&frame.id).ok_or_else(|| {
             TransformError::new("the schema is too large or recursive to be a Debezium envelope")
         })?;
         let change = debezium::change(&decoded, &mut envelope, Some(&*row_type), key.as_ref());
@@ -79,19 +81,6 @@ impl Decoder for ChangeEventDecoder {
     }
 
     fn prepare<'a>(&'a self, message: &'a Message) -> Option<FormatPrepareFuture<'a>> {
-        let (client, data) = (&self.0.0, message.payload.bytes());
-        let value = RegistryFrame::parse(message.headers(), &data);
-        let key = RegistryFrame::parse(&[], message.key.as_deref().unwrap_or_default());
-        let ids = [value, key].into_iter().flatten().map(|frame| frame.id);
-        let missing: Vec<SchemaId> = ids.filter(|id| !client.is_cached(id)).collect();
-        if missing.is_empty() {
-            return None;
-        }
-        Some(Box::pin(async move {
-            for id in missing {
-                client.fetch(id).await?;
-            }
-            Ok(())
-        }))
+        self.0.fetch_schemas(message, true)
     }
 }

@@ -8,45 +8,21 @@ use std::{
 };
 
 use hermod_schemas::{ReferencedSchema, Schema, SchemaDefinition, SchemaKind};
-use hermod_sdk::{ConnectorError, ErrorKind, Secret, cause_of_request};
-use reqwest::{Client, RequestBuilder, StatusCode};
+use hermod_sdk::{ConnectorError, ErrorKind};
 use serde::Deserialize;
-use serde_json::{Value, json};
-use url::Url;
+use serde_json::json;
 
-use super::frame::SchemaId;
+use super::{
+    endpoint::{RegistryEndpoint, RegistryTransport},
+    frame::SchemaId,
+};
 use crate::debezium::{avro_schema, connect::ConnectRow};
 
 /// How long a failed schema lookup is cached.
 const NEGATIVE_CACHE_TTL: Duration = Duration::from_secs(10);
 
-/// Timeout for one request.
-const TIMEOUT: Duration = Duration::from_secs(15);
-
-/// Maximum response size (I9). A schema can be 512 KiB, and JSON escaping can expand one character
-/// to six.
-const RESPONSE_BYTES_MAX: usize = 4 << 20;
-
 /// Maximum number of cached schemas per registry (I9).
 const CACHE_ENTRIES_MAX: usize = 10_000;
-
-/// The URL and credentials of a registry.
-#[derive(Clone, PartialEq)]
-pub(super) struct RegistryEndpoint {
-    url: Url,
-    username: Option<String>,
-    password: Option<Secret>,
-}
-
-impl RegistryEndpoint {
-    pub(super) fn new(url: Url, username: Option<String>, password: Option<Secret>) -> Self {
-        Self {
-            url,
-            username,
-            password,
-        }
-    }
-}
 
 /// The cached result of a schema lookup.
 struct SchemaCacheEntry {
@@ -60,8 +36,7 @@ struct SchemaCacheEntry {
 
 /// A client for one registry, shared by all workflows in the process.
 pub(super) struct SchemaRegistryClient {
-    endpoint: RegistryEndpoint,
-    client: Mutex<Option<Client>>,
+    transport: RegistryTransport,
     cache: Mutex<HashMap<SchemaId, SchemaCacheEntry>>,
 }
 
@@ -95,15 +70,14 @@ impl SchemaRegistryClient {
         let mut clients = lock(&CLIENTS);
         if let Some(cached) = clients
             .iter()
-            .find(|client_entry| client_entry.endpoint == endpoint)
+            .find(|client_entry| client_entry.transport.endpoint == endpoint)
         {
             return cached.clone();
         }
         // Drop clients that no workflow uses anymore.
         clients.retain(|client_entry| Arc::strong_count(client_entry) > 1);
         let client = Arc::new(Self {
-            endpoint,
-            client: Mutex::default(),
+            transport: RegistryTransport::new(endpoint),
             cache: Mutex::default(),
         });
         clients.push(client.clone());
@@ -150,7 +124,7 @@ impl SchemaRegistryClient {
             ),
         };
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
-        let response: Option<RegistrySchemaResponse> = self.get(&path).await?;
+        let response: Option<RegistrySchemaResponse> = self.transport.request(&path, None).await?;
         let avro = response
             .as_ref()
             .filter(|response| matches!(response.schema_type.as_deref(), None | Some("AVRO")));
@@ -212,7 +186,11 @@ impl SchemaRegistryClient {
             }
             let version = reference.version.to_string();
             let path = ["subjects", &reference.subject, "versions", &version];
-            let Some(dependency) = self.get::<RegistrySchemaResponse>(&path).await? else {
+            let Some(dependency) = self
+                .transport
+                .request::<RegistrySchemaResponse>(&path, None)
+                .await?
+            else {
                 let (subject, version) = (reference.subject, reference.version);
                 return Ok(Err(format!(
                     "references version {version} of `{subject}`, which does not exist"
@@ -225,141 +203,49 @@ impl SchemaRegistryClient {
         Ok(Schema::compile(&definition).map_err(|error| error.message))
     }
 
-    /// Registers a schema if it does not exist yet, and returns its ID.
-    pub(super) async fn register(
+    /// Returns the ID of a schema. It is looked up first, which read-only credentials may do, and
+    /// registered only if it is missing and `may_register` is set.
+    pub(super) async fn schema_id(
         &self,
         subject: &str,
         definition: &SchemaDefinition,
+        may_register: bool,
     ) -> Result<u32, ConnectorError> {
         #[derive(Deserialize)]
-        struct RegisterSchemaResponse {
+        struct SchemaIdResponse {
             id: u32,
         }
         let kind = definition.kind.as_str().to_uppercase();
         let body = json!({"schema": definition.text, "schemaType": kind});
-        let url = self.url(&["subjects", subject, "versions"]);
-        let request = self
-            .client()?
-            .post(url)
-            .header("content-type", "application/json");
-        let response = self.send(request.body(body.to_string())).await?;
-        match response {
-            (status, text) if status.is_success() => {
-                let registered = serde_json::from_str::<RegisterSchemaResponse>(&text);
-                Ok(registered.map_err(|_| self.unexpected_response())?.id)
+        let path = ["subjects", subject, "versions"];
+        match self
+            .transport
+            .request::<SchemaIdResponse>(&path[..2], Some(&body))
+            .await
+        {
+            Ok(Some(found)) => return Ok(found.id),
+            Err(error) if !may_register => return Err(error),
+            Ok(None) if !may_register => {
+                let message = format!("the schema is not registered under `{subject}`");
+                let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
+                return Err(error.with_remedy("register it, or remove `auto_register: false`"));
             }
-            (status, text) => {
-                let message = format!(
-                    "the registry rejected the schema for `{subject}`: {}",
-                    describe_error(status, &text)
-                );
-                // Nothing can be written until an operator fixes this.
-                Err(ConnectorError::new(ErrorKind::Internal, message))
-            }
+            // Registering is idempotent, and the credentials may allow only that.
+            Ok(None) | Err(_) => {}
         }
+        let registered = self
+            .transport
+            .request::<SchemaIdResponse>(&path, Some(&body))
+            .await;
+        let registered = registered.map_err(|error| {
+            error.reworded(format!(
+                "cannot register the schema under `{subject}`: {}",
+                error.report()
+            ))
+        })?;
+        registered.map(|registered| registered.id).ok_or_else(|| {
+            let message = format!("the registry did not accept the schema for `{subject}`");
+            ConnectorError::new(ErrorKind::Internal, message)
+        })
     }
-
-    /// Sends a GET request. Returns `None` if the resource does not exist.
-    async fn get<T: for<'a> Deserialize<'a>>(
-        &self,
-        path: &[&str],
-    ) -> Result<Option<T>, ConnectorError> {
-        let request = self.client()?.get(self.url(path));
-        match self.send(request).await? {
-            (StatusCode::NOT_FOUND, _) => Ok(None),
-            (status, text) if status.is_success() => serde_json::from_str(&text)
-                .map(Some)
-                .map_err(|_| self.unexpected_response()),
-            (status, text) => {
-                let message = format!(
-                    "the registry rejected the request: {}",
-                    describe_error(status, &text)
-                );
-                Err(ConnectorError::new(ErrorKind::Internal, message))
-            }
-        }
-    }
-
-    fn unexpected_response(&self) -> ConnectorError {
-        let url = &self.endpoint.url;
-        let message =
-            format!("unexpected response from `{url}`; check that it is a schema registry");
-        ConnectorError::new(ErrorKind::Unavailable, message)
-    }
-
-    fn url(&self, path: &[&str]) -> Url {
-        let mut url = self.endpoint.url.clone();
-        if let Ok(mut segments) = url.path_segments_mut() {
-            segments.pop_if_empty().extend(path);
-        }
-        url
-    }
-
-    fn client(&self) -> Result<Client, ConnectorError> {
-        let mut guard = lock(&self.client);
-        if let Some(client) = &*guard {
-            return Ok(client.clone());
-        }
-        // Another part of the process may already have installed a provider.
-        drop(rustls::crypto::ring::default_provider().install_default());
-        let client = Client::builder()
-            .user_agent(concat!("hermod/", env!("CARGO_PKG_VERSION")))
-            .timeout(TIMEOUT)
-            .redirect(reqwest::redirect::Policy::none())
-            .build()
-            .map_err(|error| {
-                ConnectorError::new(ErrorKind::Internal, "cannot create the HTTP client")
-                    .with_source(error.without_url())
-            })?;
-        Ok(guard.insert(client).clone())
-    }
-
-    /// Sends a request. Connection failures, authentication failures and transient statuses are
-    /// returned as errors.
-    async fn send(&self, request: RequestBuilder) -> Result<(StatusCode, String), ConnectorError> {
-        let RegistryEndpoint {
-            url,
-            username,
-            password,
-        } = &self.endpoint;
-        let unreachable = |error: reqwest::Error| {
-            let message = format!("cannot reach the schema registry at `{url}`");
-            ConnectorError::new(ErrorKind::Unavailable, message)
-                .with_source(cause_of_request(&error.without_url()))
-        };
-        let request = match username {
-            Some(username) => {
-                let password = password.as_ref().map(Secret::resolve).transpose()?;
-                request.basic_auth(username, password)
-            }
-            None => request,
-        };
-        let mut response = request.send().await.map_err(unreachable)?;
-        let (status, mut text) = (response.status(), Vec::new());
-        while let Some(chunk) = response.chunk().await.map_err(unreachable)? {
-            text.extend_from_slice(&chunk);
-            if text.len() > RESPONSE_BYTES_MAX {
-                return Err(self.unexpected_response());
-            }
-        }
-        let text = String::from_utf8_lossy(&text).into_owned();
-        let kind = match status.as_u16() {
-            401 | 403 => ErrorKind::ACTION_REQUIRED,
-            408 | 425 | 429 | 500.. => ErrorKind::Unavailable,
-            _ => return Ok((status, text)),
-        };
-        let message = format!(
-            "the schema registry at `{url}` rejected the request: {}",
-            describe_error(status, &text)
-        );
-        Err(ConnectorError::new(kind, message).denied())
-    }
-}
-
-/// Formats the status and message of an error response.
-fn describe_error(status: StatusCode, text: &str) -> String {
-    let body = serde_json::from_str::<Value>(text).unwrap_or_default();
-    let message = body["message"].as_str().unwrap_or_default();
-    let message: String = message.chars().take(300).collect();
-    format!("{status} {message}").trim().to_owned()
 }

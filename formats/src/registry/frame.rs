@@ -6,10 +6,9 @@
 
 use bytes::Bytes;
 use hermod_schemas::{Schema, SchemaKind};
-use hermod_sdk::{Text, TransformError};
+use hermod_sdk::{Message, Text, TransformError};
 
-/// The header that holds the schema ID of a value.
-const HEADER: &str = "__value_schema_id";
+use crate::schema_header;
 
 /// Maximum nesting depth of Protobuf message definitions.
 const PATH_MAX: i64 = 32;
@@ -30,11 +29,34 @@ pub(super) struct RegistryFrame<'a> {
 }
 
 impl<'a> RegistryFrame<'a> {
+    /// Parses a value.
     pub(super) fn parse(
         headers: &'a [(Text, Bytes)],
         data: &'a [u8],
     ) -> Result<Self, TransformError> {
-        if let Some((_, header)) = headers.iter().find(|(name, _)| *name == HEADER) {
+        Self::parse_with(schema_header::VALUE, headers, data)
+    }
+
+    /// Parses the key of a message; `None` if it has none or the key names no schema.
+    pub(super) fn of_key(message: &'a Message) -> Option<Self> {
+        Self::parse_with(
+            schema_header::KEY,
+            message.headers(),
+            message.key.as_deref()?,
+        )
+        .ok()
+    }
+
+    fn parse_with(
+        header: &str,
+        headers: &'a [(Text, Bytes)],
+        data: &'a [u8],
+    ) -> Result<Self, TransformError> {
+        // Like Kafka's `lastHeader`: a record that was forwarded may have several.
+        if let Some((_, header)) = headers
+            .iter()
+            .rfind(|(name, value)| name == header && !value.is_empty())
+        {
             let (id, rest) = parse_schema_id(header)?;
             return Ok(Self {
                 id,

@@ -153,6 +153,10 @@ pub(super) fn overrides(settings: &RawSettings) -> Vec<ConfigSetting> {
 
 /// Masks the password in a connection string of any kind of store (I10).
 pub(super) fn masked(conn: &str) -> String {
+    #[cfg(feature = "mongodb")]
+    if conn.trim_start().starts_with("mongodb") {
+        return hermod_storage::MongodbStore::mask_uri(conn);
+    }
     let first_word = conn.trim_start().split(['=', ' ']).next();
     let is_keyword = |word: &str| word.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
     if conn.contains('=') && first_word.is_some_and(is_keyword) {

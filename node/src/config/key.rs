@@ -128,8 +128,8 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "TYPE",
         "raft",
         KeyScope::Node,
-        "Metadata store: `raft` is built in, `sqlite` is a local file, `postgres` and `mysql` \
-         are databases shared between nodes",
+        "Metadata store: `raft` is built in, `sqlite` is a local file, `postgres`, `mysql` and \
+         `mongodb` are databases shared between nodes",
     ),
     key(
         "db_conn",

@@ -39,8 +39,8 @@ const RING_LINES: usize = 2000;
 const NOISY_LIBRARIES: &[(&str, &str)] = &[
     // Logs every step, and five times a second while a node is down.
     ("openraft", "openraft=off"),
-    // Warns about every failed connection attempt.
-    ("krafka", "krafka::network::pool=off"),
+    // Warns about its own retries, which users cannot act on.
+    ("krafka", "krafka=off"),
 ];
 
 /// Handle for replacing the filter of the running logger.

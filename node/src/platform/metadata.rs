@@ -24,10 +24,9 @@ use bytes::Bytes;
 use hermod_api::ErrorCode;
 use hermod_engine::TaskGroup;
 use hermod_storage::{
-    IDENTITY, ObjectKey, ObjectKind, RaftError, RaftStore, ReadConsistency, SqlStore, SqliteStore,
-    Store, StoreError, StoreKey,
+    IDENTITY, ObjectKey, ObjectKind, RaftError, RaftStore, ReadConsistency, SqliteStore, Store,
+    StoreError, StoreKey,
     channel::{RpcChannel, RpcConnectionPool, RpcError, RpcRequest, RpcRouter},
-    mask_connection_string,
     registry::{MetadataRegistry, RegistryEntity},
 };
 use tokio_util::sync::CancellationToken;
@@ -86,7 +85,7 @@ pub(super) struct NodeMetadata {
 #[derive(Clone)]
 enum SharedStoreBackend {
     Sqlite(Arc<SqliteStore>),
-    Server(Arc<SqlStore>),
+    Server(Arc<server::ServerStore>),
     /// The store is accessed through a platform node.
     Remote(Arc<RemotePlatform>),
 }
@@ -102,20 +101,20 @@ impl SharedStoreBackend {
             let store = sqlite::open(config, data_dir).await?;
             return Ok(Self::Sqlite(Arc::new(store)));
         }
-        let Some(dialect) = server::dialect(db_type) else {
+        let Some(server_kind) = server::ServerKind::of(db_type) else {
             let message = format!(
-                "`db_type` = `{db_type}`: expected `raft`, `sqlite`, `postgres` or `mysql`"
+                "`db_type` = `{db_type}`: expected `raft`, `sqlite`, `postgres`, `mysql` or `mongodb`"
             );
             return Err(CommandError::new(ErrorCode::Configuration, message));
         };
-        let store = server::open(config, dialect, data_dir).await?;
+        let store = server::open(config, server_kind, data_dir).await?;
         Ok(Self::Server(Arc::new(store)))
     }
 
     fn store(&self) -> Arc<dyn Store> {
         match self {
             Self::Sqlite(store) => store.clone(),
-            Self::Server(store) => store.clone(),
+            Self::Server(store) => store.store(),
             Self::Remote(remote) => remote.store.clone(),
         }
     }
@@ -428,8 +427,8 @@ fn dedicated_channel(transport: Option<&raft::ClusterTransport>) -> Arc<dyn RpcC
 
 /// Returns the connection string for display, with the password masked (I10).
 pub(super) fn redacted_conn(config: &NodeConfig) -> String {
-    match server::dialect(&config.db_type) {
-        Some(dialect) => mask_connection_string(dialect, &config.db_conn),
+    match server::ServerKind::of(&config.db_type) {
+        Some(server_kind) => server_kind.mask(&config.db_conn),
         None => config.db_conn.clone(),
     }
 }

@@ -51,10 +51,12 @@ const SQLITE_STORES: &str = "store.locations";
 
 /// Variables that hold credentials but are not configuration keys: those of the CLI, OpenTelemetry
 /// and the Go version of Hermod.
-const OTHER_VARIABLES: [&str; 7] = [
+const OTHER_VARIABLES: [&str; 9] = [
     TOKEN_VARIABLE,
     KEY_VARIABLE,
     "OTEL_EXPORTER_OTLP_HEADERS",
+    "OTEL_EXPORTER_OTLP_TRACES_HEADERS",
+    "OTEL_EXPORTER_OTLP_METRICS_HEADERS",
     "HERMOD_JWT_SECRET",
     "HERMOD_LOG_DB_CONN",
     "HERMOD_MASTER_KEY",

@@ -6,6 +6,7 @@ mod buffer_lifecycle;
 mod buffer_operations;
 mod dead_letters;
 mod handover;
+mod handshakes;
 mod held_messages;
 mod held_requests;
 mod key_rotation;

@@ -25,13 +25,14 @@ impl FileResolver for InMemoryFileResolver {
             .references
             .iter()
             .find(|reference| reference.name == name);
-        let referenced = referenced.ok_or_else(|| Error::file_not_found(name))?;
-        File::from_source(name, &referenced.text)
+        let text = referenced.map(|referenced| referenced.text.clone());
+        let text = text.or_else(|| super::built_in::source(name));
+        File::from_source(name, &text.ok_or_else(|| Error::file_not_found(name))?)
     }
 }
 
-/// Compiles a file and its imports, each of which must be a reference or one of Google's well-known
-/// files.
+/// Compiles a file and its imports, each of which must be a reference, one of Google's well-known
+/// files or a built-in one.
 pub(super) fn compile(
     text: &str,
     references: &[ReferencedSchema],

@@ -50,8 +50,8 @@ impl ResourceUse {
     }
 }
 
-/// Finds the resources that can appear anywhere in a document: secret references and schema
-/// registries.
+/// Finds the resources that can appear anywhere in a document: secret references, schema
+/// registries and identities.
 ///
 /// `pointer` is the location of `value` in its document.
 pub fn embedded_resources(value: &Value, pointer: &str) -> Vec<ResourceUse> {
@@ -78,10 +78,10 @@ fn collect(value: &Value, pointer: &str, resources: &mut Vec<ResourceUse>) {
             for (name, member) in members {
                 let escaped = name.replace('~', "~0").replace('/', "~1");
                 let pointer = format!("{pointer}/{escaped}");
-                if matches!(name.as_str(), "decode" | "encode")
-                    && let Some(address) = registry_address(member)
-                {
-                    resources.push(ResourceUse::new(format!("{pointer}/url"), address));
+                match name.as_str() {
+                    "decode" | "encode" => collect_registry(member, &pointer, resources),
+                    "identity" => collect_identity(member, &pointer, resources),
+                    _ => {}
                 }
                 collect(member, &pointer, resources);
             }
@@ -90,8 +90,47 @@ fn collect(value: &Value, pointer: &str, resources: &mut Vec<ResourceUse>) {
     }
 }
 
-fn registry_address(format: &Value) -> Option<ExternalResource> {
-    let url = url::Url::parse(format.get("url")?.as_str()?).ok()?;
+fn collect_registry(format: &Value, pointer: &str, resources: &mut Vec<ResourceUse>) {
+    let files = ["ca_file", "certificate_file", "key_file"]
+        .map(|key| (format!("tls/{key}"), tls_file(&format["tls"][key])));
+    let uses = [("url".to_owned(), address(&format["url"]))]
+        .into_iter()
+        .chain(files);
+    resources.extend(uses.filter_map(|(key, resource)| {
+        Some(ResourceUse::new(format!("{pointer}/{key}"), resource?))
+    }));
+}
+
+fn collect_identity(identity: &Value, pointer: &str, resources: &mut Vec<ResourceUse>) {
+    // The value may be in any notation that is later coerced to `true`.
+    let uses_instance = !matches!(
+        identity["instance_credentials"],
+        Value::Null | Value::Bool(false)
+    );
+    // A Google service account key names its token endpoint.
+    let key = identity["credentials_json"].as_str().unwrap_or_default();
+    let key: Value = serde_json::from_str(key).unwrap_or_default();
+    let uses = [
+        (
+            "instance_credentials",
+            uses_instance.then_some(ExternalResource::InstanceCredentials),
+        ),
+        ("token_url", address(&identity["token_url"])),
+        ("credentials_json", address(&key["token_uri"])),
+        ("ca_file", tls_file(&identity["ca_file"])),
+    ];
+    let uses = uses.into_iter();
+    resources.extend(uses.filter_map(|(key, resource)| {
+        Some(ResourceUse::new(format!("{pointer}/{key}"), resource?))
+    }));
+}
+
+fn tls_file(path: &Value) -> Option<ExternalResource> {
+    Some(ExternalResource::TlsFile(path.as_str()?.into()))
+}
+
+fn address(url: &Value) -> Option<ExternalResource> {
+    let url = url::Url::parse(url.as_str()?).ok()?;
     Some(ExternalResource::Address {
         host: url.host_str()?.to_owned(),
         port: url.port_or_known_default(),

@@ -6,14 +6,10 @@ use sqlx::AnyPool;
 use tokio::time::{MissedTickBehavior, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    SqlStoreDialect,
-    cache::{self, ObjectCacheUpdate, SqlObjectCache},
-    error, read,
-};
+use super::{SqlStoreDialect, cache, error, read};
 use crate::{
     StoreErrorKind,
-    database::{SharedDatabaseState, StopOnPanicGuard},
+    database::{DatabaseObjectCache, ObjectCacheUpdate, SharedDatabaseState, StopOnPanicGuard},
 };
 
 /// Polling interval.
@@ -26,7 +22,7 @@ pub(super) struct SqlChangePoller {
     pub(super) readers: AnyPool,
     pub(super) dialect: SqlStoreDialect,
     pub(super) shared: Arc<SharedDatabaseState>,
-    pub(super) cache: Arc<SqlObjectCache>,
+    pub(super) cache: Arc<DatabaseObjectCache>,
     pub(super) closing: CancellationToken,
 }
 

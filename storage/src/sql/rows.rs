@@ -3,7 +3,7 @@
 //!
 //! The server may be far away, so the number of round trips is per batch, not per operation.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use bytestring::ByteString;
 use sqlx::{AnyConnection, Connection as _};
@@ -14,11 +14,10 @@ use super::{
     statement::{SqlBindValue, SqlStatementBuilder},
 };
 use crate::{
-    AuditEntry, Lease, MetadataState, ObjectKey, Revision, StoreEvent, StoreObject, StoreOperation,
-    archive,
-    database::DatabaseHead,
+    AuditEntry, Lease, MetadataState, ObjectKey, Revision, StoreObject, StoreOperation, archive,
+    database::{DatabaseHead, DatabaseWorkingSet, touched_rows},
     limits::FEED_EVENTS,
-    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_size},
+    state::rows::{StoreCounters, StoredObjectMetadata, object_size},
 };
 
 /// Maximum number of rows per statement.
@@ -46,7 +45,7 @@ pub(super) async fn import_state(
         return Ok(false);
     }
     let mut rows = SqlWorkingSet::new(dialect, head);
-    archive::fill(&mut rows, state);
+    archive::fill(&mut rows.set, state);
     rows.finish(&mut transaction).await?;
     transaction.commit().await?;
     Ok(true)
@@ -56,45 +55,24 @@ pub(super) async fn import_state(
 #[derive(Debug)]
 pub(super) struct SqlWorkingSet {
     dialect: SqlStoreDialect,
-    head: DatabaseHead,
-    objects: HashMap<ObjectKey, Option<StoredObjectMetadata>>,
-    leases: HashMap<ByteString, Option<Lease>>,
-    /// Number and total size of the audit log entries that a pending trim removes.
-    pending_trim: (u64, u64),
-    /// Pending writes, the latest per key. `None` is a delete.
-    dirty_objects: BTreeMap<ObjectKey, Option<StoreObject>>,
-    dirty_leases: BTreeMap<ByteString, Lease>,
-    entries: Vec<AuditEntry>,
-    changes: Vec<Vec<SqlBindValue>>,
-    /// Objects already written back, used to update this node's cache.
-    flushed: Vec<(ObjectKey, Option<StoreObject>)>,
-    changed: bool,
+    pub(super) set: DatabaseWorkingSet,
 }
 
 impl SqlWorkingSet {
     pub(super) fn new(dialect: SqlStoreDialect, head: DatabaseHead) -> Self {
         Self {
             dialect,
-            head,
-            objects: HashMap::new(),
-            leases: HashMap::new(),
-            pending_trim: (0, 0),
-            dirty_objects: BTreeMap::new(),
-            dirty_leases: BTreeMap::new(),
-            entries: Vec::new(),
-            changes: Vec::new(),
-            flushed: Vec::new(),
-            changed: false,
+            set: DatabaseWorkingSet::new(head),
         }
     }
 
     pub(super) fn head(&self) -> DatabaseHead {
-        self.head
+        self.set.head
     }
 
     /// Returns the written objects in their final state.
     pub(super) fn into_flushed(self) -> Vec<(ObjectKey, Option<StoreObject>)> {
-        self.flushed
+        self.set.flushed
     }
 
     /// Prefetches the rows that the operations will read.
@@ -106,41 +84,28 @@ impl SqlWorkingSet {
         const SQL: &str = "SELECT id, version, created_ms, \
                            CAST(octet_length(document) AS {}) AS length \
                            FROM hermod_objects WHERE kind = ";
-        let (mut keys, mut leases) = (BTreeMap::<_, Vec<ByteString>>::new(), Vec::new());
-        for operation in operations {
-            match operation {
-                StoreOperation::Commit(transaction) => {
-                    leases.extend(transaction.guards.iter().map(|guard| guard.lease.clone()));
-                    for change in &transaction.changes {
-                        let key = change.subject().0;
-                        keys.entry(key.kind).or_default().push(key.id.clone());
-                    }
-                }
-                StoreOperation::Acquire { lease, .. }
-                | StoreOperation::Renew { lease, .. }
-                | StoreOperation::Release { lease, .. } => leases.push(lease.clone()),
-                StoreOperation::TrimJournal { .. } => {}
-            }
+        let (touched, leases) = touched_rows(operations);
+        let leases: Vec<_> = leases.into_iter().collect();
+        let mut keys = BTreeMap::<_, Vec<ByteString>>::new();
+        for key in touched {
+            keys.entry(key.kind).or_default().push(key.id);
         }
-        leases.sort();
-        leases.dedup();
         for names in leases.chunks(ROWS_MAX) {
-            self.leases
+            self.set
+                .leases
                 .extend(names.iter().map(|name| (name.clone(), None)));
             let select = select_leases_by_name(self.dialect, names).query();
             for row in select.fetch_all(&mut *connection).await? {
                 let lease = decode_lease(&row)?;
-                self.leases.insert(lease.name.clone(), Some(lease));
+                self.set.leases.insert(lease.name.clone(), Some(lease));
             }
         }
-        for (kind, mut ids) in keys {
-            ids.sort();
-            ids.dedup();
+        for (kind, ids) in keys {
             for ids in ids.chunks(ROWS_MAX) {
                 let missing = ids
                     .iter()
                     .map(|id| (ObjectKey::new(kind, id.clone()), None));
-                self.objects.extend(missing);
+                self.set.objects.extend(missing);
                 let sql = SQL.replace("{}", self.dialect.integer_type());
                 let mut select = SqlStatementBuilder::new(self.dialect, &sql);
                 select.bind(kind.as_str()).push(" AND id IN ");
@@ -152,7 +117,8 @@ impl SqlWorkingSet {
                         created_ms: get_u64(&row, "created_ms")?,
                         bytes: object_size(id.len(), get_u64(&row, "length")? as usize),
                     };
-                    self.objects
+                    self.set
+                        .objects
                         .insert(ObjectKey::new(kind, id), Some(metadata));
                 }
             }
@@ -173,30 +139,10 @@ impl SqlWorkingSet {
                            FROM hermod_journal WHERE sequence < ";
         let sql = SQL.replace("{}", self.dialect.integer_type());
         let mut select = SqlStatementBuilder::new(self.dialect, &sql);
-        select.bind(first.min(self.head.counters.next_entry));
+        select.bind(first.min(self.set.head.counters.next_entry));
         let row = select.query().fetch_one(connection).await?;
-        self.pending_trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
+        self.set.pending_trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
         Ok(())
-    }
-
-    /// Records an operation's events for other nodes.
-    pub(super) fn record_events(&mut self, events: &[StoreEvent]) {
-        for event in events {
-            let (revision, kind, name) = match event {
-                StoreEvent::Object { revision, key } => {
-                    (revision.0, Some(key.kind.as_str()), &key.id)
-                }
-                StoreEvent::Lease { name } => (self.head.counters.revision.0, None, name),
-                StoreEvent::Lagged => continue,
-            };
-            self.changes.push(vec![
-                self.head.next_change.into(),
-                revision.into(),
-                kind.map_or(SqlBindValue::NullBytes, SqlBindValue::from),
-                SqlBindValue::from(&**name),
-            ]);
-            self.head.next_change += 1;
-        }
     }
 
     /// Writes back the pending changes.
@@ -210,8 +156,8 @@ impl SqlWorkingSet {
         const CHANGES: &str = "INSERT INTO hermod_changes (sequence, revision, kind, name)";
         let mut upserts = Vec::new();
         let mut removed = BTreeMap::<_, Vec<SqlBindValue>>::new();
-        for (key, object) in std::mem::take(&mut self.dirty_objects) {
-            self.flushed.push((key.clone(), object.clone()));
+        for (key, object) in std::mem::take(&mut self.set.dirty_objects) {
+            self.set.flushed.push((key.clone(), object.clone()));
             match object {
                 Some(object) => upserts.push(object_row(&object)),
                 None => removed
@@ -234,16 +180,27 @@ impl SqlWorkingSet {
                 delete.query().execute(&mut *connection).await?;
             }
         }
-        let lease_rows = std::mem::take(&mut self.dirty_leases);
+        let lease_rows = std::mem::take(&mut self.set.dirty_leases);
         let columns = ["node", "start", "epoch", "until_ms", "since"];
         let lease_rows = lease_rows.values().map(lease_row).collect();
         self.insert(connection, LEASES, lease_rows, Some(("name", &columns)))
             .await?;
-        let entries = std::mem::take(&mut self.entries);
+        let entries = std::mem::take(&mut self.set.entries);
         let entries = entries.iter().map(entry_row).collect();
         self.insert(connection, AUDIT_LOG, entries, None).await?;
-        let changes = std::mem::take(&mut self.changes);
-        self.insert(connection, CHANGES, changes, None).await
+        let changes = std::mem::take(&mut self.set.changes);
+        let changes = changes.iter().map(|change| {
+            vec![
+                change.sequence.into(),
+                change.revision.0.into(),
+                change
+                    .kind
+                    .map_or(SqlBindValue::NullBytes, SqlBindValue::from),
+                SqlBindValue::from(&*change.name),
+            ]
+        });
+        self.insert(connection, CHANGES, changes.collect(), None)
+            .await
     }
 
     async fn insert(
@@ -253,7 +210,7 @@ impl SqlWorkingSet {
         rows: Vec<Vec<SqlBindValue>>,
         upsert: Option<(&str, &[&str])>,
     ) -> sqlx::Result<()> {
-        self.changed |= !rows.is_empty();
+        self.set.changed |= !rows.is_empty();
         let mut rows = rows.into_iter().peekable();
         while rows.peek().is_some() {
             let (mut chunk, mut bytes) = (Vec::new(), 0);
@@ -282,18 +239,18 @@ impl SqlWorkingSet {
     ) -> sqlx::Result<()> {
         let mut delete =
             SqlStatementBuilder::new(self.dialect, "DELETE FROM hermod_journal WHERE sequence < ");
-        delete.bind(first.min(self.head.counters.next_entry));
+        delete.bind(first.min(self.set.head.counters.next_entry));
         delete.query().execute(connection).await.map(drop)
     }
 
     /// Flushes, and writes the counters if anything changed. Returns whether it did.
     pub(super) async fn finish(&mut self, connection: &mut AnyConnection) -> sqlx::Result<bool> {
         self.flush(connection).await?;
-        if !self.changed {
+        if !self.set.changed {
             return Ok(false);
         }
         // I9: the change table is bounded. A node that falls further behind reloads everything.
-        let oldest_retained = self.head.next_change.saturating_sub(FEED_EVENTS as u64);
+        let oldest_retained = self.set.head.next_change.saturating_sub(FEED_EVENTS as u64);
         let mut prune =
             SqlStatementBuilder::new(self.dialect, "DELETE FROM hermod_changes WHERE sequence < ");
         prune.bind(oldest_retained);
@@ -305,7 +262,7 @@ impl SqlWorkingSet {
             entries,
             leases,
             next_change,
-        } = self.head;
+        } = self.set.head;
         update.bind(counters.revision.0);
         for (column, value) in [
             ("now_ms", counters.now_ms),
@@ -355,67 +312,4 @@ fn entry_row(entry: &AuditEntry) -> Vec<SqlBindValue> {
         SqlBindValue::from(&*entry.draft.entity_id),
         SqlBindValue::Bytes(entry.draft.document.to_vec()),
     ]
-}
-
-impl StoreRows for SqlWorkingSet {
-    fn counters(&self) -> StoreCounters {
-        self.head.counters
-    }
-
-    fn set_counters(&mut self, counters: StoreCounters) {
-        // A transaction without changes still advances the revision. A change of time alone is not
-        // worth a sync.
-        self.changed |= counters.revision != self.head.counters.revision;
-        self.head.counters = counters;
-    }
-
-    fn object(&self, key: &ObjectKey) -> Option<StoredObjectMetadata> {
-        debug_assert!(self.objects.contains_key(key), "object was not prefetched");
-        self.objects.get(key).copied().flatten()
-    }
-
-    fn put_object(&mut self, object: StoreObject) {
-        let metadata = StoredObjectMetadata::from_object(&object);
-        self.objects.insert(object.key.clone(), Some(metadata));
-        self.dirty_objects.insert(object.key.clone(), Some(object));
-    }
-
-    fn remove_object(&mut self, key: &ObjectKey) {
-        self.objects.insert(key.clone(), None);
-        self.dirty_objects.insert(key.clone(), None);
-        self.changed = true;
-    }
-
-    fn lease(&self, name: &ByteString) -> Option<&Lease> {
-        debug_assert!(self.leases.contains_key(name), "lease was not prefetched");
-        self.leases.get(name).and_then(Option::as_ref)
-    }
-
-    fn lease_count(&self) -> usize {
-        self.head.leases as usize
-    }
-
-    fn put_lease(&mut self, lease: Lease) {
-        let previous = self.leases.insert(lease.name.clone(), Some(lease.clone()));
-        if previous.flatten().is_none() {
-            self.head.leases += 1;
-        }
-        self.dirty_leases.insert(lease.name.clone(), lease);
-    }
-
-    fn entry_count(&self) -> u64 {
-        self.head.entries
-    }
-
-    fn push_entry(&mut self, entry: AuditEntry) {
-        self.head.entries += 1;
-        self.entries.push(entry);
-    }
-
-    fn trim_entries(&mut self, _: u64) -> u64 {
-        let (entries, bytes) = std::mem::take(&mut self.pending_trim);
-        self.head.entries -= entries;
-        self.changed |= entries > 0;
-        bytes
-    }
 }

@@ -10,8 +10,7 @@ use sqlx::{Any, AnyConnection, Connection as _, Transaction};
 use tokio::time::timeout;
 
 use super::{
-    SqlStoreDialect,
-    cache::{self, ObjectCacheUpdate, SqlObjectCache},
+    SqlStoreDialect, cache,
     connect::SqlConnectOptions,
     error::{self, SqlErrorClass},
     read,
@@ -22,8 +21,8 @@ use crate::{
     ObjectKey, OperationOutcome, StoreError, StoreErrorKind, StoreEvent, StoreObject,
     StoreOperation,
     database::{
-        DatabaseHead, DatabaseWriteJob, DatabaseWriteReceiver, SharedDatabaseState,
-        StopOnPanicGuard, fail_batch,
+        DatabaseHead, DatabaseObjectCache, DatabaseWriteJob, DatabaseWriteReceiver,
+        ObjectCacheUpdate, SharedDatabaseState, StopOnPanicGuard, fail_batch,
     },
     state::apply,
 };
@@ -72,7 +71,7 @@ pub(super) struct SqlStoreWriter {
     connection: Option<AnyConnection>,
     jobs: DatabaseWriteReceiver,
     shared: Arc<SharedDatabaseState>,
-    cache: Arc<SqlObjectCache>,
+    cache: Arc<DatabaseObjectCache>,
     /// Random ID of this process. Together with the transaction count below, it identifies a
     /// transaction.
     writer_id: u64,
@@ -85,7 +84,7 @@ impl SqlStoreWriter {
         connection: AnyConnection,
         jobs: DatabaseWriteReceiver,
         shared: Arc<SharedDatabaseState>,
-        cache: Arc<SqlObjectCache>,
+        cache: Arc<DatabaseObjectCache>,
     ) -> Self {
         Self {
             options,
@@ -301,11 +300,11 @@ async fn prepare<'c>(
                 rows.fetch_trim(&mut transaction, *first).await?;
             }
             let sequence = rows.head().next_change;
-            let (result, events) = apply(&mut rows, clock_ms, operation);
+            let (result, events) = apply(&mut rows.set, clock_ms, operation);
             if let StoreOperation::TrimJournal { first } = operation {
                 rows.trim(&mut transaction, *first).await?;
             }
-            rows.record_events(&events);
+            rows.set.record_events(&events);
             changes.extend((sequence..).zip(events));
             job_results.push(result);
         }

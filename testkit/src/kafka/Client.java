@@ -98,7 +98,7 @@ public class Client {
                     new OffsetAndMetadata(Long.parseLong(fields[4]))));
             case "members" -> answer.add(String.valueOf(
                     admin.describeConsumerGroups(List.of(fields[1])).all().get().get(fields[1]).members().size()));
-            case "join" -> MEMBERS.put(fields[1], new Member(fields[1], fields[2]));
+            case "join" -> MEMBERS.put(fields[1], new Member(fields[1], fields[2], fields[3]));
             case "assigned" -> answer.add(String.valueOf(MEMBERS.get(fields[1]).assigned));
             case "leave" -> {
                 Member member = MEMBERS.remove(fields[1]);
@@ -252,11 +252,13 @@ public class Client {
         final List<String> read = new ArrayList<>();
         final String group;
         final String topic;
+        final String assignor;
         volatile boolean leaves;
         volatile int assigned;
         volatile int count;
 
-        Member(String group, String topic) {
+        Member(String group, String topic, String assignor) {
+            this.assignor = assignor;
             this.group = group;
             this.topic = topic;
             setDaemon(true);
@@ -266,7 +268,7 @@ public class Client {
         @Override
         public void run() {
             Map<String, Object> config = Map.of("group.id", group, "partition.assignment.strategy",
-                    "org.apache.kafka.clients.consumer.CooperativeStickyAssignor");
+                    "org.apache.kafka.clients.consumer." + assignor);
             try (KafkaConsumer<byte[], byte[]> consumer = consumer(config)) {
                 consumer.subscribe(List.of(topic));
                 while (!leaves) {

@@ -236,7 +236,15 @@ impl KafkaTestBroker {
     /// # Panics
     /// If the consumer cannot be started.
     pub fn join(&self, group: &str, topic: &str) {
-        self.run(&format!("join\t{group}\t{topic}"));
+        self.join_with_assignor(group, topic, "CooperativeStickyAssignor");
+    }
+
+    /// Adds a consumer that supports only `assignor`, a Java class such as `RangeAssignor`.
+    ///
+    /// # Panics
+    /// If the consumer cannot be started.
+    pub fn join_with_assignor(&self, group: &str, topic: &str, assignor: &str) {
+        self.run(&format!("join\t{group}\t{topic}\t{assignor}"));
     }
 
     /// Returns the number of partitions assigned to the added consumer.

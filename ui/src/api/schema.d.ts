@@ -4578,7 +4578,7 @@ export interface components {
         };
         /** @description A database configuration to test or save. */
         DatabaseDraft: {
-            /** @description `raft`, `sqlite`, `postgres` or `mysql`. */
+            /** @description `raft`, `sqlite`, `postgres`, `mysql` or `mongodb`. */
             type: string;
             /**
              * @description The connection string, as for `--db-conn`. A masked password is replaced with the stored one

@@ -27,11 +27,13 @@ export const settingsText = {
       sqlite: "SQLite",
       postgres: "PostgreSQL",
       mysql: "MySQL or MariaDB",
+      mongodb: "MongoDB",
     },
     examples: {
       sqlite: "hermod.db",
       postgres: "postgres://user:password@host:5432/hermod",
       mysql: "user:password@tcp(host:3306)/hermod",
+      mongodb: "mongodb://user:password@host:27017/hermod?replicaSet=rs0",
     } as Readonly<Record<string, string>>,
     intro:
       "The connection is tested before anything is saved. The settings go to db_config.yaml in this node's data directory and take effect when the node restarts.",

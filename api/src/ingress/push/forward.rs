@@ -16,7 +16,7 @@ use hyper::{
     http::request::Parts,
 };
 
-use super::{body, response};
+use super::{body, handshake, response};
 use crate::{
     ErrorCode, ForwardOutcome, ForwardedRequest, ForwardedResponse, Node, PushSourceLocation,
     http::problem::HttpProblem,
@@ -77,7 +77,7 @@ pub(super) async fn forward_http<N: Node>(
     head: &Parts,
     body: Incoming,
 ) -> Result<Response<Body>, HttpProblem> {
-    if head.method != Method::POST {
+    if head.method != Method::POST && !handshake::may_be_answered(&head.method) {
         return Err(body::close_if_unread(
             &body,
             response::method_not_allowed(protocol),

@@ -19,7 +19,7 @@ use crate::{
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct DatabaseDraft {
-    /// `raft`, `sqlite`, `postgres` or `mysql`.
+    /// `raft`, `sqlite`, `postgres`, `mysql` or `mongodb`.
     #[serde(rename = "type")]
     #[schemars(length(max = 32))]
     kind: String,

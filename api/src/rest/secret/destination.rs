@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 /// The configuration keys that determine the destination. They have the same meaning in every
 /// connector.
-const KEYS: [&str; 23] = [
+const KEYS: &[&str] = &[
     "url",
     "uri",
     "connection_string",
@@ -25,6 +25,18 @@ const KEYS: [&str; 23] = [
     "sslrootcert",
     "auth/mechanism",
     "instance_credentials",
+    "identity/type",
+    "identity/token_url",
+    "identity/ca_file",
+    "identity/tenant_id",
+    "identity/client_id",
+    "identity/scope",
+    "identity/audience",
+    "identity/role_arn",
+    "identity/profile",
+    "identity/region",
+    "identity/service",
+    "sentinel_master",
     "local_path",
     "pattern",
     "filename",
@@ -41,7 +53,7 @@ impl SecretDestination {
         let schema = schema.unwrap_or(&Value::Null);
         hermod_sdk::coerce(&mut config, schema);
         let mut keys = Map::new();
-        for key in KEYS {
+        for &key in KEYS {
             // Forms send defaults and nulls that a stored document omits.
             let default = &schema["properties"][key]["default"];
             let mut value = config

@@ -21,7 +21,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Size of the buffer for unsent records.
 const BUFFER_BYTES: usize = 64 << 20;
 /// Size of one batch for one partition.
-const BATCH_BYTES: usize = 256 << 10;
+pub(crate) const BATCH_BYTES: usize = 256 << 10;
 
 /// A record and its destination topic.
 pub(crate) struct TopicRecord {

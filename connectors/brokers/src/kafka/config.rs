@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use hermod_connectors_kit::connection::access::{TlsSettings, check_transport};
+use hermod_connectors_kit::connection::{
+    access::{TlsSettings, check_transport},
+    identity::{IdentitySettings, IdentityTarget},
+};
 use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
 use krafka::{
     Kafka,
@@ -11,7 +14,7 @@ use krafka::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::error::connector_error;
+use super::{error::connector_error, sasl};
 
 /// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -65,6 +68,7 @@ pub(crate) struct KafkaConnectionConfig<'a> {
     pub(crate) brokers: &'a [String],
     pub(crate) tls: Option<&'a TlsSettings>,
     pub(crate) auth: Option<&'a KafkaAuth>,
+    pub(crate) identity: Option<&'a IdentitySettings>,
 }
 
 impl KafkaConnectionConfig<'_> {
@@ -80,6 +84,13 @@ impl KafkaConnectionConfig<'_> {
                 problems.add(format!("/brokers/{index}"), message);
             }
         }
+        if let Some(identity) = self.identity {
+            identity.check(
+                IdentityTarget::Kafka,
+                &[("auth", self.auth.is_some())],
+                problems,
+            );
+        }
         check_transport((self.tls, None), None, problems);
     }
 
@@ -92,7 +103,7 @@ impl KafkaConnectionConfig<'_> {
             // Brokers close idle connections anyway, and the library's idle reaper task would
             // outlive us by a minute.
             .connections_max_idle(None)
-            .security(self.security()?);
+            .security(self.security().await?);
         builder.connect().await.map_err(|error| {
             let error = connector_error(&error);
             let brokers = self.brokers.join("`, `");
@@ -102,6 +113,9 @@ impl KafkaConnectionConfig<'_> {
             let cause = cause.trim_start_matches("network error: ");
             let message = format!("cannot connect to Kafka at `{brokers}`: {cause}");
             let hint = match (self.tls, error.kind()) {
+                (_, ErrorKind::ACTION_REQUIRED) if self.identity.is_some() => {
+                    "check `identity` and `tls`, and that the listener at this port accepts these credentials"
+                }
                 (_, ErrorKind::ACTION_REQUIRED) => {
                     "check `auth` and `tls`: the username, the password, and the CA of the broker's certificate"
                 }
@@ -112,7 +126,7 @@ impl KafkaConnectionConfig<'_> {
         })
     }
 
-    fn security(&self) -> Result<AuthConfig, ConnectorError> {
+    async fn security(&self) -> Result<AuthConfig, ConnectorError> {
         if let Some(tls) = self.tls {
             // The client library opens these files itself.
             let files = [&tls.ca_file, &tls.certificate_file, &tls.key_file];
@@ -136,14 +150,22 @@ impl KafkaConnectionConfig<'_> {
                 None => tls,
             }
         });
-        let Some(auth) = self.auth else {
+        let auth = if let Some(identity) = self.identity {
+            let broker = self
+                .brokers
+                .first()
+                .and_then(|broker| broker.rsplit_once(':'));
+            let host = broker.map_or("", |(host, _)| host);
+            sasl::with_identity(identity.open(IdentityTarget::Kafka, host, None)).await?
+        } else if let Some(auth) = self.auth {
+            let (user, password) = (&*auth.username, auth.password.resolve()?);
+            match auth.mechanism {
+                KafkaMechanism::Plain => AuthConfig::sasl_plain(user, password),
+                KafkaMechanism::ScramSha256 => AuthConfig::sasl_scram_sha256(user, password),
+                KafkaMechanism::ScramSha512 => AuthConfig::sasl_scram_sha512(user, password),
+            }
+        } else {
             return Ok(tls.map_or_else(AuthConfig::plaintext, AuthConfig::ssl));
-        };
-        let (user, password) = (&*auth.username, auth.password.resolve()?);
-        let auth = match auth.mechanism {
-            KafkaMechanism::Plain => AuthConfig::sasl_plain(user, password),
-            KafkaMechanism::ScramSha256 => AuthConfig::sasl_scram_sha256(user, password),
-            KafkaMechanism::ScramSha512 => AuthConfig::sasl_scram_sha512(user, password),
         };
         Ok(match tls {
             Some(tls) => auth.with_tls(tls),

@@ -92,6 +92,10 @@ fn hint_for(code: ErrorCode) -> Option<&'static str> {
             "grant the user write access to transactional IDs with the prefix `hermod/`, or set \
              `exactly_once: false`"
         }
+        E::InconsistentGroupProtocol => {
+            "the group's other members must support the `cooperative-sticky`, `range` or `roundrobin` \
+             assignor; otherwise use another `group_id`"
+        }
         E::NotEnoughReplicas | E::NotEnoughReplicasAfterAppend => {
             "restore the brokers that are down, or lower the topic's `min.insync.replicas`"
         }

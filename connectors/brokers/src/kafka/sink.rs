@@ -4,6 +4,7 @@ mod check;
 mod config;
 mod offset_store;
 mod remote_buffer;
+mod router;
 mod session;
 
 use async_trait::async_trait;
@@ -45,9 +46,9 @@ impl KafkaSink {
             return Ok(session);
         }
         if !self.exactly_once {
-            return KafkaSinkSession::open_at_least_once(&self.target).await;
+            return KafkaSinkSession::open_at_least_once(&mut self.target).await;
         }
-        let (session, committed) = KafkaSinkSession::open_exactly_once(&self.target).await?;
+        let (session, committed) = KafkaSinkSession::open_exactly_once(&mut self.target).await?;
         self.committed = committed;
         Ok(session)
     }
@@ -76,7 +77,7 @@ impl KafkaSink {
 impl Sink for KafkaSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut session = self.session().await?;
-        match session.write(&self.target, batch).await {
+        match session.write(&mut self.target, batch).await {
             Ok(result) => {
                 self.session = Some(session);
                 Ok(result)
@@ -118,8 +119,8 @@ impl SinkConnector for KafkaSink {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "kafka",
         title: "Apache Kafka",
-        summary: "Writes messages to a topic. Each batch is committed in one transaction with its offset.",
-        stability: ConnectorStability::Experimental,
+        summary: "Writes messages to topics. Each batch is committed in one transaction with its offset.",
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::Transactional,
@@ -132,9 +133,8 @@ impl SinkConnector for KafkaSink {
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let kafka = config.access().connect().await?;
-        describe(&kafka, &config.topic).await?;
         let mut sink = Self {
-            target: KafkaSinkTarget::new(kafka, &config, cx),
+            target: KafkaSinkTarget::new(kafka, &config, cx)?,
             exactly_once: config.exactly_once,
             session: None,
             committed: Vec::new(),
@@ -145,7 +145,10 @@ impl SinkConnector for KafkaSink {
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
         let kafka = config.access().connect().await?;
-        describe(&kafka, &config.topic).await.map(drop)
+        if config.has_fixed_topic() && !config.create_topics {
+            describe(&kafka, &config.topic).await?;
+        }
+        Ok(())
     }
 
     fn terms(config: &Self::Config) -> SinkCapabilities {
@@ -162,10 +165,17 @@ impl SinkConnector for KafkaSink {
         config: &Self::Config,
         name: &RemoteLogName,
     ) -> Result<Option<Box<dyn RemoteLog>>, ConnectorError> {
+        if !config.has_fixed_topic() {
+            let message = "a remote buffer needs a `topic` without placeholders";
+            return Err(ConnectorError::new(ErrorKind::Invalid, message));
+        }
         Ok(Some(Box::new(KafkaRemoteBuffer::open(config, name).await?)))
     }
 
     async fn scan(config: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
+        if !config.has_fixed_topic() {
+            return Ok(None);
+        }
         let kafka = config.access().connect().await?;
         let scanner = KafkaTopicScanner::open(&kafka, &config.topic, SCAN_BATCH_RECORDS).await?;
         Ok(Some(Box::new(scanner)))

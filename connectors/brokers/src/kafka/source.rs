@@ -14,6 +14,7 @@ mod position;
 mod range;
 mod sample;
 mod start;
+mod subscription;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -42,6 +43,7 @@ use config::default_group_id;
 use group::KafkaGroupMember;
 use partitions::KafkaPartitionTracker;
 use poller::{KafkaFetchResult, KafkaPollTask, PartitionRecords};
+use subscription::KafkaSubscription;
 
 pub use config::{KafkaLossPolicy, KafkaSourceConfig, KafkaStart};
 pub use position::KafkaOffset;
@@ -180,7 +182,7 @@ impl SourceConnector for KafkaSource {
         kind: "kafka",
         title: "Apache Kafka",
         summary: "Reads topics as a consumer group member and commits offsets only for messages that are safely stored.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,
@@ -199,12 +201,10 @@ impl SourceConnector for KafkaSource {
         let stored = position.as_ref().map(position::decode).transpose()?;
         let kafka = config.access().connect().await?;
         let partitions = KafkaPartitionTracker::new(stored.unwrap_or_default(), config.on_loss);
-        for topic in &config.topics {
-            partitions.register_topic(topic, &describe(&kafka, topic).await?)?;
-        }
+        let subscription = KafkaSubscription::open(&kafka, &config, &partitions).await?;
         let partitions = Arc::new(partitions);
         let member = KafkaGroupMember::new(kafka, &config, &cx, Arc::clone(&partitions));
-        let consumer = member.join(&config, &cx).await?;
+        let consumer = member.join(subscription.topics(), &cx).await?;
         let (sender, receiver) = channel(FETCH_QUEUE_CAPACITY);
         let (shutdown, shutdown_rx) = watch::channel(false);
         // A source whose first report is empty is not asked for reports again.
@@ -212,7 +212,7 @@ impl SourceConnector for KafkaSource {
         initial.phase = "joining the consumer group".into();
         let (report_tx, report) = watch::channel(initial);
         let mut tasks = JoinSet::new();
-        let poller = KafkaPollTask::new(Arc::clone(&consumer), member, sender);
+        let poller = KafkaPollTask::new(Arc::clone(&consumer), member, subscription, sender);
         tasks.spawn(poller.run(shutdown_rx, report_tx));
         Ok(Self {
             consumer,

@@ -112,32 +112,53 @@ pub(crate) async fn describe(
     kafka: &Kafka,
     name: &str,
 ) -> Result<TopicDescription, ConnectorError> {
+    find(kafka, name)
+        .await?
+        .ok_or_else(|| missing_topic_error(name))
+}
+
+/// Describes a topic if it exists.
+pub(crate) async fn find(
+    kafka: &Kafka,
+    name: &str,
+) -> Result<Option<TopicDescription>, ConnectorError> {
     let options = DescribeTopicsOptions::default();
     let topics = kafka.admin().describe_topics([name], options).await;
     let mut topics = topics.map_err(|error| connector_error(&error))?;
     match topics.remove(name) {
-        Some(Ok(topic)) => Ok(topic),
+        Some(Ok(topic)) => Ok(Some(topic)),
         None
         | Some(Err(KrafkaError::Broker {
             code: ErrorCode::UnknownTopicOrPartition,
             ..
-        })) => Err(missing_topic_error(name)),
+        })) => Ok(None),
         Some(Err(error)) => Err(connector_error(&error)),
     }
 }
 
 /// Creates a topic unless it already exists.
 pub(crate) async fn create_topic(kafka: &Kafka, topic: NewTopic) -> Result<(), ConnectorError> {
+    try_create_topic(kafka, topic)
+        .await
+        .map_err(|error| connector_error(&error))
+}
+
+/// Like [`create_topic`], for callers that act on the broker's error code.
+pub(crate) async fn try_create_topic(kafka: &Kafka, topic: NewTopic) -> Result<(), KrafkaError> {
     let admin = kafka.admin();
-    let created = admin.create_topics([topic], CreateTopicsOptions::default());
-    let created = created.await.map_err(|error| connector_error(&error))?;
+    let created = admin
+        .create_topics([topic], CreateTopicsOptions::default())
+        .await?;
     match created.into_values().next() {
-        Some(Err(KrafkaError::Broker {
-            code: ErrorCode::TopicAlreadyExists,
-            ..
-        })) => Ok(()),
-        Some(Err(error)) => Err(connector_error(&error)),
-        _ => Ok(()),
+        None
+        | Some(
+            Ok(())
+            | Err(KrafkaError::Broker {
+                code: ErrorCode::TopicAlreadyExists,
+                ..
+            }),
+        ) => Ok(()),
+        Some(Err(error)) => Err(error),
     }
 }
 

@@ -10,12 +10,26 @@ use async_nats::{
 };
 use hermod_sdk::{ConnectorError, ErrorKind};
 
+/// Protocol errors that a new connection resolves. Source: the NATS client protocol, `-ERR`.
+const TRANSIENT_SERVER_ERRORS: &[&str] = &[
+    "stale connection",
+    "slow consumer",
+    "connections exceeded",
+    "authentication expired",
+    "authentication timeout",
+];
+
 /// Converts a connection error.
 pub(crate) fn connect_error(servers: &str, error: &ConnectError) -> ConnectorError {
     if let Some(reason) = certificate_error(error) {
         let message = format!("the certificate of `{servers}` is not trusted: {reason}");
         let error = ConnectorError::new(ErrorKind::Unavailable, message);
         return error.with_remedy("set `tls.ca_file` to the CA certificate that signed it");
+    }
+    if root_cause(error).contains("maximum") && root_cause(error).contains("connections") {
+        let message = format!("`{servers}` refused the connection: {}", root_cause(error));
+        let error = ConnectorError::new(ErrorKind::Unavailable, message);
+        return error.with_remedy("close unused connections, or raise `max_connections`");
     }
     let (kind, message) = match error.kind() {
         ConnectErrorKind::AuthorizationViolation | ConnectErrorKind::Authentication => (
@@ -75,6 +89,13 @@ fn root_cause(error: &dyn std::error::Error) -> String {
 /// Converts an error reported by the server, keeping its message.
 pub(crate) fn server_error(text: &str) -> ConnectorError {
     let lowercase = text.to_ascii_lowercase();
+    if TRANSIENT_SERVER_ERRORS
+        .iter()
+        .any(|cause| lowercase.contains(cause))
+    {
+        let message = format!("the server closed the connection: {text}");
+        return ConnectorError::new(ErrorKind::Unavailable, message);
+    }
     let is_denied = lowercase.contains("permission") || lowercase.contains("auth");
     let error = ConnectorError::new(
         ErrorKind::ACTION_REQUIRED,
@@ -125,10 +146,22 @@ pub(crate) fn api_error(resource: &str, error: &jetstream::Error) -> ConnectorEr
         ErrorCode::JETSTREAM_NOT_ENABLED | ErrorCode::JETSTREAM_NOT_ENABLED_FOR_ACCOUNT => {
             jetstream_disabled()
         }
+        ErrorCode::INSUFFICIENT_RESOURCES
+        | ErrorCode::STORAGE_RESOURCES_EXCEEDED
+        | ErrorCode::MEMORY_RESOURCES_EXCEEDED
+        | ErrorCode::ACCOUNT_RESOURCES_EXCEEDED => {
+            ConnectorError::new(ErrorKind::Unavailable, format!("{resource}: {error}"))
+                .with_remedy("free JetStream storage, or raise the limits of the server or account")
+        }
+        ErrorCode::CLUSTER_NOT_AVAILABLE => {
+            ConnectorError::new(ErrorKind::Unavailable, format!("{resource}: {error}")).with_remedy(
+                "JetStream has no leader; check that a majority of its servers is running",
+            )
+        }
         ErrorCode::STREAM_NOT_FOUND => {
             let message = format!("{resource} does not exist");
             let error = ConnectorError::new(ErrorKind::Unavailable, message);
-            error.with_remedy("nats stream add")
+            error.with_remedy("create it with `nats stream add`, or check the account and `domain`")
         }
         _ => ConnectorError::new(ErrorKind::Unavailable, format!("{resource}: {error}")),
     }
@@ -140,6 +173,15 @@ fn jetstream_disabled() -> ConnectorError {
         .with_remedy("add `jetstream {}` to the server's configuration")
 }
 
+/// No server subscribes to the JetStream API subject, which has several causes.
+fn no_responders() -> ConnectorError {
+    let message = "no server answers JetStream requests";
+    ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(
+        "add `jetstream {}` to the server's configuration and enable it for the account; if it is \
+         enabled, check `domain` and that a majority of the servers is running",
+    )
+}
+
 /// Converts an unanswered request. JetStream does not respond if it is overloaded or the user lacks
 /// permission.
 pub(crate) fn request_error(error: &(dyn std::error::Error + 'static)) -> ConnectorError {
@@ -148,12 +190,12 @@ pub(crate) fn request_error(error: &(dyn std::error::Error + 'static)) -> Connec
         if let Some(error) = error.downcast_ref::<async_nats::RequestError>()
             && error.kind() == async_nats::RequestErrorKind::NoResponders
         {
-            return jetstream_disabled();
+            return no_responders();
         }
         if let Some(error) = error.downcast_ref::<RequestError>()
             && error.kind() == RequestErrorKind::NoResponders
         {
-            return jetstream_disabled();
+            return no_responders();
         }
         cause = error.source();
     }

@@ -36,6 +36,8 @@ pub struct NatsJetStreamSink {
     route: NatsSubjectRoute,
     publisher: Option<JetStreamPublisher>,
     unacknowledged: UnacknowledgedPublishes,
+    /// The IDs of the messages dropped as duplicates, until the engine takes them.
+    duplicates: Vec<hermod_sdk::Text>,
 }
 
 #[async_trait]
@@ -45,6 +47,8 @@ impl Sink for NatsJetStreamSink {
         let result = self.send(batch).await;
         if result.is_ok() {
             self.unacknowledged = UnacknowledgedPublishes::None;
+            self.publisher
+                .take_if(|publisher| publisher.must_reconnect());
         } else {
             // I4: on the same connection, later messages might be stored although earlier ones were
             // lost.
@@ -54,6 +58,10 @@ impl Sink for NatsJetStreamSink {
             }
         }
         result
+    }
+
+    fn take_duplicates(&mut self) -> Vec<hermod_sdk::Text> {
+        std::mem::take(&mut self.duplicates)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -76,7 +84,10 @@ impl NatsJetStreamSink {
         publisher
             .load_recent_ids(&self.route, batch, self.unacknowledged)
             .await?;
-        publisher.send(&self.route, batch).await
+        self.duplicates.clear();
+        publisher
+            .send(&self.route, batch, &mut self.duplicates)
+            .await
     }
 }
 
@@ -86,7 +97,7 @@ impl SinkConnector for NatsJetStreamSink {
         kind: "nats",
         title: "NATS JetStream",
         summary: "Publishes messages to NATS JetStream, with acknowledgments and deduplication by message ID.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::Idempotent,
@@ -104,6 +115,7 @@ impl SinkConnector for NatsJetStreamSink {
             options,
             route,
             publisher: Some(publisher),
+            duplicates: Vec::new(),
             unacknowledged: UnacknowledgedPublishes::FromPreviousRun,
         })
     }

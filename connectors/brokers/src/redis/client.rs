@@ -12,6 +12,7 @@ use tokio::{
 
 use super::{
     config::{RedisAddress, RedisServer},
+    entry::field,
     error::{RedisErrorReply, into_result},
     protocol::{RedisPipeline, RespDecoder, RespValue},
 };
@@ -25,6 +26,17 @@ const TLS_UNSUPPORTED_HINT: &str = "; if the server does not use TLS on this por
 /// Read buffer size in bytes.
 const READ_BUFFER_BYTES: usize = 256 << 10;
 
+/// The kind of deployment that a server belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RedisMode {
+    Standalone,
+    /// A primary that sentinels monitor.
+    Monitored,
+    Cluster,
+    /// A sentinel itself.
+    Sentinel,
+}
+
 /// A handle to a connection. Clones share it, one request at a time, and it closes when the last
 /// clone is dropped.
 #[derive(Clone)]
@@ -32,6 +44,10 @@ pub(crate) struct RedisConnection {
     session: Arc<Mutex<RespSession>>,
     timeout: Duration,
     endpoint: Arc<str>,
+    address: Arc<RedisAddress>,
+    mode: RedisMode,
+    /// Whether the server was a replica when the connection was opened.
+    is_replica: bool,
 }
 
 /// The socket and its protocol state.
@@ -45,11 +61,13 @@ struct RespSession {
 }
 
 impl RedisConnection {
-    /// Connects and authenticates.
-    pub(crate) async fn open(server: &RedisServer) -> Result<Self, ConnectorError> {
-        let address = server.address()?;
-        let endpoint = format!("{}:{}", address.host, address.port);
-        let connecting = Self::connect(server, &address, &endpoint);
+    /// Connects to one server and authenticates.
+    pub(crate) async fn open_at(
+        server: &RedisServer,
+        address: &RedisAddress,
+    ) -> Result<Self, ConnectorError> {
+        let endpoint = address.to_string();
+        let connecting = Self::connect(server, address, &endpoint);
         let opened = timeout(server.timeout(), connecting).await;
         opened.unwrap_or_else(|_| {
             let hint = if address.is_encrypted {
@@ -99,8 +117,15 @@ impl RedisConnection {
                 let message = format!("`{endpoint}` closed the connection{hint}");
                 ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
             })?;
-        // Ignore the reply to `CLIENT SETNAME`, which the user may not be allowed to run.
-        replies.truncate(count - 1);
+        // `HELLO` and `CLIENT SETNAME` may fail: the server may be old, or the user restricted.
+        let hello = replies.drain(replies.len().min(count - 2)..).next();
+        let hello = hello.unwrap_or(RespValue::Nil);
+        let mode = match field(&hello, "mode") {
+            Some("cluster") => RedisMode::Cluster,
+            Some("sentinel") => RedisMode::Sentinel,
+            _ if server.sentinel_master.is_some() => RedisMode::Monitored,
+            _ => RedisMode::Standalone,
+        };
         let mut errors = replies
             .into_iter()
             .filter_map(|value| into_result(value).err());
@@ -111,7 +136,27 @@ impl RedisConnection {
             session: Arc::new(Mutex::new(session)),
             timeout: server.timeout(),
             endpoint: endpoint.into(),
+            address: Arc::new(address.clone()),
+            mode,
+            is_replica: field(&hello, "role") == Some("replica"),
         })
+    }
+
+    pub(crate) fn address(&self) -> &RedisAddress {
+        &self.address
+    }
+
+    pub(crate) fn mode(&self) -> RedisMode {
+        self.mode
+    }
+
+    pub(crate) fn is_replica(&self) -> bool {
+        self.is_replica
+    }
+
+    /// Returns whether a replica can take the server's place automatically.
+    pub(crate) fn can_fail_over(&self) -> bool {
+        matches!(self.mode, RedisMode::Monitored | RedisMode::Cluster)
     }
 
     /// Returns the command timeout.
@@ -225,7 +270,7 @@ impl RespSession {
     }
 }
 
-/// Returns the commands that set up a connection. The last one is allowed to fail.
+/// Returns the commands that set up a connection. The last two are allowed to fail.
 fn handshake(
     server: &RedisServer,
     address: &RedisAddress,
@@ -241,6 +286,7 @@ fn handshake(
     if address.db != 0 {
         commands.cmd("SELECT").number(address.db);
     }
+    commands.cmd("HELLO").arg("2");
     commands.cmd("CLIENT").arg("SETNAME").arg("hermod");
     Ok(commands)
 }

@@ -11,14 +11,28 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 const DEFAULT_PORT: u16 = 6379;
+const DEFAULT_SENTINEL_PORT: u16 = 26_379;
 
 /// Server address and credentials.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct RedisServer {
     /// The server address: `host:port`, `redis://host:port/0`, or `rediss://host:port/0` for TLS.
+    /// For Redis Cluster or Sentinel, list several nodes or sentinels, separated by commas.
     #[schemars(example = "redis.example.com:6379")]
     pub addr: String,
+    /// The name under which the sentinels in `addr` monitor the primary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), example = &"mymaster")]
+    pub sentinel_master: Option<String>,
+    /// The ACL username for the sentinels. Defaults to `default`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub sentinel_username: Option<String>,
+    /// The password for the sentinels, if they require one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub sentinel_password: Option<Secret>,
     /// The ACL username. Defaults to `default`.
     #[serde(default)]
     pub username: Option<String>,
@@ -58,11 +72,32 @@ pub(crate) struct RedisAddress {
     pub(crate) is_encrypted: bool,
 }
 
+impl RedisAddress {
+    /// Returns the address of another node of the same deployment. An empty host is this one's.
+    pub(crate) fn sibling(&self, host: &str, port: u16) -> Self {
+        let host = if host.is_empty() { &self.host } else { host };
+        Self {
+            host: host.trim_matches(['[', ']']).to_owned(),
+            port,
+            ..self.clone()
+        }
+    }
+}
+
+impl std::fmt::Display for RedisAddress {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
+    }
+}
+
 impl RedisServer {
     /// Creates settings for the given address, with defaults for everything else.
     pub fn new(addr: impl Into<String>) -> Self {
         Self {
             addr: addr.into(),
+            sentinel_master: None,
+            sentinel_username: None,
+            sentinel_password: None,
             username: None,
             password: None,
             db: None,
@@ -73,8 +108,14 @@ impl RedisServer {
     }
 
     pub(crate) fn check(&self, problems: &mut ConfigProblems) {
-        if let Err(message) = self.parse_address() {
+        if let Err(message) = self.parse_addresses() {
             problems.add("/addr", message);
+        }
+        if self.sentinel_password.is_some() && self.sentinel_master.is_none() {
+            problems.add("/sentinel_password", "requires `sentinel_master`");
+        }
+        if self.sentinel_username.is_some() && self.sentinel_password.is_none() {
+            problems.add("/sentinel_username", "requires `sentinel_password`");
         }
         if self.username.is_some() && self.password.is_none() {
             problems.add("/username", "requires `password`");
@@ -82,17 +123,41 @@ impl RedisServer {
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }
 
-    pub(crate) fn address(&self) -> Result<RedisAddress, ConnectorError> {
+    pub(crate) fn addresses(&self) -> Result<Vec<RedisAddress>, ConnectorError> {
         let invalid = |message| ConnectorError::new(hermod_sdk::ErrorKind::Internal, message);
-        self.parse_address().map_err(invalid)
+        self.parse_addresses().map_err(invalid)
     }
 
     pub(crate) fn timeout(&self) -> Duration {
         Duration::from_millis(self.timeout_ms)
     }
 
-    fn parse_address(&self) -> Result<RedisAddress, String> {
-        let (text, is_encrypted) = match self.addr.split_once("://") {
+    fn parse_addresses(&self) -> Result<Vec<RedisAddress>, String> {
+        let parsed = self
+            .addr
+            .split(',')
+            .map(|text| self.parse_address(text.trim()));
+        let mut addresses = parsed.collect::<Result<Vec<_>, _>>()?;
+        // In `rediss://a,b/2`, the scheme and the database apply to both.
+        let is_encrypted = addresses.iter().any(|address| address.is_encrypted);
+        let db = addresses
+            .iter()
+            .map(|address| address.db)
+            .max()
+            .unwrap_or(0);
+        for address in &mut addresses {
+            (address.is_encrypted, address.db) = (is_encrypted, db);
+        }
+        Ok(addresses)
+    }
+
+    fn parse_address(&self, addr: &str) -> Result<RedisAddress, String> {
+        let default_port = if self.sentinel_master.is_some() {
+            DEFAULT_SENTINEL_PORT
+        } else {
+            DEFAULT_PORT
+        };
+        let (text, is_encrypted) = match addr.split_once("://") {
             Some(("redis", _)) if self.tls.is_some() => {
                 return Err("must use `rediss://` when `tls` is set".to_owned());
             }
@@ -101,7 +166,7 @@ impl RedisServer {
             Some((scheme, _)) => {
                 return Err(format!("scheme `{scheme}` is not `redis` or `rediss`"));
             }
-            None => (&*self.addr, self.tls.is_some()),
+            None => (addr, self.tls.is_some()),
         };
         // I10: the address appears in errors and logs, so it must not contain credentials.
         if text.contains('@') {
@@ -136,7 +201,7 @@ impl RedisServer {
         }
         Ok(RedisAddress {
             host,
-            port: url.port().unwrap_or(DEFAULT_PORT),
+            port: url.port().unwrap_or(default_port),
             db: self.db.or(url_db).unwrap_or(0),
             is_encrypted,
         })
@@ -148,7 +213,9 @@ mod tests {
     use super::*;
 
     fn parts(addr: &str) -> Result<(String, u16, u32, bool), String> {
-        let address = RedisServer::new(addr).parse_address()?;
+        let address = RedisServer::new(addr)
+            .parse_addresses()
+            .map(|mut all| all.remove(0))?;
         Ok((address.host, address.port, address.db, address.is_encrypted))
     }
 

@@ -19,6 +19,11 @@ pub(crate) struct RedisEntryId {
 }
 
 impl RedisEntryId {
+    /// Returns whether the ID looks like one that the server derived from its clock.
+    pub(crate) fn is_timestamp(self) -> bool {
+        self.millis > 1_000_000_000_000
+    }
+
     /// Sorts before every entry.
     pub(crate) const ZERO: Self = Self {
         millis: 0,
@@ -230,6 +235,12 @@ fn expect_bytes(value: RespValue) -> Result<Bytes, ConnectorError> {
 pub(crate) fn unexpected_reply() -> ConnectorError {
     let message = "the server sent a reply in an unexpected format";
     ConnectorError::new(ErrorKind::Internal, message)
+}
+
+/// Returns a text field of a reply that alternates names and values.
+pub(crate) fn field<'a>(reply: &'a RespValue, name: &str) -> Option<&'a str> {
+    let mut pairs = reply.as_array()?.chunks_exact(2);
+    text(&pairs.find(|pair| text(&pair[0]) == Some(name))?[1])
 }
 
 #[cfg(test)]

@@ -50,16 +50,20 @@ impl RedisErrorReply {
             ),
             "CROSSSLOT" => (
                 ErrorKind::ACTION_REQUIRED,
-                "these streams are in different cluster slots; use a single stream, or put the \
-                 same `{tag}` in every name",
+                "these streams are in different cluster slots; use one source per stream, or put \
+                 the same `{tag}` in every name",
             ),
-            "MOVED" | "ASK" => (
-                ErrorKind::ACTION_REQUIRED,
-                "the stream is on another cluster node; set `addr` to the node named in the error",
+            "MOVED" | "ASK" | "TRYAGAIN" => (
+                ErrorKind::Unavailable,
+                "the stream is moving to another cluster node, which Hermod follows automatically",
+            ),
+            "CLUSTERDOWN" => (
+                ErrorKind::Unavailable,
+                "a failover is in progress, or a slot has no node; see `CLUSTER INFO`",
             ),
             "READONLY" => (
                 ErrorKind::Unavailable,
-                "the server is a replica; set `addr` to the primary",
+                "the server is a replica, so Hermod reconnects; if this persists, set `addr` to the primary",
             ),
             "OOM" => (
                 ErrorKind::Unavailable,

@@ -4,9 +4,11 @@ use hermod_sdk::{ConnectorError, Dataset, FindingSeverity, Message, PreflightFin
 
 use super::{
     client::RedisConnection,
+    config::RedisServer,
     entry::{RedisEntryList, expect_array, text, unexpected_reply},
     protocol::{RedisPipeline, RespValue, cmd},
     stream_info::parse_stream_info,
+    topology,
 };
 
 /// Maximum number of streams to list.
@@ -127,8 +129,19 @@ pub(crate) async fn source_stream(
     sink_stream(connection, key).await
 }
 
-/// Lists streams and their lengths.
-pub(crate) async fn streams(connection: &RedisConnection) -> Result<Vec<Dataset>, ConnectorError> {
+/// Lists the streams of all primaries.
+pub(crate) async fn discover(server: &RedisServer) -> Result<Vec<Dataset>, ConnectorError> {
+    let mut datasets = Vec::new();
+    for connection in topology::connect_all(server).await? {
+        datasets.extend(streams(&connection).await?);
+    }
+    datasets.sort_by(|a, b| a.name.cmp(&b.name));
+    datasets.truncate(STREAMS_MAX);
+    Ok(datasets)
+}
+
+/// Lists the streams of one server and their lengths.
+async fn streams(connection: &RedisConnection) -> Result<Vec<Dataset>, ConnectorError> {
     let mut names: Vec<String> = Vec::new();
     let mut cursor = "0".to_owned();
     loop {

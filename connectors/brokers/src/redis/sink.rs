@@ -1,22 +1,27 @@
 //! The `redis` sink, which appends messages to streams and deduplicates them.
 //!
-//! Each batch is one transaction. The entries and their deduplication records share one `MULTI`
+//! Each batch is one transaction, or one per hash tag in a cluster.
+//! The entries and their deduplication records share one `MULTI`
 //! block in the append-only file, and the server discards the whole block if a crash truncates it.
 //! A message is therefore never recorded as written unless it was, and failed writes are safe to
 //! retry.
 
 mod config;
 mod entries;
+mod nodes;
 mod scan;
 
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan, Text,
 };
 
-use self::entries::{RedisEntryBatch, RedisEntryEncoder};
+use self::{
+    entries::{RedisEntryBatch, RedisEntryEncoder},
+    nodes::RedisNodes,
+};
 use super::{
     client::RedisConnection,
     config::RedisServer,
@@ -24,6 +29,7 @@ use super::{
     error::RedisErrorReply,
     preflight,
     protocol::{RespValue, cmd},
+    topology,
 };
 
 pub use config::{RedisFields, RedisSinkConfig};
@@ -36,7 +42,10 @@ pub use config::{RedisFields, RedisSinkConfig};
 pub struct RedisStreamSink {
     server: RedisServer,
     encoder: RedisEntryEncoder,
-    connection: Option<RedisConnection>,
+    wait_replicas: Option<u32>,
+    nodes: Option<RedisNodes>,
+    /// The IDs of the messages dropped as duplicates, until the engine takes them.
+    duplicates: Vec<Text>,
     /// Whether the next batch may contain duplicates. Set on a new connection and for as long as
     /// duplicates keep appearing.
     expect_duplicates: bool,
@@ -47,29 +56,81 @@ pub struct RedisStreamSink {
 const ALWAYS_CHECK_BELOW: usize = 100;
 
 impl RedisStreamSink {
-    async fn connection(&mut self) -> Result<RedisConnection, ConnectorError> {
-        if let Some(connection) = &self.connection {
-            return Ok(connection.clone());
-        }
-        let connection = RedisConnection::open(&self.server).await?;
-        self.encoder.value_bytes_max = value_bytes_max(&connection).await?;
-        if let Some(permission_check) = self.encoder.permission_probe() {
-            // I3: check permissions up front. Failing after the entries were added would duplicate
-            // them on every retry.
-            let replies = connection
-                .pipeline(permission_check, DEDUP_OPERATION)
+    async fn connect(&mut self) -> Result<RedisNodes, ConnectorError> {
+        let mut nodes = RedisNodes::connect(&self.server, self.wait_replicas).await?;
+        self.encoder.value_bytes_max = nodes.value_bytes_max;
+        self.expect_duplicates = true;
+        let stream = self
+            .encoder
+            .route
+            .fixed()
+            .unwrap_or_else(|| "attempt".to_owned());
+        if self.encoder.route.is_fixed() || !nodes.is_cluster() {
+            nodes
+                .node(&self.server, &stream)
+                .await?
+                .probe(&self.encoder, &stream)
                 .await?;
-            let errors = replies.into_iter().filter_map(Result::err);
-            if let Some(error_reply) = errors
-                .into_iter()
-                .find(|error_reply| error_reply.code == "NOPERM")
+        }
+        Ok(nodes)
+    }
+
+    async fn write_to(
+        &mut self,
+        nodes: &mut RedisNodes,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let encoder = self.encoder.clone();
+        let entries = RedisEntryBatch::encode(&encoder, batch);
+        let mut outcomes = entries.outcomes();
+        let check_first = self.expect_duplicates || entries.len() < ALWAYS_CHECK_BELOW;
+        let groups = if nodes.is_cluster() {
+            entries.split_by_hash_tag()
+        } else {
+            vec![entries]
+        };
+        for mut entries in groups.into_iter().filter(|entries| !entries.is_empty()) {
+            let node = nodes.node(&self.server, entries.stream(0)).await?;
+            node.probe(&encoder, entries.stream(0)).await?;
+            node.needs_confirmation = true;
+            if check_first {
+                self.remove_duplicates(&node.connection, &mut entries)
+                    .await?;
+            }
+            if entries.is_empty() {
+                continue;
+            }
+            let errors = self.add(&node.connection, &entries).await?;
+            for (entry_index, (index, error_reply)) in
+                entries.batch_indexes().zip(errors).enumerate()
             {
-                return Err(error_reply.to_error(DEDUP_OPERATION));
+                let Some(error_reply) = error_reply else {
+                    continue;
+                };
+                let error = error_reply
+                    .to_error(&format!("appending to `{}`", entries.stream(entry_index)));
+                // With a templated stream name, a key of the wrong type affects only the messages
+                // routed to it. Any other error also applies to all later messages.
+                if error_reply.code != "WRONGTYPE" || encoder.route.is_fixed() {
+                    return Err(error);
+                }
+                outcomes[index] = RecordOutcome::Rejected {
+                    reason: error.report(),
+                };
             }
         }
-        self.connection = Some(connection.clone());
-        self.expect_duplicates = true;
-        Ok(connection)
+        for node in nodes.all() {
+            if std::mem::take(&mut node.needs_confirmation) {
+                node.replicas.confirm(&node.connection).await?;
+            }
+        }
+        self.expect_duplicates = !self.duplicates.is_empty();
+        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
+        Ok(if outcomes.iter().all(is_written) {
+            SinkWriteResult::All
+        } else {
+            SinkWriteResult::Each(outcomes)
+        })
     }
 
     /// Removes the entries that have already been written.
@@ -78,21 +139,10 @@ impl RedisStreamSink {
         connection: &RedisConnection,
         entries: &mut RedisEntryBatch<'_>,
     ) -> Result<(), ConnectorError> {
-        let check_duplicates = self.expect_duplicates || entries.len() < ALWAYS_CHECK_BELOW;
-        let Some(command) = check_duplicates
-            .then(|| entries.duplicate_query())
-            .flatten()
-        else {
-            return Ok(());
-        };
-        let reply = connection.query(command, "checking for duplicates").await;
-        let repeated = parse_indexes(&reply.inspect_err(|_| self.connection = None)?)?;
-        self.expect_duplicates = !repeated.is_empty();
-        if !repeated.is_empty() {
-            tracing::debug!(
-                repeated = repeated.len(),
-                "skipping messages that were already written"
-            );
+        if let Some(command) = entries.duplicate_query() {
+            let repeated =
+                parse_indexes(&connection.query(command, "checking for duplicates").await?)?;
+            self.duplicates.extend(entries.ids_at(&repeated));
             entries.remove_duplicates(&repeated);
         }
         Ok(())
@@ -104,11 +154,9 @@ impl RedisStreamSink {
         connection: &RedisConnection,
         entries: &RedisEntryBatch<'_>,
     ) -> Result<Vec<Option<RedisErrorReply>>, ConnectorError> {
-        let replies = connection
+        let mut replies = connection
             .pipeline(entries.transaction(), APPEND_OPERATION)
-            .await;
-        // The outcome is unknown, and the connection can no longer be used.
-        let mut replies = replies.inspect_err(|_| self.connection = None)?;
+            .await?;
         let mut results = match replies.pop().ok_or_else(unexpected_reply)? {
             Ok(RespValue::Array(results)) => results,
             Ok(_) => return Err(unexpected_reply()),
@@ -123,7 +171,9 @@ impl RedisStreamSink {
                 tracing::warn!(%refusal, "entries were added but not recorded for deduplication, so duplicates of them \
                  will not be detected");
             }
-            Some(RespValue::Array(duplicates)) => self.expect_duplicates |= !duplicates.is_empty(),
+            Some(reply @ RespValue::Array(_)) => self
+                .duplicates
+                .extend(entries.ids_at(&parse_indexes(reply)?)),
             _ => {}
         }
         results.truncate(entries.len());
@@ -136,7 +186,6 @@ impl RedisStreamSink {
 }
 
 const APPEND_OPERATION: &str = "appending to streams";
-const DEDUP_OPERATION: &str = "recording message IDs for deduplication";
 
 /// Parses a reply that is an array of indexes.
 fn parse_indexes(reply: &RespValue) -> Result<Vec<usize>, ConnectorError> {
@@ -148,66 +197,24 @@ fn parse_indexes(reply: &RespValue) -> Result<Vec<usize>, ConnectorError> {
     indexes.iter().map(index).collect()
 }
 
-/// Returns the server's maximum value size, or the default if it cannot be read.
-async fn value_bytes_max(connection: &RedisConnection) -> Result<usize, ConnectorError> {
-    // The Redis default.
-    const DEFAULT_BYTES_MAX: usize = 512 << 20;
-    let mut command = cmd("CONFIG");
-    command.arg("GET").arg("proto-max-bulk-len");
-    let reply = connection.try_query(command, "reading a setting").await?;
-    let configured = match reply.as_ref().map(RespValue::as_array) {
-        Ok(Some([_, RespValue::Text(text)])) => std::str::from_utf8(text).ok(),
-        _ => None,
-    };
-    Ok(configured
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(DEFAULT_BYTES_MAX))
-}
-
 #[async_trait]
 impl Sink for RedisStreamSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        self.duplicates.clear();
         // Connect first, because encoding depends on the server's limits.
-        let connection = self.connection().await?;
-        let encoder = self.encoder.clone();
-        let mut entries = RedisEntryBatch::encode(&encoder, batch);
-        let all_encoded = entries.len() == batch.records.len();
-        let mut outcomes = entries.outcomes();
-        if !entries.is_empty() {
-            self.remove_duplicates(&connection, &mut entries).await?;
-        }
-        if !entries.is_empty() {
-            let errors = self.add(&connection, &entries).await?;
-            // With a templated stream name, a key of the wrong type affects only the messages
-            // routed to it.
-            let is_message_fault = |error_reply: &RedisErrorReply| {
-                error_reply.code == "WRONGTYPE" && !self.encoder.route.is_fixed()
-            };
-            let any_rejected = errors.iter().any(Option::is_some);
-            for (entry_index, (index, error_reply)) in
-                entries.batch_indexes().zip(errors).enumerate()
-            {
-                let Some(error_reply) = error_reply else {
-                    continue;
-                };
-                let error = error_reply
-                    .to_error(&format!("appending to `{}`", entries.stream(entry_index)));
-                if !is_message_fault(&error_reply) {
-                    // The error applies to the whole stream, and therefore to all later messages.
-                    return Err(error);
-                }
-                let reason = error.report();
-                outcomes[index] = RecordOutcome::Rejected { reason };
-            }
-            if any_rejected {
-                return Ok(SinkWriteResult::Each(outcomes));
-            }
-        }
-        Ok(if all_encoded {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(outcomes)
-        })
+        let mut nodes = match self.nodes.take() {
+            Some(nodes) => nodes,
+            None => self.connect().await?,
+        };
+        // After an error the connections are dropped, because the server may no longer be the
+        // primary.
+        let result = self.write_to(&mut nodes, batch).await?;
+        self.nodes = Some(nodes);
+        Ok(result)
+    }
+
+    fn take_duplicates(&mut self) -> Vec<Text> {
+        std::mem::take(&mut self.duplicates)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -216,7 +223,7 @@ impl Sink for RedisStreamSink {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.connection = None;
+        self.nodes = None;
         Ok(())
     }
 }
@@ -227,7 +234,7 @@ impl SinkConnector for RedisStreamSink {
         kind: "redis",
         title: "Redis Streams",
         summary: "Appends messages to Redis streams, with deduplication.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::Idempotent,
@@ -244,15 +251,17 @@ impl SinkConnector for RedisStreamSink {
         let mut sink = Self {
             server: config.server,
             encoder,
-            connection: None,
+            wait_replicas: config.wait_replicas,
+            nodes: None,
+            duplicates: Vec::new(),
             expect_duplicates: true,
         };
-        sink.connection().await?;
+        sink.nodes = Some(sink.connect().await?);
         Ok(sink)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let connection = RedisConnection::open(&config.server).await?;
+        let connection = topology::connect(&config.server).await?;
         connection.query(cmd("PING"), "pinging the server").await?;
         Ok(())
     }
@@ -281,7 +290,7 @@ impl SinkConnector for RedisStreamSink {
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let connection = RedisConnection::open(&config.server).await?;
+        let connection = topology::connect_for(&config.server, &config.stream).await?;
         let mut findings = preflight::server(&connection).await?;
         findings.extend(preflight::durability(&connection).await?);
         if let Some(stream) = config.route().ok().and_then(|route| route.fixed()) {
@@ -291,6 +300,6 @@ impl SinkConnector for RedisStreamSink {
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        preflight::streams(&RedisConnection::open(&config.server).await?).await
+        preflight::discover(&config.server).await
     }
 }

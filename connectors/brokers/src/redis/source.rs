@@ -25,7 +25,7 @@ use self::{
     position::RedisPositionKind,
     standalone::RedisStandaloneReader,
 };
-use super::{client::RedisConnection, entry::RedisStreamEntry, preflight, protocol::cmd};
+use super::{client::RedisConnection, entry::RedisStreamEntry, preflight, protocol::cmd, topology};
 
 pub use config::{RedisLossPolicy, RedisSourceConfig, RedisStartFrom};
 pub use position::RedisStreamPosition;
@@ -303,7 +303,7 @@ impl SourceConnector for RedisStreamSource {
         kind: "redis",
         title: "Redis Streams",
         summary: "Reads Redis streams, either directly or as a member of a consumer group.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,
@@ -323,7 +323,7 @@ impl SourceConnector for RedisStreamSource {
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let connection = RedisConnection::open(&config.server).await?;
+        let connection = topology::connect(&config.server).await?;
         connection.query(cmd("PING"), "pinging the server").await?;
         Ok(())
     }
@@ -337,16 +337,16 @@ impl SourceConnector for RedisStreamSource {
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
-        let connection = RedisConnection::open(&config.server).await?;
-        let mut findings = preflight::server(&connection).await?;
+        let mut findings = preflight::server(&topology::connect(&config.server).await?).await?;
         for stream in config.streams() {
+            let connection = topology::connect_for(&config.server, &stream).await?;
             findings.extend(preflight::source_stream(&connection, &stream).await?);
         }
         Ok(findings)
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        preflight::streams(&RedisConnection::open(&config.server).await?).await
+        preflight::discover(&config.server).await
     }
 
     async fn sample(
@@ -354,7 +354,7 @@ impl SourceConnector for RedisStreamSource {
         dataset: &Dataset,
         count: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        let connection = RedisConnection::open(&config.server).await?;
+        let connection = topology::connect_for(&config.server, &dataset.name).await?;
         preflight::sample(&connection, &dataset.name, count, &config.payload_field).await
     }
 }

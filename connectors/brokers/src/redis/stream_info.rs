@@ -18,6 +18,8 @@ pub(crate) struct RedisStreamInfo {
     pub(crate) added: Option<u64>,
     /// Highest ID that was explicitly deleted. Trimming does not affect it.
     pub(crate) max_deleted: RedisEntryId,
+    /// ID of the oldest entry; zero if the stream is empty or the server is older than 7.0.
+    pub(crate) oldest: RedisEntryId,
 }
 
 impl RedisStreamInfo {
@@ -33,6 +35,7 @@ impl RedisStreamInfo {
                 Some("length") => info.length = number.ok_or_else(unexpected_reply)?,
                 Some("entries-added") => info.added = number,
                 Some("last-generated-id") => info.newest = RedisEntryId::from_reply(&value)?,
+                Some("recorded-first-entry-id") => info.oldest = RedisEntryId::from_reply(&value)?,
                 Some("max-deleted-entry-id") => {
                     info.max_deleted = RedisEntryId::from_reply(&value)?;
                 }

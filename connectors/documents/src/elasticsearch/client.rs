@@ -9,6 +9,8 @@ use bytes::Bytes;
 use hermod_connectors_kit::{
     connection::{
         access::{AuthSettings, TlsSettings},
+        compression::RequestCompression,
+        identity::{IdentityTarget, RequestAuthenticator},
         proxy::ProxySettings,
         tls::{DisabledTlsVersions, ServerTrust, build_client_config},
         web::{
@@ -21,7 +23,7 @@ use hermod_connectors_kit::{
 use hermod_sdk::{ConnectorError, ErrorKind};
 use reqwest::{
     Client, Method, StatusCode,
-    header::{AUTHORIZATION, CONTENT_TYPE},
+    header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE},
 };
 use serde::Deserialize;
 use url::Url;
@@ -33,11 +35,14 @@ pub(super) struct ElasticsearchClient {
     nodes: Vec<ElasticsearchNode>,
     /// Index of the node to try first: the last one that responded.
     current: AtomicUsize,
+    compression: RequestCompression,
     redactor: SecretRedactor,
 }
 
 struct ElasticsearchNode {
     client: Client,
+    authenticator: RequestAuthenticator,
+    compression: RequestCompression,
     url: Url,
     /// Suffix for error messages that names the proxy, if there is one.
     proxy_suffix: String,
@@ -70,6 +75,17 @@ impl ElasticsearchTransportError {
     }
 }
 
+/// A failure before the request was sent.
+impl From<ConnectorError> for ElasticsearchTransportError {
+    fn from(error: ConnectorError) -> Self {
+        Self {
+            error,
+            is_connection_reset: false,
+            is_encrypted: false,
+        }
+    }
+}
+
 impl From<ElasticsearchTransportError> for ConnectorError {
     fn from(failure: ElasticsearchTransportError) -> Self {
         failure.error
@@ -91,6 +107,12 @@ impl ElasticsearchClient {
             headers.add(AUTHORIZATION, &auth.header()?)?;
             headers.credentials.extend(auth.credentials()?);
         }
+        let urls = options.urls().map_err(internal_error)?;
+        let host = urls.first().and_then(Url::host_str).unwrap_or_default();
+        let identity = options.identity.as_ref();
+        let identity = identity
+            .map(|settings| settings.open(IdentityTarget::Search, host, options.proxy.as_ref()));
+        let authenticator = RequestAuthenticator::new(identity, &mut headers);
         let build_node = |url: Url| {
             let client_options = HttpClientOptions {
                 tls: {
@@ -123,19 +145,17 @@ impl ElasticsearchClient {
             });
             Ok(ElasticsearchNode {
                 client,
+                authenticator: authenticator.clone(),
+                compression: options.compression,
                 url,
                 proxy_suffix: proxy_suffix.unwrap_or_default(),
             })
         };
-        let nodes: Result<_, ConnectorError> = options
-            .urls()
-            .map_err(internal_error)?
-            .into_iter()
-            .map(build_node)
-            .collect();
+        let nodes: Result<_, ConnectorError> = urls.into_iter().map(build_node).collect();
         Ok(Self {
             nodes: nodes?,
             current: AtomicUsize::new(0),
+            compression: options.compression,
             redactor: headers.credentials,
         })
     }
@@ -189,12 +209,22 @@ impl ElasticsearchClient {
         body: Option<(Bytes, &'static str)>,
         bytes_max: usize,
     ) -> Result<ElasticsearchResponse, ElasticsearchTransportError> {
+        let body = match body {
+            Some((body, content_type)) => {
+                Some((self.compression.compress(body).await?, content_type))
+            }
+            None => None,
+        };
         let first = self.current.load(Ordering::Relaxed);
         let mut index = first;
         loop {
             let node = &self.nodes[index % self.nodes.len()];
-            let request = node.request(method.clone(), path, body.clone(), bytes_max);
-            let error = match request.await {
+            let request = node.request(method.clone(), path, body.clone());
+            let result = match node.authenticator.send(request).await? {
+                Ok(response) => node.read(response, bytes_max).await,
+                Err(error) => Err(error),
+            };
+            let error = match result {
                 Ok(mut response) => {
                     self.current.store(index, Ordering::Relaxed);
                     // Some proxies echo the request, including its credentials (I10).
@@ -217,13 +247,12 @@ impl ElasticsearchClient {
 }
 
 impl ElasticsearchNode {
-    async fn request(
+    fn request(
         &self,
         method: Method,
         path: &str,
         body: Option<(Bytes, &'static str)>,
-        bytes_max: usize,
-    ) -> Result<ElasticsearchResponse, reqwest::Error> {
+    ) -> reqwest::RequestBuilder {
         let mut url = self.url.clone();
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         // The cluster may be served under a path prefix.
@@ -232,8 +261,18 @@ impl ElasticsearchNode {
         let mut request = self.client.request(method, url);
         if let Some((body, content_type)) = body {
             request = request.header(CONTENT_TYPE, content_type).body(body);
+            if let Some(encoding) = self.compression.content_encoding() {
+                request = request.header(CONTENT_ENCODING, encoding);
+            }
         }
-        let mut response = request.send().await?;
+        request
+    }
+
+    async fn read(
+        &self,
+        mut response: reqwest::Response,
+        bytes_max: usize,
+    ) -> Result<ElasticsearchResponse, reqwest::Error> {
         let body = LimitedBody::read(&mut response, bytes_max).await?;
         Ok(ElasticsearchResponse {
             status: response.status(),
@@ -293,11 +332,17 @@ impl ElasticsearchResponse {
         if let Ok(error_body) = serde_json::from_slice::<ElasticsearchErrorBody>(&self.body) {
             message.push_str(": ");
             message.push_str(&error_body.error.describe());
+        } else if let Ok(body) = serde_json::from_slice::<serde_json::Value>(&self.body)
+            // Amazon OpenSearch Service reports IAM errors in this form.
+            && let Some(reason) = body["message"].as_str().or(body["Message"].as_str())
+        {
+            message.push_str(": ");
+            message.extend(reason.lines().next().unwrap_or_default().chars().take(400));
         }
         let is_denied = matches!(status.as_u16(), 401 | 403 | 407);
         let error = ConnectorError::new(kind, message).denied_if(is_denied);
         let error = match status.as_u16() {
-            401 => error.with_remedy("check `username` and `password`, or `api_key`"),
+            401 => error.with_remedy("check `username` and `password`, `api_key` or `identity`"),
             300..=399 | 404 | 405 => {
                 error.with_remedy("check that `url` points to Elasticsearch or OpenSearch")
             }

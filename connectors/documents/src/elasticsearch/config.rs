@@ -3,6 +3,8 @@
 use hermod_connectors_kit::{
     connection::{
         access::{TlsSettings, check_transport},
+        compression::RequestCompression,
+        identity::{IdentitySettings, IdentityTarget},
         proxy::ProxySettings,
     },
     text::interpolation::MessageTextTemplate,
@@ -76,6 +78,12 @@ pub struct ElasticsearchOptions {
     /// An API key in the encoded form that the cluster issues. Use instead of `username`.
     #[serde(default)]
     pub api_key: Option<Secret>,
+    /// Short-lived credentials from AWS IAM for Amazon OpenSearch Service, or from another issuer, instead of `username`.
+    #[serde(default)]
+    pub identity: Option<IdentitySettings>,
+    /// How request bodies are compressed: `none` or `gzip`.
+    #[serde(default)]
+    pub compression: RequestCompression,
     /// Whether to use the message's sequence number as an external document version, so that an
     /// older write never replaces a newer one. If disabled, the last write to arrive wins.
     #[serde(default = "default_versions")]
@@ -145,6 +153,8 @@ impl ElasticsearchOptions {
             username: None,
             password: None,
             api_key: None,
+            identity: None,
+            compression: RequestCompression::None,
             versions: true,
             require_alias: false,
             pipeline: None,
@@ -227,6 +237,19 @@ impl ConnectorConfig for ElasticsearchOptions {
         }
         if self.password.is_some() && self.username.is_none() {
             problems.add("/password", "requires `username`");
+        }
+        if let Some(identity) = &self.identity {
+            let alternatives = [
+                ("username", self.username.is_some()),
+                ("api_key", self.api_key.is_some()),
+            ];
+            identity.check(IdentityTarget::Search, &alternatives, problems);
+        }
+        if self.compression == RequestCompression::Zstd {
+            problems.add(
+                "/compression",
+                "must be `none` or `gzip`, which is all that the cluster accepts",
+            );
         }
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }

@@ -104,7 +104,7 @@ impl SinkConnector for MongodbSink {
         kind: "mongodb",
         title: "MongoDB",
         summary: "Upserts and deletes MongoDB documents to match the messages.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::Idempotent,

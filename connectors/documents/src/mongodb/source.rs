@@ -124,7 +124,7 @@ impl SourceConnector for MongodbSource {
         kind: "mongodb",
         title: "MongoDB",
         summary: "Takes a snapshot of MongoDB collections, then follows their change stream.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

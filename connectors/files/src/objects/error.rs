@@ -55,6 +55,14 @@ pub(super) fn bucket_error(
     action: &str,
     error: &object_store::Error,
 ) -> ConnectorError {
+    if let object_store::Error::Generic {
+        store: "identity",
+        source,
+    } = error
+        && let Some(cause) = source.downcast_ref::<ConnectorError>()
+    {
+        return cause.reworded(format!("{action}: {}", cause.report()));
+    }
     if let Some(response) = error_response(error) {
         return classify_response(bucket, action, response);
     }
@@ -115,13 +123,32 @@ fn classify_response(
         (false, false) => format!("{status}, `{code}`: {}", message.trim_end_matches('.')),
     };
     let response_error = |kind| new_error(kind, format!("{action}: {bucket} returned {details}"));
-    let (kind, hint) = match (&**code, *status) {
-        ("RequestTimeTooSkewed", _) => {
-            let message = format!(
-                "{bucket} rejects all requests because this host's clock is off by more than 15 minutes"
-            );
-            return new_error(ErrorKind::Unavailable, message)
-                .with_remedy("synchronize this host's clock");
+    if code == "RequestTimeTooSkewed" {
+        let message = format!(
+            "{bucket} rejects all requests because this host's clock is off by more than 15 minutes"
+        );
+        return new_error(ErrorKind::Unavailable, message)
+            .with_remedy("synchronize this host's clock");
+    }
+    match remedy(code, *status) {
+        Some((kind, hint)) => response_error(kind).denied().with_remedy(hint),
+        None if code == "SlowDown" || *status == StatusCode::TOO_MANY_REQUESTS => {
+            response_error(ErrorKind::Throttled)
+        }
+        None => response_error(ErrorKind::Unavailable),
+    }
+}
+
+fn remedy(code: &str, status: StatusCode) -> Option<(ErrorKind, &'static str)> {
+    Some(match (code, status) {
+        (code, _)
+            if code.starts_with("KMS.") && !code.contains("Throttling")
+                || code.starts_with("kms:") =>
+        {
+            (
+                ErrorKind::ACTION_REQUIRED,
+                "check that the KMS key in `kms_key_id` or the bucket's settings exists, is enabled, and allows `kms:GenerateDataKey` and `kms:Decrypt`",
+            )
         }
         ("InvalidAccessKeyId", _) => (ErrorKind::ACTION_REQUIRED, "check `access_key`"),
         ("SignatureDoesNotMatch" | "AuthenticationFailed", _) => {
@@ -151,12 +178,8 @@ fn classify_response(
             ErrorKind::ACTION_REQUIRED,
             "grant the account permission for this operation",
         ),
-        ("SlowDown", _) | (_, StatusCode::TOO_MANY_REQUESTS) => {
-            return response_error(ErrorKind::Throttled);
-        }
-        _ => return response_error(ErrorKind::Unavailable),
-    };
-    response_error(kind).denied().with_remedy(hint)
+        _ => return None,
+    })
 }
 
 #[cfg(test)]

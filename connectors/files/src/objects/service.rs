@@ -1,6 +1,7 @@
 //! Settings and behavior shared by all object storage services.
 
 mod azure_blob;
+mod credentials;
 mod gcs;
 mod s3;
 
@@ -12,7 +13,7 @@ use hermod_connectors_kit::connection::{
     tls::{DisabledTlsVersions, ServerTrust, build_client_config},
     web::{HttpClientOptions, display_url},
 };
-use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ConnectorStability, ErrorKind, Secret};
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -52,6 +53,8 @@ pub trait ObjectService:
     const SOURCE: &'static str;
     /// What the connector was tested against.
     const VERIFIED: &'static str;
+    /// The maturity of the source and the sink.
+    const STABILITY: ConnectorStability = ConnectorStability::Experimental;
 
     /// Validates the configuration.
     fn check(&self, problems: &mut ConfigProblems);
@@ -121,16 +124,16 @@ impl ObjectTransportConfig {
         &self,
         title: &str,
         address: &str,
+        sends_md5: bool,
         build_store: ObjectStoreFactory,
     ) -> Result<ObjectBucket, ConnectorError> {
         let invalid = |message| ConnectorError::new(ErrorKind::Invalid, message);
         let url = parse_endpoint(address).map_err(invalid)?;
-        let client = self.client(&url, self.proxy.as_ref())?;
-        let direct = self.client(&url, None)?;
+        let client = self.client(&url)?;
         let invalid_names = InvalidObjectNames::default();
         let connector = ObjectStoreClientFactory {
             client,
-            direct,
+            sends_md5,
             invalid_names: invalid_names.clone(),
         };
         let store = build_store(connector).map_err(|error| {
@@ -144,11 +147,7 @@ impl ObjectTransportConfig {
         ))
     }
 
-    fn client(
-        &self,
-        url: &Url,
-        proxy: Option<&ProxySettings>,
-    ) -> Result<reqwest::Client, ConnectorError> {
+    fn client(&self, url: &Url) -> Result<reqwest::Client, ConnectorError> {
         let tls = self.tls.as_ref();
         // Even without TLS, the client would load the system certificates and fail if there are
         // none.
@@ -159,7 +158,7 @@ impl ObjectTransportConfig {
         let identity = tls.and_then(TlsSettings::identity);
         let settings = HttpClientOptions {
             tls: build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())?,
-            proxy: proxy.map(ProxySettings::open).transpose()?,
+            proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
             timeout: Some(Duration::from_millis(self.timeout_ms)),
             connect_timeout: Duration::from_millis(self.connect_timeout_ms),
         };

@@ -9,9 +9,11 @@ mod check;
 pub(crate) mod config;
 pub(super) mod connector;
 mod current;
+mod encoded;
 mod fetch;
 mod listing;
 #[cfg(feature = "parquet")]
 mod parquet;
+mod partitions;
 pub(super) mod position;
 mod reader;

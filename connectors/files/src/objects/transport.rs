@@ -10,11 +10,17 @@ use std::{
 };
 
 use async_trait::async_trait;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::BytesMut;
 use futures_util::StreamExt as _;
-use http::StatusCode;
+use http::{
+    HeaderValue, Method, StatusCode,
+    header::{ACCEPT_ENCODING, RANGE},
+};
+use http_body_util::BodyExt as _;
+use md5::{Digest as _, Md5};
 use object_store::{
-    ClientConfigKey, ClientOptions,
+    ClientOptions,
     client::{
         HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
         HttpResponseBody, HttpService,
@@ -65,8 +71,8 @@ impl InvalidObjectNames {
 pub(super) struct ObjectStoreClientFactory {
     /// Client for the storage service.
     pub(super) client: Client,
-    /// Client for the instance metadata service that issues credentials. It never uses a proxy.
-    pub(super) direct: Client,
+    /// Whether uploads carry `Content-MD5`.
+    pub(super) sends_md5: bool,
     pub(super) invalid_names: InvalidObjectNames,
 }
 
@@ -77,13 +83,9 @@ impl fmt::Debug for ObjectStoreClientFactory {
 }
 
 impl HttpConnector for ObjectStoreClientFactory {
-    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        // Only `object_store` sets this option, and only for instance-local services.
-        let is_local = options.get_config_value(&ClientConfigKey::AllowHttp);
-        if is_local.is_some_and(|value| value == "true") {
-            return Ok(HttpClient::new(self.direct.clone()));
-        }
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(ObjectStoreTransport {
+            sends_md5: self.sends_md5,
             client: self.client.clone(),
             invalid_names: self.invalid_names.clone(),
         }))
@@ -92,13 +94,15 @@ impl HttpConnector for ObjectStoreClientFactory {
 
 #[derive(Debug)]
 struct ObjectStoreTransport {
+    sends_md5: bool,
     client: Client,
     invalid_names: InvalidObjectNames,
 }
 
 #[async_trait]
 impl HttpService for ObjectStoreTransport {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        self.add_unsigned_headers(&mut request).await?;
         let query = request.uri().query().unwrap_or_default();
         let is_listing = query.contains("list-type=2") || query.contains("comp=list");
         let response = self.client.call(request).await?;
@@ -119,7 +123,10 @@ impl HttpService for ObjectStoreTransport {
         let error_response = ObjectStoreErrorResponse::parse(status, &text, region);
         // The meaning of these statuses depends on the request, so `object_store` interprets them.
         let is_handled_by_library = match status {
-            StatusCode::NOT_FOUND => !error_response.is_missing_bucket(),
+            StatusCode::NOT_FOUND => {
+                let is_about_key = error_response.code.to_ascii_lowercase().starts_with("kms");
+                !error_response.is_missing_bucket() && !is_about_key
+            }
             StatusCode::NOT_MODIFIED | StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED => {
                 true
             }
@@ -144,6 +151,26 @@ impl HttpService for ObjectStoreTransport {
 }
 
 impl ObjectStoreTransport {
+    async fn add_unsigned_headers(&self, request: &mut HttpRequest) -> Result<(), HttpError> {
+        // Otherwise Google Cloud Storage and R2 decompress an object that is stored with
+        // `Content-Encoding: gzip`, and ignore the range.
+        if request.headers().contains_key(RANGE) {
+            request
+                .headers_mut()
+                .insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+        }
+        // Object Lock requires a checksum, and this is the one that all S3-compatible services know.
+        if self.sends_md5 && request.method() == Method::PUT {
+            let body = request.body().clone().collect().await?.to_bytes();
+            let digest = tokio::task::spawn_blocking(move || Md5::digest(body)).await;
+            let digest = digest.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?;
+            if let Ok(value) = BASE64_STANDARD.encode(digest).try_into() {
+                request.headers_mut().insert("content-md5", value);
+            }
+        }
+        Ok(())
+    }
+
     async fn filter_listing(&self, response: HttpResponse) -> Result<HttpResponse, HttpError> {
         let (parts, body) = response.into_parts();
         let bytes = body.bytes().await?;

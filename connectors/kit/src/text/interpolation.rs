@@ -132,6 +132,45 @@ impl MessageTextTemplate {
         }
         Ok(filled.into())
     }
+
+    /// Renders a path. Values that follow `NAME=` are escaped as Hive partition values, so that
+    /// readers get them back unchanged.
+    pub fn render_path(&self, context: &TemplateMessageContext<'_>) -> Result<Text, String> {
+        if let Some(fixed) = &self.fixed {
+            return Ok(fixed.clone());
+        }
+        let (mut path, mut is_in_value) = (String::with_capacity(64), false);
+        for part in &self.parts {
+            match part {
+                TextTemplatePart::Literal(text) => {
+                    path.push_str(text);
+                    if let Some(index) = text.rfind(['/', '=']) {
+                        is_in_value = text[index..].starts_with('=');
+                    }
+                }
+                TextTemplatePart::Time(_) => path.push_str(&context.value(part)?),
+                _ if is_in_value => push_partition_value(&mut path, &context.value(part)?),
+                _ => path.push_str(&context.value(part)?),
+            }
+        }
+        Ok(path.into())
+    }
+}
+
+fn push_partition_value(path: &mut String, value: &str) {
+    for character in value.chars() {
+        if character.is_ascii_control() || "%/=\\?".contains(character) {
+            let digits = [u32::from(character) >> 4, u32::from(character) & 15];
+            path.push('%');
+            path.extend(
+                digits
+                    .iter()
+                    .filter_map(|digit| Some(char::from_digit(*digit, 16)?.to_ascii_uppercase())),
+            );
+        } else {
+            path.push(character);
+        }
+    }
 }
 
 /// The message that templates are rendered from. Its payload is parsed at most once.

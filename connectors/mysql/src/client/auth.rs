@@ -28,6 +28,7 @@ const MAX_PACKET_BYTES: u32 = 1 << 30;
 pub(crate) async fn connect(
     options: &MysqlConnectOptions,
 ) -> Result<(MysqlPacketStream, String), MysqlSessionError> {
+    let options = &with_token(options).await?;
     let mut packets = MysqlPacketStream::new(open(options).await?, options.to_string());
     let handshake = packets.receive().await?;
     let handshake: HandshakePacket<'_> = ParseBuf(&handshake)
@@ -90,6 +91,21 @@ pub(crate) async fn connect(
     packets.send(&serialize_packet(&response)).await?;
     authenticator.finish(&mut packets).await?;
     Ok((packets, handshake.server_version_str().into_owned()))
+}
+
+/// Returns the options with a fresh token as the password, if they have an identity.
+async fn with_token(
+    options: &MysqlConnectOptions,
+) -> Result<MysqlConnectOptions, MysqlSessionError> {
+    let mut options = options.clone();
+    if let Some(identity) = &options.identity {
+        let token = identity
+            .database_password((&options.host, options.port), &options.user)
+            .await;
+        options.password =
+            Some(token.map_err(|error| MysqlSessionError::Identity(Box::new(error)))?);
+    }
+    Ok(options)
 }
 
 /// Returns the capabilities that the client uses if the server has them.
@@ -157,7 +173,8 @@ impl MysqlAuthenticator<'_> {
             AuthPlugin::CachingSha2Password
             | AuthPlugin::MysqlNativePassword
             | AuthPlugin::Ed25519 => true,
-            AuthPlugin::MysqlClearPassword => self.is_secure,
+            // With an identity, TLS is off only on request, as for the Cloud SQL Auth Proxy.
+            AuthPlugin::MysqlClearPassword => self.is_secure || self.options.identity.is_some(),
             _ => false,
         };
         if !is_supported {

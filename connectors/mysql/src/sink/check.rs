@@ -8,7 +8,10 @@ use hermod_connectors_sql::{
 use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, PreflightFinding};
 
 use super::{MysqlOptions, describe, store::connect};
-use crate::client::{MysqlSession, quote_identifier, quote_literal};
+use crate::{
+    client::{MysqlSession, quote_identifier, quote_literal},
+    managed::MysqlHosting,
+};
 
 /// Connects and, if all messages go to one table, inspects it. Creates and writes nothing.
 pub(crate) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> {
@@ -63,10 +66,11 @@ async fn check_durability(
     let Some(row) = session.row(query).await? else {
         return Ok(Vec::new());
     };
+    let hosting = MysqlHosting::detect(session).await?;
     let warning = |name: &str| {
         let text = format!("a server crash may lose committed writes because `{name}` is not 1");
         PreflightFinding::new(FindingSeverity::Warning, text)
-            .with_remedy(format!("SET GLOBAL {name} = 1"))
+            .with_remedy(hosting.change_setting(name, "1"))
     };
     let mut findings = Vec::new();
     // In MariaDB, 3 is a stricter variant of 1.

@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use hermod_connectors_kit::connection::{
     access::{TlsSettings, check_host, check_transport},
+    identity::{IdentitySettings, IdentityTarget},
     proxy::ProxySettings,
 };
 use hermod_connectors_sql::{
@@ -46,6 +47,11 @@ pub struct MysqlOptions {
     /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
+    /// Logs in with short-lived tokens instead of a password: IAM authentication of Amazon RDS or
+    /// Cloud SQL, or Microsoft Entra ID. TLS is then required unless `sslmode` is `disable`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// The database that contains the target tables and the offset table `hermod_tokens`.
     #[serde(default)]
     pub dbname: Option<String>,
@@ -153,6 +159,7 @@ impl MysqlOptions {
             port: None,
             user: None,
             password: None,
+            identity: None,
             dbname: None,
             sslmode: None,
             sslrootcert: None,
@@ -182,11 +189,12 @@ impl MysqlOptions {
             port: self.port,
             user: self.user.clone(),
             password: resolve(&self.password)?,
+            identity: self.identity.clone(),
             database: self.dbname.clone(),
             mode: self.sslmode,
             ca_file: self.sslrootcert.clone(),
             tls: self.tls.clone().unwrap_or_default(),
-            proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
+            proxy: self.proxy.clone(),
         };
         MysqlConnectOptions::from_params(params, Duration::from_millis(self.connect_timeout_ms))
     }
@@ -222,6 +230,13 @@ impl ConnectorConfig for MysqlOptions {
         let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
         check_host(self.host.as_deref(), problems);
+        if let Some(identity) = &self.identity {
+            identity.check(
+                IdentityTarget::Database,
+                &[("password", self.password.is_some())],
+                problems,
+            );
+        }
         if let Err(message) = TableNameTemplate::parse(&self.table) {
             problems.add("/table", message);
         }

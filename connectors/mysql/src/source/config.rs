@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use hermod_connectors_kit::connection::{
     access::{TlsSettings, check_host, check_transport},
+    identity::{IdentitySettings, IdentityTarget},
     proxy::ProxySettings,
 };
 use hermod_connectors_sql::filter::{ColumnFilter, CopiedDefinition, TableFilter};
@@ -66,6 +67,11 @@ pub struct MysqlCdcConfig {
     /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
+    /// Logs in with short-lived tokens instead of a password: IAM authentication of Amazon RDS or
+    /// Cloud SQL, or Microsoft Entra ID. TLS is then required unless `sslmode` is `disable`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// The default database for unqualified table names.
     #[serde(default)]
     pub dbname: Option<String>,
@@ -174,6 +180,7 @@ impl MysqlCdcConfig {
             port: None,
             user: None,
             password: None,
+            identity: None,
             dbname: None,
             sslmode: None,
             sslrootcert: None,
@@ -201,11 +208,12 @@ impl MysqlCdcConfig {
             port: self.port,
             user: self.user.clone(),
             password: resolve(&self.password)?,
+            identity: self.identity.clone(),
             database: self.dbname.clone(),
             mode: self.sslmode,
             ca_file: self.sslrootcert.clone(),
             tls: self.tls.clone().unwrap_or_default(),
-            proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
+            proxy: self.proxy.clone(),
         };
         MysqlConnectOptions::from_params(params, Duration::from_millis(self.connect_timeout_ms))
     }
@@ -230,6 +238,13 @@ impl ConnectorConfig for MysqlCdcConfig {
         let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
         check_host(self.host.as_deref(), problems);
+        if let Some(identity) = &self.identity {
+            identity.check(
+                IdentityTarget::Database,
+                &[("password", self.password.is_some())],
+                problems,
+            );
+        }
         let literal = self
             .connection_string
             .as_ref()

@@ -19,6 +19,7 @@ use super::{
 use crate::{
     client::{MysqlSession, quote_literal},
     error::MysqlSessionError,
+    managed::MysqlHosting,
 };
 use privileges::MysqlAccount;
 
@@ -74,15 +75,13 @@ pub(crate) async fn check(
     config: &MysqlCdcConfig,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let (mut session, scope) = connect(config).await?;
+    let hosting = MysqlHosting::detect(&mut session).await?;
     let mut findings = Vec::new();
     let mut report_fault = |text: String, hint: String| {
         findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(hint));
     };
     if global_variable(&mut session, "log_bin").await?.as_deref() != Some("ON") {
-        report_fault(
-            "binary logging is disabled".into(),
-            "set log_bin = binlog in the server's option file, then restart the server".into(),
-        );
+        report_fault("binary logging is disabled".into(), hosting.enable_binlog());
     }
     for (text, hint) in incorrect_settings(&mut session).await? {
         report_fault(text, hint);
@@ -115,6 +114,7 @@ pub(crate) async fn check(
         }
         findings.extend(check_table(&mut session, table, takes_snapshot).await?);
     }
+    findings.extend(hosting.check_retention(&mut session).await?);
     Ok(findings)
 }
 
@@ -134,7 +134,9 @@ async fn incorrect_settings(
             )),
             Some(value) => problems.push((
                 format!("{consequence}: `{name}` is `{value}`"),
-                format!("SET GLOBAL {name} = '{required}'"),
+                MysqlHosting::detect(session)
+                    .await?
+                    .change_setting(name, required),
             )),
         }
     }

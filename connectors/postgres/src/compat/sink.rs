@@ -147,6 +147,7 @@ impl From<PostgresSinkConfig> for PostgresOptions {
             port: config.port,
             user: config.user,
             password: config.password,
+            identity: None,
             dbname: config.dbname,
             sslmode: config.sslmode.map(PostgresTlsMode::from),
             sslrootcert: config.sslrootcert,

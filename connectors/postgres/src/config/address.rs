@@ -4,6 +4,7 @@ use std::{io, net::IpAddr, path::Path, time::Duration};
 
 use hermod_connectors_kit::connection::{
     self,
+    identity::{Identity, IdentityTarget},
     keepalive::{self, COUNT, IDLE, INTERVAL},
     proxy::{ProxySelector, ProxySettings},
     tls::{ServerTrust, build_client_config},
@@ -38,6 +39,8 @@ pub(crate) struct PgConnectSettings {
     pub(crate) modes: &'static [SslMode],
     pub(crate) tls: MakeRustlsConnect,
     pub(crate) proxy: Option<ProxySelector>,
+    /// The source of tokens that replace the password.
+    identity: Option<Identity>,
     /// Connect timeout for one server.
     pub(crate) connect_timeout: Duration,
     /// `host:port/database`, for error messages.
@@ -76,6 +79,16 @@ impl PgConnectSettings {
         let mut settings = fields.settings()?;
         // Separate fields take precedence over the connection string.
         settings.tls.mode = fields.sslmode.or(settings.tls.mode);
+        // I10: the server asks for a token as a cleartext password.
+        let is_optional = matches!(
+            settings.tls.mode,
+            None | Some(PostgresTlsMode::Allow | PostgresTlsMode::Prefer)
+        );
+        let uses_system_roots =
+            fields.ca_file().or(settings.tls.ca_file.as_deref()) == Some(Path::new("system"));
+        if fields.identity.is_some() && is_optional && !uses_system_roots {
+            settings.tls.mode = Some(PostgresTlsMode::Require);
+        }
         if let Some(ca_file) = fields.ca_file() {
             settings.tls.ca_file = Some(ca_file.to_owned());
         }
@@ -109,12 +122,36 @@ impl PgConnectSettings {
                 .map_or(default_timeout, |connect_timeout| {
                     connect_timeout.min(CONNECT_TIMEOUT_MAX)
                 }),
+            identity: fields.identity.map(|identity| {
+                let host = servers.first().map_or("", |server| &server.host);
+                identity.open(IdentityTarget::Database, host, fields.proxy)
+            }),
             shuffle_servers: settings.shuffle_servers,
             tls: MakeRustlsConnect::new(tls),
             servers,
             options,
             modes,
         })
+    }
+
+    /// Returns the driver options for a login at `server`, with a fresh token as the password if
+    /// there is an identity.
+    pub(crate) async fn login_options(
+        &self,
+        server: &PgHost,
+    ) -> Result<tokio_postgres::Config, ConnectorError> {
+        let mut options = self.options.clone();
+        if let Some(identity) = &self.identity {
+            let user = self.options.get_user().ok_or_else(|| {
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, "`identity` requires a `user`")
+            })?;
+            options.password(
+                identity
+                    .database_password((&server.host, server.port), user)
+                    .await?,
+            );
+        }
+        Ok(options)
     }
 
     /// Enables TCP keepalive and the user timeout, so that the OS detects a dead server.

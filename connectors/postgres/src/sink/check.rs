@@ -16,6 +16,7 @@ use crate::{
     client::{PgClientHandle, connect},
     config::address::PgConnectSettings,
     error::{connector_error, timed_out},
+    managed::{PgHosting, SERVICE_EXPRESSION},
     name::quoted,
 };
 
@@ -62,14 +63,15 @@ async fn inspect(
     let mut findings = Vec::new();
     let row = client
         .query_one(
-            "SELECT current_setting('fsync') = 'off', quote_ident(current_user), quote_ident(current_database()), \
-             has_database_privilege(current_database(), 'CREATE'), COALESCE(current_schema(), 'public')",
+            &format!("SELECT current_setting('fsync') = 'off', quote_ident(current_user), quote_ident(current_database()), \
+             has_database_privilege(current_database(), 'CREATE'), COALESCE(current_schema(), 'public'), {SERVICE_EXPRESSION}"),
             &[],
         )
         .await
         .map_err(connector_error)?;
     let user: String = row.get(1);
-    if row.get(0) {
+    // Neon and Aurora make writes durable in their storage layer, and no service lets users set `fsync`.
+    if row.get(0) && PgHosting::parse(row.get(5)).0.is_none() {
         let text = "the server runs with `fsync = off`, so a host crash can lose committed writes";
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, text)

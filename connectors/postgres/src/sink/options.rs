@@ -2,7 +2,9 @@
 
 use std::{collections::HashSet, path::PathBuf};
 
-use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
+use hermod_connectors_kit::connection::{
+    access::TlsSettings, identity::IdentitySettings, proxy::ProxySettings,
+};
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
@@ -66,6 +68,11 @@ pub struct PostgresOptions {
     /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
+    /// Logs in with short-lived tokens instead of a password: IAM authentication of Amazon RDS or
+    /// Cloud SQL, or Microsoft Entra ID. TLS is then required unless `sslmode` is `disable`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// Database name. Defaults to the user name.
     #[serde(default)]
     pub dbname: Option<String>,
@@ -196,6 +203,7 @@ impl PostgresOptions {
             port: default_port(),
             user: None,
             password: None,
+            identity: None,
             dbname: None,
             sslmode: None,
             sslrootcert: None,
@@ -268,6 +276,7 @@ impl PostgresOptions {
             port: self.port,
             user: self.user.as_deref(),
             password: self.password.as_ref(),
+            identity: self.identity.as_ref(),
             dbname: self.dbname.as_deref(),
             sslmode: self.sslmode,
             sslrootcert: self.sslrootcert.as_deref(),

@@ -158,6 +158,7 @@ impl YugabyteOptions {
             port: self.port,
             user: self.user.clone(),
             password: self.password.clone(),
+            identity: None,
             dbname: self.dbname.clone(),
             sslmode: self.sslmode,
             sslrootcert: self.sslrootcert.clone(),

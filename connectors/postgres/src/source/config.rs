@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
+use hermod_connectors_kit::connection::{
+    access::TlsSettings, identity::IdentitySettings, proxy::ProxySettings,
+};
 use hermod_connectors_sql::{
     filter::{ColumnFilter, CopiedDefinition, TableFilter},
     tls_mode::PostgresTlsMode,
@@ -62,6 +64,11 @@ pub struct PostgresCdcConfig {
     /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
+    /// Logs in with short-lived tokens instead of a password: IAM authentication of Amazon RDS or
+    /// Cloud SQL, or Microsoft Entra ID. TLS is then required unless `sslmode` is `disable`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// Database name. Defaults to the user name.
     #[serde(default)]
     pub dbname: Option<String>,
@@ -179,6 +186,7 @@ impl PostgresCdcConfig {
             port: default_port(),
             user: None,
             password: None,
+            identity: None,
             dbname: None,
             sslmode: None,
             sslrootcert: None,
@@ -209,6 +217,7 @@ impl PostgresCdcConfig {
             port: self.port,
             user: self.user.as_deref(),
             password: self.password.as_ref(),
+            identity: self.identity.as_ref(),
             dbname: self.dbname.as_deref(),
             sslmode: self.sslmode,
             sslrootcert: self.sslrootcert.as_deref(),

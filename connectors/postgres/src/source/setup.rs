@@ -2,6 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use hermod_connectors_sql::managed::ManagedService;
 use hermod_sdk::{
     Column, ConnectorError, Dataset, ErrorKind, FindingSeverity, Message, Operation,
     PreflightFinding, RowSchema, SourceContext, Text,
@@ -25,7 +26,10 @@ use super::{
     scope::CaptureScope,
     stream::slot_monitor,
 };
-use crate::quote::{PgTableName, literal, name, table};
+use crate::{
+    managed::{PgHosting, SERVICE_EXPRESSION},
+    quote::{PgTableName, literal, name, table},
+};
 
 /// Queries the WAL level, free slots, free WAL senders, replication privilege, current user and WAL
 /// retention limit.
@@ -58,7 +62,11 @@ pub(crate) async fn inspect(
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let mut catalog = scoped_catalog(config)?;
     let mut findings = Vec::new();
-    let server = catalog.query(SERVER_QUERY).await?.into_iter().next();
+    let server = catalog
+        .query(&format!("{SERVER_QUERY}, {SERVICE_EXPRESSION}"))
+        .await?
+        .into_iter()
+        .next();
     let user = server
         .and_then(|row| check_server(row, &mut findings))
         .unwrap_or_default();
@@ -334,7 +342,16 @@ fn scoped_catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorErro
 
 /// Adds findings about the server, and returns the user name.
 fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<String> {
-    let [level, slots, senders, can_replicate, user, wal_limit] = row.try_into().ok()?;
+    let [
+        level,
+        slots,
+        senders,
+        can_replicate,
+        user,
+        wal_limit,
+        service,
+    ] = row.try_into().ok()?;
+    let hosting = PgHosting::parse(service.as_deref());
     let user = user?;
     let mut add = |severity, message: &str, fix: String| {
         findings.push(PreflightFinding::new(severity, message).with_remedy(fix));
@@ -347,7 +364,7 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
         add(
             FindingSeverity::Fault,
             &message,
-            "ALTER SYSTEM SET wal_level = 'logical'".to_owned(),
+            hosting.enable_logical_decoding(),
         );
     }
     for (available, setting) in [
@@ -361,7 +378,7 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
             add(
                 FindingSeverity::Fault,
                 &message,
-                format!("ALTER SYSTEM SET {setting} = '20'"),
+                hosting.change_setting(setting, "20"),
             );
         }
     }
@@ -370,14 +387,20 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
         add(
             FindingSeverity::Fault,
             &message,
-            format!("ALTER ROLE {} REPLICATION", name(&user)),
+            hosting.grant_replication(&user),
         );
     }
-    if wal_limit.as_deref() == Some("-1") {
+    if wal_limit.as_deref() == Some("-1")
+        && let Some(fix) = hosting.limit_retained_wal()
+    {
         let message = "WAL retention is unlimited, so a stalled slot can fill the server's disk; set \
          `max_slot_wal_keep_size` to limit it";
-        let fix = "ALTER SYSTEM SET max_slot_wal_keep_size = '50GB'; SELECT pg_reload_conf()";
-        add(FindingSeverity::Warning, message, fix.to_owned());
+        add(FindingSeverity::Warning, message, fix);
+    }
+    if hosting.0 == Some(ManagedService::Neon) {
+        let text = "Neon drops replication slots that stay inactive for about 40 hours, so a workflow that is \
+                    stopped for longer needs a new snapshot; while it runs, the compute does not scale to zero";
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text));
     }
     Some(user)
 }

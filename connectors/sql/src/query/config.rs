@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
+use hermod_connectors_kit::connection::{
+    access::TlsSettings, identity::IdentitySettings, proxy::ProxySettings,
+};
 use hermod_sdk::Secret;
 
 use crate::tls_mode::PostgresTlsMode;
@@ -22,6 +24,8 @@ pub struct SqlReaderConfig {
     pub user: Option<String>,
     /// The user's password.
     pub password: Option<Secret>,
+    /// The source of tokens that replace the password.
+    pub identity: Option<IdentitySettings>,
     /// Name of the database.
     pub dbname: Option<String>,
     /// Whether TLS is used and the server certificate is verified.

@@ -34,6 +34,7 @@ impl TableTarget for SqliteTableTarget {
             port: None,
             user: None,
             password: None,
+            identity: None,
             dbname: None,
             sslmode: None,
             sslrootcert: None,

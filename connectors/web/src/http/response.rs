@@ -14,7 +14,7 @@ use hermod_sdk::{ConnectorError, ErrorKind, Message, RecordOutcome, SinkWriteRes
 use reqwest::StatusCode;
 use serde_json::Value;
 
-use failure_markers::kind_by_error_code;
+use failure_markers::{failure_in, kind_by_error_code};
 
 /// Maximum length of the server's error message to keep.
 const REASON_CHARS_MAX: usize = 200;
@@ -208,6 +208,18 @@ impl HttpResponseSummary {
     }
 }
 
+/// Returns the error that a successful response to a read reports in place of records.
+pub(crate) fn error_in_body(document: &Value) -> Option<ConnectorError> {
+    let (kind, _) = failure_in(document.as_object()?, 0)?;
+    let kind = match kind {
+        ErrorKind::Rejected => ErrorKind::ACTION_REQUIRED,
+        kind => kind,
+    };
+    let detail = server_message(document).map_or_else(String::new, |detail| format!(": {detail}"));
+    let message = format!("the response has no records and reports a failure{detail}");
+    Some(ConnectorError::new(kind, message))
+}
+
 /// Returns whether a status rejects the credentials or their permissions.
 pub(super) fn is_denial(status: StatusCode) -> bool {
     matches!(status.as_u16(), 401 | 403 | 407 | 419 | 440 | 498)
@@ -216,9 +228,9 @@ pub(super) fn is_denial(status: StatusCode) -> bool {
 /// Returns a hint on how to fix a status that affects every request.
 fn hint_for(status: StatusCode) -> Option<&'static str> {
     Some(match status.as_u16() {
-        401 => "check the credentials in `headers`",
+        401 => "check the credentials",
         402 => "the account with the service requires payment or renewal",
-        403 => "the credentials in `headers` lack the required permission",
+        403 => "the credentials lack the required permission",
         404 => "check `url`",
         405 => "check `method`",
         407 => "a proxy requires credentials",
@@ -269,6 +281,7 @@ pub(crate) fn server_message(document: &Value) -> Option<String> {
         "/title",
         "/text",
         "/reason",
+        "/errors/0/message",
     ];
     let text = pointers
         .iter()

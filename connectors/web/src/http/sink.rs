@@ -21,7 +21,11 @@ use std::time::{Duration, Instant, SystemTime};
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_connectors_kit::{
-    connection::web::{LimitedBody, SecretRedactor, describe_request_error, display_url},
+    connection::{
+        compression::RequestCompression,
+        identity::RequestAuthenticator,
+        web::{LimitedBody, SecretRedactor, describe_request_error, display_url},
+    },
     http_status::retry_after,
 };
 use hermod_sdk::{
@@ -30,7 +34,7 @@ use hermod_sdk::{
 };
 use reqwest::{
     Client, Method,
-    header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue},
+    header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue},
 };
 use url::Url;
 
@@ -55,6 +59,8 @@ const CONSECUTIVE_REJECTIONS_MAX: u32 = 10;
 /// service.
 pub struct HttpSink {
     client: Client,
+    authenticator: RequestAuthenticator,
+    compression: RequestCompression,
     method: Method,
     url: Url,
     mode: HttpMode,
@@ -247,16 +253,17 @@ impl HttpSink {
             .denied()
             .with_source(describe_request_error(error))
         };
-        let mut response = self
+        let mut request = self
             .client
             .request(self.method.clone(), self.url.clone())
             .headers(headers)
             .header(CONTENT_TYPE, content_type)
             .header("idempotency-key", key)
-            .body(body)
-            .send()
-            .await
-            .map_err(to_error)?;
+            .body(self.compression.compress(body).await?);
+        if let Some(encoding) = self.compression.content_encoding() {
+            request = request.header(CONTENT_ENCODING, encoding);
+        }
+        let mut response = self.authenticator.send(request).await?.map_err(to_error)?;
         let status = response.status();
         let body = LimitedBody::read(&mut response, response_bytes_max).await;
         let LimitedBody { bytes, truncated } = body.map_err(to_error)?;

@@ -1,145 +1,139 @@
 //! The `webhook` source: ingests the body of each `POST /api/webhooks/PATH` as one message.
 
+mod auth;
+mod config;
+mod form;
+mod handshake;
+mod headers;
+mod provider;
 mod signature;
+mod twilio;
 
-use std::time::SystemTime;
+use std::borrow::Cow;
 
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
-use hermod_connectors_kit::{
-    connection::{content_encoding::decompress, rotating::RotatingSecret},
-    text::key::ordering_key,
-};
+use hermod_connectors_kit::{connection::rotating::RotatingSecret, text::key::ordering_key};
 use hermod_sdk::{
-    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
-    ConnectorStability, DeliveryGuarantee, Message, MessageMetadata, Payload, PushConnector,
-    PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource, Secret,
-    SinkDurability, Text,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
+    Message, MessageMetadata, Payload, PushConnector, PushProtocol, PushRejection,
+    PushRejectionKind, PushReply, PushRequest, PushSource, SinkDurability, Text,
 };
 use http::{HeaderMap, Method};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use ring::digest;
 
-use self::signature::{WebhookSignatureError, WebhookSignatureVerifier};
 use crate::push::{self, PushBody};
+use auth::{TokenMatcher, WebhookAuthenticator, token_in_parameter};
+use handshake::WebhookHandshake;
 
-/// Configuration of the `webhook` source.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct WebhookConfig {
-    /// Path of the endpoint under `/api/webhooks/`.
-    #[schemars(length(min = 1, max = 200), example = &"orders")]
-    pub path: String,
-    /// Signing secret. Each request must carry the HMAC-SHA256 of its raw body, in hex or base64,
-    /// in `X-Hub-Signature-256` (`sha256=HEX`) or `X-Webhook-Signature`. The signature schemes of
-    /// Stripe, Shopify, Slack and others are also accepted. If unset, requests are not
-    /// authenticated.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub secret: Option<Secret>,
-    /// Maximum size of a request body, both before and after decompression. Larger requests are
-    /// rejected with status 413.
-    #[serde(default = "push::default_body_bytes_max")]
-    #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
-    pub body_bytes_max: usize,
-    /// Header that carries the message ID. Retries with the same value get the same ID, so that
-    /// sinks can deduplicate them. If the header is absent, a UUIDv7 is generated.
-    #[serde(default = "push::default_id_header")]
-    #[schemars(extend("x-advanced" = true))]
-    pub id_header: String,
-    /// Dotted path of the JSON body field to use as the ordering key. A message without this field
-    /// has no key, and is ordered relative to the whole stream.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1), extend("x-advanced" = true))]
-    pub key_field: Option<String>,
-    /// Header to use as the ordering key. Cannot be combined with `key_field`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1), extend("x-advanced" = true))]
-    pub key_header: Option<String>,
-}
-
-impl WebhookConfig {
-    /// Returns the path without the prefix and slashes that users often paste along with it.
-    fn clean_path(&self) -> &str {
-        PushProtocol::Webhook.clean_path(&self.path)
-    }
-}
-
-impl ConnectorConfig for WebhookConfig {
-    fn check(&self, problems: &mut ConfigProblems) {
-        push::check_path(self.clean_path(), problems);
-        if self.secret.as_ref().is_some_and(Secret::is_empty) {
-            problems.add(
-                "/secret",
-                "must not be empty; omit it to accept unsigned requests",
-            );
-        }
-        push::check_header("/id_header", Some(&self.id_header), problems);
-        push::check_header("/key_header", self.key_header.as_ref(), problems);
-        if self.key_field.is_some() && self.key_header.is_some() {
-            problems.add(
-                "/key_header",
-                "cannot be combined with `key_field`; set only one of them",
-            );
-        }
-    }
-
-    fn example() -> Value {
-        json!({"path": "orders", "secret": "${env:ORDERS_SECRET}", "key_field": "customer.id"})
-    }
-}
+pub use config::{WebhookConfig, WebhookOptions};
+pub use provider::WebhookProvider;
 
 /// An open webhook endpoint. It authenticates and parses requests; the engine appends the messages
 /// and responds.
 ///
 /// The payload is the decompressed body, converted to UTF-8 if it is JSON. `table` is set to the
-/// path, and the content type and query string are stored in the `content_type` and `query`
-/// metadata.
-pub struct WebhookSource {
-    config: WebhookConfig,
+/// path. The metadata holds the content type, the query string, the event name and selected headers.
+pub struct WebhookEndpoint {
+    options: WebhookOptions,
     table: Text,
-    verifier: Option<RotatingSecret<WebhookSignatureVerifier>>,
+    authenticator: Option<RotatingSecret<WebhookAuthenticator>>,
+    verify_token: Option<RotatingSecret<TokenMatcher>>,
 }
 
-impl WebhookSource {
-    fn authenticate(&self, headers: &HeaderMap, body: &Bytes) -> Result<(), PushRejection> {
-        let Some(verifier) = &self.verifier else {
+fn unauthenticated(message: impl Into<String>) -> PushRejection {
+    PushRejection::new(PushRejectionKind::Unauthenticated, message)
+}
+
+impl WebhookEndpoint {
+    fn authenticate(&self, request: &PushRequest<'_>, body: &Bytes) -> Result<(), PushRejection> {
+        let Some(secret) = &self.authenticator else {
             return Ok(());
         };
-        let now = SystemTime::now();
-        let result = verifier.verify(|verifier| match verifier.verify(headers, body, now) {
-            // A proxy may have compressed the body after the sender signed it.
-            Err(WebhookSignatureError::Mismatch) => {
-                let decompressed = decompress(headers, body.clone(), self.config.body_bytes_max);
-                let decompressed = decompressed
-                    .ok()
-                    .filter(|decompressed| decompressed != body);
-                decompressed.map_or(Err(WebhookSignatureError::Mismatch), |decompressed| {
-                    verifier.verify(headers, &decompressed, now)
-                })
-            }
-            other => other,
-        });
-        result.map_err(|error| {
-            PushRejection::new(PushRejectionKind::Unauthenticated, error.to_string())
-        })
+        let result =
+            secret.verify(|authenticator| authenticator.verify(&self.options, request, body));
+        result.map_err(|error| unauthenticated(error.to_string()))
+    }
+
+    fn is_secret(&self, value: &[u8]) -> bool {
+        let secret = self.authenticator.as_ref();
+        secret.is_some_and(|secret| secret.current().token.matches(value))
     }
 
     fn key(&self, headers: &HeaderMap, payload: &mut Payload) -> Option<Bytes> {
-        if let Some(name) = &self.config.key_header {
+        let config = &self.options.endpoint;
+        if let Some(name) = &config.key_header {
             let value = headers.get(name)?;
             return Some(Bytes::copy_from_slice(value.as_bytes()));
         }
-        ordering_key(payload, self.config.key_field.as_ref()?)
+        ordering_key(payload, config.key_field.as_ref()?)
+    }
+
+    /// Returns the query string without the parameter that carries the secret (I10).
+    fn public_query<'a>(&self, query: &'a str) -> Cow<'a, str> {
+        if !query.contains("token=") {
+            return query.into();
+        }
+        let pairs = query
+            .split('&')
+            .filter(|pair| !self.is_secret_parameter(pair));
+        pairs.collect::<Vec<_>>().join("&").into()
+    }
+
+    fn is_secret_parameter(&self, pair: &str) -> bool {
+        token_in_parameter(pair).is_some_and(|token| self.is_secret(&token))
+    }
+
+    /// Returns whether a header is the secret, or a URL with it, which proxies add (I10).
+    fn reveals_secret(&self, value: &[u8]) -> bool {
+        let text = String::from_utf8_lossy(value);
+        self.is_secret(value)
+            || text
+                .split(['?', '&'])
+                .any(|pair| self.is_secret_parameter(pair))
+    }
+
+    /// Sets the event name and the message ID from where the provider puts them.
+    fn apply_provider(
+        &self,
+        provider: WebhookProvider,
+        headers: &HeaderMap,
+        message: &mut Message,
+    ) {
+        let profile = provider.profile();
+        let body = serde_json::from_slice(&message.payload.bytes()).unwrap_or_default();
+        if let Some(event) = provider::first_value(profile.event, headers, &body) {
+            message.metadata.set(headers::EVENT, event);
+        }
+        let has_own_id =
+            !message.id.is_empty() && self.options.endpoint.id_header != push::default_id_header();
+        let Some(id) = provider::first_value(profile.id, headers, &body).filter(|_| !has_own_id)
+        else {
+            return;
+        };
+        let id = match provider::first_value(profile.id_scope, headers, &body) {
+            Some(scope) => format!("{scope}#{id}"),
+            None => id,
+        };
+        let is_usable =
+            id.len() <= push::ID_BYTES_MAX && id.bytes().all(|byte| byte.is_ascii_graphic());
+        message.id = if is_usable {
+            id.into()
+        } else {
+            BASE64_URL_SAFE_NO_PAD
+                .encode(digest::digest(&digest::SHA256, id.as_bytes()))
+                .into()
+        };
     }
 }
 
-impl PushSource for WebhookSource {
+impl PushSource for WebhookEndpoint {
     fn path(&self) -> &str {
         &self.table
     }
 
     fn body_bytes_max(&self) -> usize {
-        self.config.body_bytes_max
+        self.options.endpoint.body_bytes_max
     }
 
     fn accept(
@@ -153,32 +147,83 @@ impl PushSource for WebhookSource {
                 "only `POST` is supported",
             ));
         }
-        if body.len() > self.config.body_bytes_max {
-            let limit = self.config.body_bytes_max;
+        let limit = self.body_bytes_max();
+        if body.len() > limit {
             let message = format!("body exceeds the limit of {limit} bytes");
             return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
         }
-        self.authenticate(request.headers, &body)?;
-        let id = push::message_id(request.headers, &self.config.id_header)?;
-        let body = PushBody::decode(request.headers, body, self.config.body_bytes_max)?;
+        self.authenticate(request, &body)?;
+        let id = push::message_id(request.headers, &self.options.endpoint.id_header)?;
+        let mut body = PushBody::decode(request.headers, body, limit)?;
+        if self.options.provider.is_some()
+            && let Some(document) = form::to_json(body.content_type.as_deref(), &body.bytes)
+        {
+            body.bytes = document.into();
+            body.content_type = Some("application/json".into());
+        }
         let mut payload = Payload::from(body.bytes);
         let key = self.key(request.headers, &mut payload);
         let mut message = Message::new(id, payload).with_table(self.table.clone());
         message.key = key;
         if let Some(content_type) = &body.content_type {
-            let content_type = &**content_type;
             message
                 .metadata
-                .set(MessageMetadata::CONTENT_TYPE, content_type);
+                .set(MessageMetadata::CONTENT_TYPE, &**content_type);
         }
-        if !request.query.is_empty() {
-            message.metadata.set("query", request.query);
+        let query = self.public_query(request.query);
+        if !query.is_empty() {
+            message.metadata.set("query", &*query);
+        }
+        headers::copy(
+            request.headers,
+            &self.options.include_headers,
+            |value| self.reveals_secret(value),
+            &mut message,
+        );
+        if let Some(provider) = self.options.provider {
+            self.apply_provider(provider, request.headers, &mut message);
         }
         Ok(vec![message])
     }
+
+    fn handshake(
+        &self,
+        request: &PushRequest<'_>,
+        body: &Bytes,
+    ) -> Result<Option<PushReply>, PushRejection> {
+        Ok(match WebhookHandshake::recognize(request, body) {
+            None => None,
+            Some(WebhookHandshake::Open(reply)) => Some(reply),
+            Some(WebhookHandshake::Authenticated(reply)) => {
+                self.authenticate(request, body)?;
+                Some(reply)
+            }
+            Some(WebhookHandshake::WithToken(token, reply)) => {
+                if let Some(expected) = &self.verify_token {
+                    let matched = expected.verify(|expected| {
+                        expected.matches(token.as_bytes()).then_some(()).ok_or(())
+                    });
+                    matched.map_err(|()| {
+                        unauthenticated("`hub.verify_token` does not match `verify_token`")
+                    })?;
+                }
+                Some(reply)
+            }
+        })
+    }
+
+    fn acknowledgment(&self) -> Option<PushReply> {
+        match self.options.provider? {
+            // Twilio logs an error for anything but TwiML.
+            WebhookProvider::Twilio => Some(PushReply::new("text/xml", "<Response/>")),
+            // Slack shows the body of the response to a slash command to its user.
+            WebhookProvider::Slack => Some(PushReply::default()),
+            _ => None,
+        }
+    }
 }
 
-impl PushConnector for WebhookSource {
+impl PushConnector for WebhookEndpoint {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "webhook",
         title: "Webhook",
@@ -190,27 +235,39 @@ impl PushConnector for WebhookSource {
         rereadable: false,
         partial: false,
     };
-    const PROTOCOL: PushProtocol = PushProtocol::Webhook;
-    type Config = WebhookConfig;
 
-    fn open(config: Self::Config) -> Result<Self, ConnectorError> {
+    const PROTOCOL: PushProtocol = PushProtocol::Webhook;
+
+    type Config = WebhookOptions;
+
+    fn open(mut options: Self::Config) -> Result<Self, ConnectorError> {
+        options
+            .include_headers
+            .iter_mut()
+            .for_each(|name| name.make_ascii_lowercase());
+        let config = &options.endpoint;
         let name = format!("secret of the webhook `{}`", config.clean_path());
-        let open = |secret| RotatingSecret::open(secret, &name, WebhookSignatureVerifier::new);
-        let verifier = config.secret.as_ref().map(open).transpose()?;
+        let open = |secret| RotatingSecret::open(secret, &name, WebhookAuthenticator::new);
+        let open_token =
+            |secret| RotatingSecret::open(secret, &name, |text| Ok(TokenMatcher::new(text)));
+        let verify_token = options.verify_token.as_ref().or(config.secret.as_ref());
         Ok(Self {
             table: Text::from(config.clean_path()),
-            config,
-            verifier,
+            authenticator: config.secret.as_ref().map(open).transpose()?,
+            verify_token: verify_token.map(open_token).transpose()?,
+            options,
         })
     }
 
-    fn warning(config: &Self::Config) -> Option<String> {
-        config.secret.is_none().then(|| {
-            let path = config.clean_path();
+    fn warning(options: &Self::Config) -> Option<String> {
+        options.endpoint.secret.is_none().then(|| {
+            let path = options.endpoint.clean_path();
             format!("webhook `{path}` has no `secret`: anyone who can reach it can send messages")
         })
     }
 }
 
+#[cfg(test)]
+mod sender_tests;
 #[cfg(test)]
 mod tests;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::{
+    identity::RequestAuthenticator,
     message_queue::PositionedMessages,
     relay::{RelaySender, SourceRelay},
     web::{LimitedBody, SecretRedactor, describe_request_error, display_url, resource_name},
@@ -78,6 +79,7 @@ enum SseConnectionEnd {
 struct SseListener {
     config: SseSourceConfig,
     client: Client,
+    authenticator: RequestAuthenticator,
     url: Url,
     credentials: SecretRedactor,
     table: Text,
@@ -94,10 +96,12 @@ impl SseListener {
         source: &str,
     ) -> Result<Self, ConnectorError> {
         let (url, mut headers) = config.access.open(&config.url)?;
+        let authenticator = config.access.authenticator(&url, &mut headers);
         let accept = HeaderValue::from_static("text/event-stream");
         headers.all.insert(ACCEPT, accept);
         Ok(Self {
             client: config.access.client(&url, headers.all, None)?,
+            authenticator,
             credentials: headers.credentials,
             table: resource_name(&url).into(),
             session_id: format!("{source}:{}", Timestamp::now().as_microsecond()),
@@ -134,9 +138,10 @@ impl SseListener {
             })?;
             request = request.header(LAST_EVENT_ID, id);
         }
-        let mut response = request
-            .send()
-            .await
+        let mut response = self
+            .authenticator
+            .send(request)
+            .await?
             .map_err(|error| self.request_error(error))?;
         let status = response.status();
         if status == StatusCode::NO_CONTENT {

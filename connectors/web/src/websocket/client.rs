@@ -39,7 +39,12 @@ pub(crate) struct WebSocketClientConnection {
 impl WebSocketClientConnection {
     /// Connects and performs the handshake.
     pub(crate) async fn open(access: &WebSocketAccess) -> Result<Self, ConnectorError> {
-        let (url, headers) = access.web.open(&access.url)?;
+        let (url, mut headers) = access.web.open(&access.url)?;
+        let mut upgrade = reqwest::Request::new(reqwest::Method::GET, url);
+        let authenticator = access.web.authenticator(upgrade.url(), &mut headers);
+        authenticator.authenticate(&mut upgrade).await?;
+        headers.all.extend(upgrade.headers().clone());
+        let url = upgrade.url().clone();
         let endpoint = display_url(&url);
         let invalid_request = |error: Error| {
             let message = format!("cannot build the handshake request for `{endpoint}`");

@@ -13,7 +13,7 @@
 //! | 4 | VRL programs, error outputs, workflow tests, `rate_limit`, sink lanes, and all step types other than `condition`, `filter` and `mapping` | 0.2.0 |
 //! | 5 | `keep` | 0.2.0 |
 //! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | the release after `f3fb254` |
-//! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the filter and schema change keys of CDC sources and SQL sinks | the release after `f3fb254` |
+//! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | the release after `f3fb254` |
 
 mod checks;
 

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use hermod_api::ErrorCode;
 use hermod_storage::{
-    EncryptionError, MetadataState, ObjectKey, ObjectKind, RaftRepairError, RaftStore, SqlStore,
-    SqliteStore, Store as _, StoreArchive, StoreError, StoreKey, StoreObject,
+    EncryptionError, MetadataState, ObjectKey, ObjectKind, RaftRepairError, RaftStore, SqliteStore,
+    Store as _, StoreArchive, StoreError, StoreKey, StoreObject,
 };
 use serde_json::json;
 
@@ -48,9 +48,11 @@ pub(crate) async fn create_store(
         return Err(CommandError::new(ErrorCode::Configuration, reason).with_hint(hint));
     }
     let to_store_error = |error: StoreError| CommandError::new(ErrorCode::Store, error);
-    match server::dialect(&config.db_type) {
-        Some(dialect) => {
-            let created = SqlStore::found(dialect, &config.db_conn, &archive.state, None).await;
+    match server::ServerKind::of(&config.db_type) {
+        Some(server_kind) => {
+            let created = server_kind
+                .import(&config.db_conn, &archive.state, None)
+                .await;
             created.map_err(to_store_error)?;
         }
         None if config.db_type == "sqlite" => {
@@ -142,15 +144,17 @@ pub(crate) async fn rekey_store(
         counts = rekey(&mut archive, &old_key, new_key)?;
         Ok(archive.state)
     };
-    if let Some(dialect) = server::dialect(&config.db_type) {
-        let store = SqlStore::open(dialect, &config.db_conn, false)
+    if let Some(server_kind) = server::ServerKind::of(&config.db_type) {
+        let store = server_kind
+            .open(&config.db_conn, false)
             .await
-            .map_err(store_error)?;
+            .map_err(store_error)?
+            .store();
         let state = store.copy().await.map_err(store_failed)?;
         store.close().await;
         let revision = Some(state.revision());
         let state = edit(state).map_err(rekey_failed)?;
-        let created = SqlStore::found(dialect, &config.db_conn, &state, revision).await;
+        let created = server_kind.import(&config.db_conn, &state, revision).await;
         created.map_err(store_failed)?;
     } else if config.db_type == "sqlite" {
         let options = sqlite::options(config, directory)?;

@@ -3,7 +3,7 @@
 //! Saving writes the new store to `db_config.yaml`. If it is an empty database, the store in use is recorded in
 //! `db_config.previous.yaml`, and the next start copies everything over before it accepts any change.
 
-use std::{collections::BTreeSet, path::Path, time::Duration};
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use hermod_api::{
     ErrorCode,
@@ -12,8 +12,7 @@ use hermod_api::{
     },
 };
 use hermod_storage::{
-    SqlOpenError, SqlStore, SqliteOpenError, SqliteStore, SqliteStoreOptions, Store, StoreArchive,
-    mask_connection_string, registry,
+    SqlOpenError, SqliteOpenError, SqliteStore, SqliteStoreOptions, Store, StoreArchive, registry,
 };
 use tokio::{sync::Mutex, time::timeout};
 
@@ -146,7 +145,7 @@ impl DatabaseSettings {
     fn resolve(&self, requested: &StoreConnectionSettings) -> Result<NodeConfig, PlatformError> {
         let (kind, requested_conn) = (requested.kind.trim(), requested.conn.trim());
         let target = |conn: &str| with_store(&self.config, (kind.to_owned(), conn.to_owned()));
-        let Some(dialect) = server::dialect(kind) else {
+        let Some(server_kind) = server::ServerKind::of(kind) else {
             return match kind {
                 "raft" => Ok(target("")),
                 "sqlite"
@@ -158,20 +157,18 @@ impl DatabaseSettings {
                 // I10: the parser's own error quotes the string, which may be a URL with a password.
                 "sqlite" => Err(invalid("for `sqlite`, `conn` must be the path of a file")),
                 _ => Err(invalid(
-                    "`type` must be `raft`, `sqlite`, `postgres` or `mysql`",
+                    "`type` must be `raft`, `sqlite`, `postgres`, `mysql` or `mongodb`",
                 )),
             };
         };
-        if !requested_conn.contains(MASK)
-            || mask_connection_string(dialect, requested_conn) != requested_conn
-        {
+        if !requested_conn.contains(MASK) || server_kind.mask(requested_conn) != requested_conn {
             return Ok(target(requested_conn));
         }
         // I10: a stored password is reused only with the exact connection string that it was saved
         // with.
         let mut stored = self.saved().into_iter().chain([self.config.clone()]);
         let is_match = |candidate: &NodeConfig| {
-            server::dialect(&candidate.db_type) == Some(dialect)
+            server::ServerKind::of(&candidate.db_type) == Some(server_kind)
                 && redacted_conn(candidate) == requested_conn
         };
         match stored.find(is_match) {
@@ -244,16 +241,16 @@ async fn inspect(
     create: bool,
 ) -> Result<Option<ExistingStore>, PlatformError> {
     let failed = |reason: String| invalid(format!("cannot use the database: {reason}"));
-    let (id, store): (String, Box<dyn Store>) = match server::dialect(&target.db_type) {
-        Some(dialect) => match SqlStore::open(dialect, &target.db_conn, create).await {
-            Ok(store) => (store.id().to_owned(), Box::new(store)),
+    let (id, store): (String, Arc<dyn Store>) = match server::ServerKind::of(&target.db_type) {
+        Some(server_kind) => match server_kind.open(&target.db_conn, create).await {
+            Ok(store) => (store.id().to_owned(), store.store()),
             Err(SqlOpenError::Missing) => return Ok(None),
             Err(error) => return Err(invalid(error.to_string())),
         },
         None if target.db_type == "sqlite" => {
             let options = sqlite_options(target, create).map_err(failed)?;
             match SqliteStore::open(options).await {
-                Ok(store) => (store.id().to_owned(), Box::new(store)),
+                Ok(store) => (store.id().to_owned(), Arc::new(store)),
                 Err(SqliteOpenError::Missing { .. }) => return Ok(None),
                 Err(error) => return Err(failed(error.to_string())),
             }

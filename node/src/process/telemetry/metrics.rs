@@ -1,6 +1,6 @@
 //! Exports the metrics served at `/metrics` to a collector.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use prometheus::{
     Registry,
@@ -9,7 +9,7 @@ use prometheus::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    METRICS_INTERVAL, OtlpExporter, attribute, scope, sleep_unless_stopped,
+    OtlpExporter, attribute, scope, sleep_unless_stopped,
     spans::nanoseconds,
     wire::{
         self, CUMULATIVE, ExportMetricsServiceRequest, HistogramDataPoint, KeyValue,
@@ -21,13 +21,14 @@ use super::{
 pub(super) async fn export(
     mut exporter: OtlpExporter,
     registry: Registry,
+    interval: Duration,
     stop: CancellationToken,
 ) {
     let start_ns = nanoseconds(SystemTime::now());
     let mut is_running = true;
     while is_running {
         // Export one last time at shutdown.
-        is_running = sleep_unless_stopped(METRICS_INTERVAL, &stop).await;
+        is_running = sleep_unless_stopped(interval, &stop).await;
         let period = CollectionPeriod {
             start_ns,
             end_ns: nanoseconds(SystemTime::now()),
@@ -46,7 +47,7 @@ pub(super) async fn export(
                 scope_metrics,
             }],
         };
-        exporter.send(&metrics).await;
+        exporter.send(&metrics, &stop).await;
     }
 }
 

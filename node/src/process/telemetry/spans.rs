@@ -34,11 +34,11 @@ pub(super) async fn export(
         while let Ok(span) = receiver.try_recv() {
             spans.push(encode_span(span));
             if spans.len() == BATCH_LEN {
-                send(&mut exporter, std::mem::take(&mut spans)).await;
+                send(&mut exporter, std::mem::take(&mut spans), &stop).await;
             }
         }
         if !spans.is_empty() {
-            send(&mut exporter, std::mem::take(&mut spans)).await;
+            send(&mut exporter, std::mem::take(&mut spans), &stop).await;
         }
         if is_stopping {
             return;
@@ -46,7 +46,7 @@ pub(super) async fn export(
     }
 }
 
-async fn send(exporter: &mut OtlpExporter, spans: Vec<wire::OtlpSpan>) {
+async fn send(exporter: &mut OtlpExporter, spans: Vec<wire::OtlpSpan>, stop: &CancellationToken) {
     let scope_spans = vec![ScopeSpans {
         scope: Some(scope()),
         spans,
@@ -58,7 +58,7 @@ async fn send(exporter: &mut OtlpExporter, spans: Vec<wire::OtlpSpan>) {
             scope_spans,
         }],
     };
-    exporter.send(&traces).await;
+    exporter.send(&traces, stop).await;
 }
 
 /// Converts a span, following the OpenTelemetry messaging conventions where they apply.

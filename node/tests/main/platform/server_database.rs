@@ -10,14 +10,8 @@ use crate::{documents::webhook_to_file, process::wait_for};
 
 const KEY: &str = "0505050505050505050505050505050505050505050505050505050505050505";
 
-fn arguments<'a>(address: &'a str, name: &'a str) -> Vec<&'a str> {
-    let store = [
-        "--db-type=postgres",
-        "--db-conn",
-        address,
-        "--store-key",
-        KEY,
-    ];
+fn arguments<'a>((kind, address): (&'a str, &'a str), name: &'a str) -> Vec<&'a str> {
+    let store = ["--db-type", kind, "--db-conn", address, "--store-key", KEY];
     [&store[..], &["--lease-ttl=8s", "--node-name", name]].concat()
 }
 
@@ -28,18 +22,37 @@ fn node_dir(directory: &Path, name: &str) -> std::path::PathBuf {
 }
 
 #[test]
-fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
-    let directory = tempfile::tempdir().unwrap();
+fn workflow_fails_over_after_kill_and_resumes_after_postgres_outage() {
     let mut server = PostgresTestServer::start();
     let address = server.url();
-    let first = TestPlatform::start(
-        &node_dir(directory.path(), "one"),
-        &arguments(&address, "one"),
-    );
-    let second = TestPlatform::start_node(
-        &node_dir(directory.path(), "two"),
-        &arguments(&address, "two"),
-    );
+    assert_survives_kills(("postgres", &address), |is_running| {
+        if is_running {
+            server.restart();
+        } else {
+            server.kill();
+        }
+    });
+}
+
+#[cfg(feature = "mongodb")]
+#[test]
+fn workflow_fails_over_after_kill_and_resumes_after_mongodb_outage() {
+    let mut server = hermod_testkit::MongodbTestServer::start();
+    let address = format!("mongodb://{}/hermod", server.address());
+    assert_survives_kills(("mongodb", &address), |is_running| {
+        if is_running {
+            server.restart();
+        } else {
+            server.kill();
+        }
+    });
+}
+
+fn assert_survives_kills(store: (&str, &str), mut set_running: impl FnMut(bool)) {
+    let directory = tempfile::tempdir().unwrap();
+    let first = TestPlatform::start(&node_dir(directory.path(), "one"), &arguments(store, "one"));
+    let second =
+        TestPlatform::start_node(&node_dir(directory.path(), "two"), &arguments(store, "two"));
     first.run(&webhook_to_file());
     let TestPlatform { node, token } = first;
     let mut nodes = [Some(node), Some(second)];
@@ -58,7 +71,7 @@ fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
         (post(other.address, "in", b"after the kill") == 200).then_some(())
     });
 
-    server.kill();
+    set_running(false);
     let rejected = wait_for("a change is rejected", || {
         let response = call(
             other.address,
@@ -71,10 +84,10 @@ fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
     });
     assert!(rejected.header("retry-after").is_some());
     std::thread::sleep(Duration::from_secs(10));
-    server.restart();
+    set_running(true);
     wait_for("the node recovers automatically", || {
         (post(other.address, "in", b"after the outage") == 200).then_some(())
     });
     let config = get(other, "/api/config/database").json();
-    assert_eq!(config["type"], "postgres");
+    assert_eq!(config["type"], store.0);
 }

@@ -72,7 +72,7 @@ fn migrate_store(
 }
 
 #[test]
-fn store_migrates_to_postgres_and_back_blocking_only_changes() {
+fn store_migrates_to_other_databases_and_back_blocking_only_changes() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let database = PostgresTestServer::shared().database();
@@ -85,6 +85,13 @@ fn store_migrates_to_postgres_and_back_blocking_only_changes() {
     let (address, mut sent) = (database.url(), 0);
     let first = ["--db-type=postgres", "--db-conn", &address];
     platform = migrate_store(platform, directory, (&first, &["--new-key"]), &mut sent);
+    #[cfg(feature = "mongodb")]
+    {
+        let server = hermod_testkit::MongodbTestServer::shared();
+        let address = format!("mongodb://{}/migrated", server.address());
+        let mongodb = ["--db-type=mongodb", "--db-conn", &address];
+        platform = migrate_store(platform, directory, (&mongodb, &[]), &mut sent);
+    }
     let second = ["--db-type=sqlite", "--db-conn=moved.db"];
     platform = migrate_store(platform, directory, (&second, &[]), &mut sent);
     // Migrate back to the original store's location.

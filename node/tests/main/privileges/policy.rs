@@ -37,6 +37,7 @@ fn resource_keys(kind: &str, schema: &Value) -> Vec<(String, Value, Option<Value
     for (name, value) in [
         ("url", json!("http://127.0.0.1:9/")),
         ("endpoint", json!("http://127.0.0.1:9/")),
+        ("token_url", json!("http://127.0.0.1:9/")),
         ("host", json!("127.0.0.1")),
         ("addr", json!("127.0.0.1:9")),
         ("brokers", json!(["127.0.0.1:9"])),

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use axum::body::Body;
 use hermod_sdk::{Message, PushRequest};
-use hyper::{Method, StatusCode};
+use hyper::{Method, Response, StatusCode};
 
 use super::{MOVE_RETRY_AFTER, MOVED};
 use crate::{
     ErrorCode, Node, PushIngress as _,
     http::problem::HttpProblem,
-    ingress::push::{body, ingest, response},
+    ingress::push::{body, handshake, ingest, response},
     node::forwarded::{ForwardedRequest, ForwardedResponse, to_header_map},
 };
 
@@ -21,7 +22,7 @@ use crate::{
 pub async fn handle_forwarded<N: Node>(node: &N, request: ForwardedRequest) -> ForwardedResponse {
     let protocol = request.protocol;
     let response = match ingest_forwarded(node, request).await {
-        Ok(text) => response::success(text),
+        Ok(response) => response,
         Err(problem) => response::failure(protocol, problem),
     };
     ForwardedResponse::from_response(response).await
@@ -30,7 +31,7 @@ pub async fn handle_forwarded<N: Node>(node: &N, request: ForwardedRequest) -> F
 async fn ingest_forwarded<N: Node>(
     node: &N,
     request: ForwardedRequest,
-) -> Result<String, HttpProblem> {
+) -> Result<Response<Body>, HttpProblem> {
     let ForwardedRequest {
         protocol,
         path,
@@ -75,6 +76,9 @@ async fn ingest_forwarded<N: Node>(
         query: &query,
         headers: &headers,
     };
+    if let Some(response) = handshake::answer(protocol, ingress.source(), &parts, &body)? {
+        return Ok(response);
+    }
     let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
     let ingested = ingest(&ingress, &parts, body, reply);
     let limit = Duration::from_millis(deadline_ms);
@@ -85,4 +89,5 @@ async fn ingest_forwarded<N: Node>(
                 "the workflow did not acknowledge in time; the messages may have been stored",
             ))
         })
+        .map(|text| handshake::acknowledge(ingress.source(), text))
 }

@@ -5,7 +5,7 @@ use hermod_sdk::{ConnectorError, FindingSeverity, PreflightFinding};
 use super::KafkaSinkConfig;
 use crate::kafka::{
     preflight::{fault_finding, findings},
-    topic::{KafkaTopicLimits, describe},
+    topic::{KafkaTopicLimits, describe, find},
 };
 
 /// Checks the topic that a sink writes to.
@@ -13,6 +13,11 @@ pub(crate) async fn sink(
     config: &KafkaSinkConfig,
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let kafka = config.access().connect().await?;
+    if !config.has_fixed_topic()
+        || config.create_topics && find(&kafka, &config.topic).await?.is_none()
+    {
+        return Ok(Vec::new());
+    }
     let topic = match describe(&kafka, &config.topic).await {
         Ok(topic) => topic,
         Err(error) => return Ok(vec![fault_finding(&error)]),

@@ -1,12 +1,14 @@
 //! Configuration for the `kafka` sink.
 
-use hermod_connectors_kit::connection::access::TlsSettings;
+use hermod_connectors_kit::connection::{access::TlsSettings, identity::IdentitySettings};
+use hermod_connectors_kit::text::template::TopicNameTemplate;
 use hermod_sdk::{ConfigProblems, ConnectorConfig, OutputFormat};
 use krafka::Compression;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::router::invalid_name_reason;
 use crate::kafka::config::{KafkaAuth, KafkaConnectionConfig};
 
 /// The compression codec for record batches.
@@ -46,9 +48,14 @@ impl From<KafkaCompression> for Compression {
 pub struct KafkaSinkConfig {
     /// Bootstrap brokers, as `host:port`. The rest of the cluster is discovered from them.
     pub brokers: Vec<String>,
-    /// The topic to write to. It must already exist.
+    /// The topic to write to. `{database}`, `{schema}`, `{table}`, `{operation}` and `{key}` are
+    /// replaced with each message's values.
     #[schemars(length(min = 1, max = 249))]
     pub topic: String,
+    /// Whether to create missing topics, with the cluster's default settings. Otherwise the sink waits
+    /// for a fixed topic, and a message whose own topic is missing becomes a dead letter.
+    #[serde(default)]
+    pub create_topics: bool,
     /// How each message is encoded: `payload` writes the payload unchanged, or a tombstone if there
     /// is none; `json` writes the whole message as a JSON object.
     #[serde(default)]
@@ -56,6 +63,10 @@ pub struct KafkaSinkConfig {
     /// SASL authentication with the cluster.
     #[serde(default)]
     pub auth: Option<KafkaAuth>,
+    /// Short-lived credentials instead of `auth`: `oauth2` and `azure` use SASL OAUTHBEARER, and
+    /// `aws` uses Amazon MSK's IAM access control, which implies TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<IdentitySettings>,
     /// Enables TLS. Use `{}` to verify brokers against the system trust store.
     #[serde(default)]
     pub tls: Option<TlsSettings>,
@@ -83,8 +94,10 @@ impl KafkaSinkConfig {
         Self {
             brokers: brokers.into_iter().map(Into::into).collect(),
             topic: topic.into(),
+            create_topics: false,
             format: OutputFormat::default(),
             auth: None,
+            identity: None,
             tls: None,
             compression: KafkaCompression::default(),
             exactly_once: true,
@@ -92,11 +105,17 @@ impl KafkaSinkConfig {
         }
     }
 
+    /// Returns whether all messages go to one topic.
+    pub(crate) fn has_fixed_topic(&self) -> bool {
+        !self.topic.contains('{')
+    }
+
     pub(crate) fn access(&self) -> KafkaConnectionConfig<'_> {
         KafkaConnectionConfig {
             brokers: &self.brokers,
             tls: self.tls.as_ref(),
             auth: self.auth.as_ref(),
+            identity: self.identity.as_ref(),
         }
     }
 }
@@ -112,6 +131,12 @@ fn default_token_topic() -> String {
 impl ConnectorConfig for KafkaSinkConfig {
     fn check(&self, problems: &mut ConfigProblems) {
         self.access().check(problems);
+        let template = TopicNameTemplate::parse(&self.topic);
+        if let Some(reason) =
+            template.map_or_else(Some, |template| invalid_name_reason(&template.example()))
+        {
+            problems.add("/topic", reason);
+        }
         if self.exactly_once && self.token_topic == self.topic {
             problems.add("/token_topic", "must be different from `topic`");
         }

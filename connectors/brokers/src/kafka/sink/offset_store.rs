@@ -19,7 +19,7 @@ use krafka::{
 use serde::{Deserialize, Serialize};
 
 use crate::kafka::{
-    error::connector_error, record::OutgoingKafkaRecord, scanner, topic::create_topic as make_topic,
+    error::connector_error, record::OutgoingKafkaRecord, scanner, topic::try_create_topic,
 };
 
 /// Timeout for reading the offset topic. Other sinks may have open transactions in it, and those of
@@ -253,19 +253,42 @@ fn is_missing(error: &KrafkaError) -> bool {
     }
 }
 
+/// Settings for the offset topic, best first. Small segments are compacted early, which keeps reads
+/// fast, but hosted clusters restrict them: Confluent Cloud requires segments of at least 50 MiB and
+/// does not allow the ratio to be set.
+const OFFSET_TOPIC_TUNINGS: [&[(&str, &str)]; 3] = [
+    &[
+        ("segment.bytes", "16777216"),
+        ("min.cleanable.dirty.ratio", "0.1"),
+    ],
+    &[("segment.bytes", "52428800")],
+    &[],
+];
+
 async fn create_offset_topic(kafka: &Kafka, name: &str) -> Result<(), ConnectorError> {
-    // Use the cluster's default replication factor. Small segments are compacted early, which keeps
-    // reads fast.
-    let topic = NewTopic::new(name, 1, -1)
-        .map_err(|error| connector_error(&error))?
-        .with_config("cleanup.policy", "compact")
-        .with_config("segment.bytes", "16777216")
-        .with_config("min.cleanable.dirty.ratio", "0.1");
-    make_topic(kafka, topic).await.map_err(|error| {
+    let mut result = Ok(());
+    for tuning in OFFSET_TOPIC_TUNINGS {
+        // Use the cluster's default replication factor.
+        let topic = NewTopic::new(name, 1, -1).map_err(|error| connector_error(&error))?;
+        let settings = [("cleanup.policy", "compact")].iter().chain(tuning);
+        let topic = settings.fold(topic, |topic, (key, value)| topic.with_config(*key, *value));
+        result = try_create_topic(kafka, topic).await;
+        let is_refused = matches!(
+            result,
+            Err(KrafkaError::Broker {
+                code: ErrorCode::PolicyViolation | ErrorCode::InvalidConfig,
+                ..
+            })
+        );
+        if !is_refused {
+            break;
+        }
+    }
+    result.map_err(|error| {
         let hint = format!(
             "kafka-topics.sh --create --topic {name} --partitions 1 --config cleanup.policy=compact"
         );
         let message = format!("cannot create the offset topic `{name}`: {error}");
-        error.reworded(message).with_remedy(hint)
+        connector_error(&error).reworded(message).with_remedy(hint)
     })
 }

@@ -12,8 +12,8 @@ use hermod_connectors_kit::{
     },
 };
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ErrorKind, OutputFormat, RecordOutcome, SinkContext,
-    SinkOwnership, SinkWriteResult,
+    Batch, CommittedOffset, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome,
+    SinkContext, SinkOwnership, SinkWriteResult,
 };
 use krafka::{Kafka, consumer::IsolationLevel};
 use tokio::time::timeout;
@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use super::{
     KafkaSinkConfig,
     offset_store::{KafkaOffsetEntries, KafkaOffsetEntry},
+    router::KafkaTopicRouter,
 };
 use crate::kafka::{
     client::{
@@ -29,7 +30,6 @@ use crate::kafka::{
     },
     error::fenced_as_retryable,
     record::OutgoingKafkaRecord,
-    topic::KafkaTopicLimits,
 };
 
 /// Expected time to read the offset topic if no open transaction blocks it.
@@ -38,7 +38,7 @@ const FAST_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Settings that are fixed while the sink is open.
 pub(crate) struct KafkaSinkTarget {
     pub(crate) kafka: Kafka,
-    pub(crate) topic: Arc<str>,
+    router: KafkaTopicRouter,
     pub(crate) offset_topic: Arc<str>,
     pub(crate) format: OutputFormat,
     pub(crate) compression: krafka::Compression,
@@ -46,15 +46,42 @@ pub(crate) struct KafkaSinkTarget {
 }
 
 impl KafkaSinkTarget {
-    pub(crate) fn new(kafka: Kafka, config: &KafkaSinkConfig, cx: SinkContext) -> Self {
-        Self {
+    pub(crate) fn new(
+        kafka: Kafka,
+        config: &KafkaSinkConfig,
+        cx: SinkContext,
+    ) -> Result<Self, ConnectorError> {
+        Ok(Self {
+            router: KafkaTopicRouter::new(kafka.clone(), config)?,
             kafka,
-            topic: (&*config.topic).into(),
             offset_topic: (&*config.token_topic).into(),
             format: config.format,
             compression: config.compression.into(),
             cx,
-        }
+        })
+    }
+
+    /// Looks up the topics anew and returns the batching that they allow.
+    async fn batching(&mut self) -> Result<ProducerBatching, ConnectorError> {
+        Ok(ProducerBatching {
+            compression: self.compression,
+            max_bytes: self.router.refresh().await?,
+        })
+    }
+
+    /// Converts a message to a record, or returns why its topic would reject it.
+    async fn prepare(
+        &mut self,
+        message: &Message,
+        now_ms: i64,
+    ) -> Result<Result<TopicRecord, String>, ConnectorError> {
+        Ok(self.router.route(message).await?.and_then(|topic| {
+            let record = OutgoingKafkaRecord::from_message(message, self.format);
+            match topic.limits.rejection_reason(&record, now_ms) {
+                Some(reason) => Err(reason),
+                None => Ok(topic_record(&topic.name, record)),
+            }
+        }))
     }
 
     /// Returns the transactional ID for a stream. The empty stream name stands for the sink's
@@ -111,7 +138,7 @@ impl KafkaSinkTarget {
 /// written.
 pub(crate) struct KafkaSinkSession {
     writer: Box<dyn KafkaProducer>,
-    limits: KafkaTopicLimits,
+
     /// The stream's committed offset; `None` if duplicates are allowed.
     committed: Option<LockedSqlOffset>,
 }
@@ -119,14 +146,12 @@ pub(crate) struct KafkaSinkSession {
 impl KafkaSinkSession {
     /// Opens an at-least-once session.
     pub(crate) async fn open_at_least_once(
-        target: &KafkaSinkTarget,
+        target: &mut KafkaSinkTarget,
     ) -> Result<Self, ConnectorError> {
-        let limits = KafkaTopicLimits::fetch(&target.kafka, &target.topic).await?;
-        let writer =
-            KafkaIdempotentProducer::open(&target.kafka, batching_for(target, &limits)).await?;
+        let batching = target.batching().await?;
+        let writer = KafkaIdempotentProducer::open(&target.kafka, batching).await?;
         Ok(Self {
             writer: Box::new(writer),
-            limits,
             committed: None,
         })
     }
@@ -137,16 +162,17 @@ impl KafkaSinkSession {
     /// after taking our own. Whatever a stale owner does concurrently, it either sees the fence or
     /// loses its ID.
     pub(crate) async fn open_exactly_once(
-        target: &KafkaSinkTarget,
+        target: &mut KafkaSinkTarget,
     ) -> Result<(Self, Vec<CommittedOffset>), ConnectorError> {
+        let batching = target.batching().await?;
+        let target = &*target;
         let (kafka, cx) = (&target.kafka, &target.cx);
         if cx.stream.is_empty() {
             let message =
                 "the stream name must not be empty, because that name is reserved for the fence";
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         }
-        let limits = KafkaTopicLimits::fetch(kafka, &target.topic).await?;
-        let batching = batching_for(target, &limits);
+
         let entries = target.read_initial_offsets(batching).await?;
         entries.check_epoch(cx)?;
         let is_raised = entries.get("").is_some_and(|fence| fence.epoch >= cx.epoch);
@@ -180,7 +206,6 @@ impl KafkaSinkSession {
         let last = entries.get(&cx.stream).and_then(|entry| entry.last);
         let session = Self {
             writer: Box::new(writer),
-            limits,
             committed: Some(LockedSqlOffset { last }),
         };
         Ok((session, entries.committed()?))
@@ -188,7 +213,7 @@ impl KafkaSinkSession {
 
     pub(crate) async fn write(
         &mut self,
-        target: &KafkaSinkTarget,
+        target: &mut KafkaSinkTarget,
         batch: &Batch,
     ) -> Result<SinkWriteResult, ConnectorError> {
         match self.committed {
@@ -199,7 +224,7 @@ impl KafkaSinkSession {
 
     async fn write_exactly_once(
         &mut self,
-        target: &KafkaSinkTarget,
+        target: &mut KafkaSinkTarget,
         batch: &Batch,
         committed: LockedSqlOffset,
     ) -> Result<SinkWriteResult, ConnectorError> {
@@ -207,13 +232,14 @@ impl KafkaSinkSession {
         let now = now_ms();
         let (mut records, mut rejected) = (Vec::with_capacity(unwritten.len() + 1), None);
         for (index, record) in unwritten.iter().enumerate() {
-            let record = OutgoingKafkaRecord::from_message(&record.message, target.format);
-            if let Some(reason) = self.limits.rejection_reason(&record, now) {
-                records.truncate(seq_group_start(&unwritten, index));
-                rejected = Some(RejectedSqlRecord { index, reason });
-                break;
+            match target.prepare(&record.message, now).await? {
+                Ok(record) => records.push(record),
+                Err(reason) => {
+                    records.truncate(seq_group_start(&unwritten, index));
+                    rejected = Some(RejectedSqlRecord { index, reason });
+                    break;
+                }
             }
-            records.push(topic_record(&target.topic, record));
         }
         let progress = TransactionProgress {
             count: records.len(),
@@ -233,19 +259,15 @@ impl KafkaSinkSession {
 
     async fn write_at_least_once(
         &self,
-        target: &KafkaSinkTarget,
+        target: &mut KafkaSinkTarget,
         batch: &Batch,
     ) -> Result<SinkWriteResult, ConnectorError> {
         let now = now_ms();
         let mut reasons = Vec::with_capacity(batch.records.len());
         let mut records = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
-            let record = OutgoingKafkaRecord::from_message(&record.message, target.format);
-            let reason = self.limits.rejection_reason(&record, now);
-            if reason.is_none() {
-                records.push(topic_record(&target.topic, record));
-            }
-            reasons.push(reason);
+            let prepared = target.prepare(&record.message, now).await?;
+            reasons.push(prepared.map(|record| records.push(record)).err());
         }
         let mut results = self.writer.write(records).await?.into_iter();
         let outcomes = reasons.into_iter().map(|reason| {
@@ -318,13 +340,6 @@ fn topic_record(topic: &Arc<str>, record: OutgoingKafkaRecord) -> TopicRecord {
     TopicRecord {
         topic: Arc::clone(topic),
         record,
-    }
-}
-
-fn batching_for(target: &KafkaSinkTarget, limits: &KafkaTopicLimits) -> ProducerBatching {
-    ProducerBatching {
-        compression: target.compression,
-        max_bytes: limits.max_bytes,
     }
 }
 

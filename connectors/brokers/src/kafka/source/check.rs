@@ -1,9 +1,9 @@
 //! Preflight checks of the `kafka` source.
 
-use hermod_sdk::{ConnectorError, PreflightFinding};
+use hermod_sdk::{ConnectorError, FindingSeverity, PreflightFinding};
 use krafka::admin::ListConsumerGroupOffsetsOptions;
 
-use super::KafkaSourceConfig;
+use super::{KafkaSourceConfig, subscription::matching_topics};
 use crate::kafka::{
     error::connector_error,
     preflight::{fault_finding, findings},
@@ -25,6 +25,21 @@ pub(crate) async fn source(
             finding.text = format!("`{name}`: {}", finding.text);
             finding
         }));
+    }
+    if let Ok(Some(pattern)) = config.pattern() {
+        all_findings.push(match matching_topics(&kafka, Some(&pattern)).await?.len() {
+            0 => PreflightFinding::new(
+                FindingSeverity::Warning,
+                "no topic matches `topic_pattern` yet",
+            )
+            .with_remedy(
+                "the pattern is a regular expression for the whole name, such as `shop\\..*`",
+            ),
+            count => PreflightFinding::new(
+                FindingSeverity::Note,
+                format!("topics that match `topic_pattern`: {count}"),
+            ),
+        });
     }
     if let Some(group) = &config.group_id {
         let options = ListConsumerGroupOffsetsOptions::default();

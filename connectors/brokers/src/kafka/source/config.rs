@@ -1,7 +1,8 @@
 //! Configuration for the `kafka` source.
 
-use hermod_connectors_kit::connection::access::TlsSettings;
+use hermod_connectors_kit::connection::{access::TlsSettings, identity::IdentitySettings};
 use hermod_sdk::{ConfigProblems, ConnectorConfig, SourceContext};
+use regex::Regex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -41,8 +42,13 @@ pub struct KafkaSourceConfig {
     /// Bootstrap brokers, as `host:port`. The rest of the cluster is discovered from them.
     pub brokers: Vec<String>,
     /// The topics to read.
-    #[schemars(length(min = 1))]
+    #[serde(default)]
     pub topics: Vec<String>,
+    /// A regular expression for further topics to read, which must match the whole name. New topics
+    /// are found within 5 seconds and read from the beginning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), example = &"shop\\..*")]
+    pub topic_pattern: Option<String>,
     /// The consumer group ID. By default the source uses a dedicated group named after the workflow
     /// and the source.
     #[serde(default)]
@@ -60,6 +66,10 @@ pub struct KafkaSourceConfig {
     /// SASL authentication with the cluster.
     #[serde(default)]
     pub auth: Option<KafkaAuth>,
+    /// Short-lived credentials instead of `auth`: `oauth2` and `azure` use SASL OAUTHBEARER, and
+    /// `aws` uses Amazon MSK's IAM access control, which implies TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<IdentitySettings>,
     /// Enables TLS. Use `{}` to verify brokers against the system trust store.
     #[serde(default)]
     pub tls: Option<TlsSettings>,
@@ -75,9 +85,11 @@ impl KafkaSourceConfig {
             brokers: brokers.into_iter().map(Into::into).collect(),
             topics: topics.into_iter().map(Into::into).collect(),
             group_id: None,
+            topic_pattern: None,
             start: KafkaStart::default(),
             on_loss: KafkaLossPolicy::default(),
             auth: None,
+            identity: None,
             tls: None,
         }
     }
@@ -87,7 +99,17 @@ impl KafkaSourceConfig {
             brokers: &self.brokers,
             tls: self.tls.as_ref(),
             auth: self.auth.as_ref(),
+            identity: self.identity.as_ref(),
         }
+    }
+
+    /// Compiles `topic_pattern`.
+    pub(crate) fn pattern(&self) -> Result<Option<Regex>, String> {
+        let compile = |pattern: &String| {
+            Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")))
+        };
+        let compiled = self.topic_pattern.as_ref().map(compile).transpose();
+        compiled.map_err(|error| format!("is not a valid regular expression: {error}"))
     }
 
     /// Returns the consumer group ID.
@@ -106,6 +128,13 @@ pub(crate) fn default_group_id(cx: &SourceContext) -> String {
 impl ConnectorConfig for KafkaSourceConfig {
     fn check(&self, problems: &mut ConfigProblems) {
         self.access().check(problems);
+        match self.pattern() {
+            Ok(None) if self.topics.is_empty() => {
+                problems.add("/topics", "list at least one topic, or set `topic_pattern`");
+            }
+            Ok(_) => {}
+            Err(reason) => problems.add("/topic_pattern", reason),
+        }
         for (index, topic) in self.topics.iter().enumerate() {
             if topic.is_empty() {
                 problems.add(format!("/topics/{index}"), "must not be empty");

@@ -79,7 +79,7 @@ impl KafkaGroupMember {
     /// fenced.
     pub(crate) async fn join(
         &self,
-        config: &KafkaSourceConfig,
+        topics: impl Iterator<Item = &String>,
         cx: &SourceContext,
     ) -> Result<Arc<Consumer>, ConnectorError> {
         let consumer = self
@@ -90,7 +90,12 @@ impl KafkaGroupMember {
                 "hermod.{}.{}",
                 cx.workflow, cx.source
             )))
-            .partition_assignment_strategy(PartitionAssignmentStrategy::CooperativeSticky)
+            // The group uses the first assignor that all of its members support.
+            .partition_assignment_strategies([
+                PartitionAssignmentStrategy::CooperativeSticky,
+                PartitionAssignmentStrategy::Range,
+                PartitionAssignmentStrategy::RoundRobin,
+            ])
             .enable_auto_commit(false)
             .auto_offset_reset(AutoOffsetReset::None)
             .isolation_level(IsolationLevel::ReadCommitted)
@@ -106,7 +111,7 @@ impl KafkaGroupMember {
             .map_err(|error| connector_error(&error))?;
         let consumer = Arc::new(consumer);
         *lock(&self.0.consumer) = Arc::downgrade(&consumer);
-        let subscribed = consumer.subscribe(&config.topics).await;
+        let subscribed = consumer.subscribe(topics).await;
         subscribed.map_err(|error| connector_error(&error))?;
         Ok(consumer)
     }
@@ -183,7 +188,9 @@ impl KafkaGroupMember {
         }
         let topics: BTreeSet<String> = committed.keys().map(|(topic, _)| topic.clone()).collect();
         let (mut starts, mut to_resolve) = (Vec::new(), Vec::new());
-        for key in partitions {
+        // A static member may inherit partitions of a topic that is no longer configured.
+        let is_subscribed = |key: &&TopicPartition| self.0.partitions.is_registered(&key.topic);
+        for key in partitions.iter().filter(is_subscribed) {
             let assigned: KafkaPartitionKey = (key.topic.as_str().into(), key.partition);
             let (stored, read) = self.0.partitions.local_offsets(&assigned);
             let group_offset = committed.get(&(key.topic.clone(), key.partition));

@@ -59,6 +59,10 @@ pub(crate) struct PartitionTrackerState {
     topics: BTreeMap<String, String>,
     /// Topics that were recreated since they were last read.
     recreated: BTreeSet<String>,
+    /// Topics that appeared while the source was running.
+    discovered: BTreeSet<String>,
+    /// Whether any topic without offsets is assumed to be newer than the source.
+    starts_new_topics_at_oldest: bool,
     /// Description of the most recent data loss.
     last_loss: Option<String>,
     is_closing: bool,
@@ -106,7 +110,8 @@ impl KafkaPartitionTracker {
         name: &str,
         topic: &TopicDescription,
     ) -> Result<(), ConnectorError> {
-        let id = format!("{:032x}", u128::from_be_bytes(topic.topic_id));
+        self.check_topic_id(name, topic.topic_id)?;
+        let id = format_topic_id(topic.topic_id);
         let mismatch = {
             let state = self.lock();
             let mut stored = state.stored.iter();
@@ -125,6 +130,25 @@ impl KafkaPartitionTracker {
         }
         state.topics.insert(name.to_owned(), id);
         Ok(())
+    }
+
+    /// Fails if a topic was recreated since it was registered.
+    pub(crate) fn check_topic_id(&self, name: &str, id: [u8; 16]) -> Result<(), ConnectorError> {
+        let state = self.lock();
+        if state
+            .topics
+            .get(name)
+            .is_some_and(|known| *known != format_topic_id(id))
+        {
+            // Reopening the source discards the old topic's offsets, or reports the loss.
+            let message = format!("the topic `{name}` was deleted and recreated");
+            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_registered(&self, topic: &str) -> bool {
+        self.lock().topics.contains_key(topic)
     }
 
     /// Reports data loss, either as an error that stops the workflow or as a warning.
@@ -156,11 +180,28 @@ impl KafkaPartitionTracker {
         (stored, state.revoked.get(key).copied())
     }
 
-    /// Returns whether any part of a topic has been read before.
+    /// Returns whether any part of a topic has been read before, or the topic is newer than the source.
     pub(crate) fn has_read_topic(&self, topic: &str) -> bool {
         let state = self.lock();
         let mut keys = state.stored.keys().chain(state.revoked.keys());
-        keys.any(|key| &*key.0 == topic) || state.recreated.contains(topic)
+        keys.any(|key| &*key.0 == topic)
+            || state.recreated.contains(topic)
+            || state.discovered.contains(topic)
+            || state.starts_new_topics_at_oldest
+    }
+
+    pub(crate) fn has_stored_offsets(&self) -> bool {
+        !self.lock().stored.is_empty()
+    }
+
+    /// Makes all topics without offsets start at their oldest record, regardless of `start`.
+    pub(crate) fn start_new_topics_at_oldest(&self) {
+        self.lock().starts_new_topics_at_oldest = true;
+    }
+
+    /// Makes a topic without offsets start at its oldest record, regardless of `start`.
+    pub(crate) fn start_at_oldest(&self, topic: &str) {
+        self.lock().discovered.insert(topic.to_owned());
     }
 
     /// Registers newly assigned partitions with their start offsets.
@@ -307,4 +348,8 @@ impl KafkaPartitionTracker {
         self.lock().is_closing = true;
         self.acknowledged.notify_waiters();
     }
+}
+
+fn format_topic_id(id: [u8; 16]) -> String {
+    format!("{:032x}", u128::from_be_bytes(id))
 }

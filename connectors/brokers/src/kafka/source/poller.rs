@@ -18,7 +18,12 @@ use tokio::sync::{
     watch,
 };
 
-use super::{group::KafkaGroupMember, position::KafkaPartitionKey, range};
+use super::{
+    group::KafkaGroupMember,
+    position::KafkaPartitionKey,
+    range,
+    subscription::{DISCOVERY_INTERVAL, KafkaSubscription},
+};
 use crate::kafka::error::connector_error;
 
 /// Poll timeout.
@@ -44,24 +49,30 @@ pub(crate) type KafkaFetchResult = Result<Vec<PartitionRecords>, ConnectorError>
 pub(crate) struct KafkaPollTask {
     consumer: Arc<Consumer>,
     member: KafkaGroupMember,
+    subscription: KafkaSubscription,
     sender: Sender<KafkaFetchResult>,
     /// Fetched records that do not fit in the channel yet.
     pending: VecDeque<Vec<PartitionRecords>>,
     is_paused: bool,
+    /// When the task started, until the first assignment has been checked.
+    joining_since: Option<Instant>,
 }
 
 impl KafkaPollTask {
     pub(crate) fn new(
         consumer: Arc<Consumer>,
         member: KafkaGroupMember,
+        subscription: KafkaSubscription,
         sender: Sender<KafkaFetchResult>,
     ) -> Self {
         Self {
             consumer,
             member,
+            subscription,
             sender,
             pending: VecDeque::new(),
             is_paused: false,
+            joining_since: Some(Instant::now()),
         }
     }
 
@@ -98,6 +109,7 @@ impl KafkaPollTask {
                 self.member.commit().await;
                 report.send_replace(self.report().await);
             }
+            self.follow_subscription().await?;
             self.set_paused(!self.pending.is_empty()).await;
             let wait = if self.is_paused {
                 PAUSED_POLL_TIMEOUT
@@ -112,7 +124,9 @@ impl KafkaPollTask {
                 Ok(records) => {
                     failing_since = None;
                     if !records.is_empty() {
-                        self.pending.push_back(group_by_partition(records));
+                        let runs = group_by_partition(records);
+                        self.check_topic_ids(&runs).await?;
+                        self.pending.push_back(runs);
                         // Partitions assigned in the meantime are not paused yet.
                         self.is_paused = false;
                     }
@@ -128,6 +142,47 @@ impl KafkaPollTask {
                     }
                     tokio::time::sleep(PAUSED_POLL_TIMEOUT).await;
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts a rebalance if the assignment may be out of date. The client library watches neither
+    /// topics nor partitions, and a static member that restarts gets its former assignment back.
+    async fn follow_subscription(&mut self) -> Result<(), ConnectorError> {
+        let (kafka, partitions) = (self.member.kafka(), self.member.partitions());
+        let mut is_stale = self.subscription.refresh(kafka, partitions).await?;
+        if let Some(started) = self.joining_since
+            && self.consumer.group_metadata().await.is_some()
+        {
+            let assignment = self.consumer.assignment().await;
+            if !assignment.is_empty() || started.elapsed() > DISCOVERY_INTERVAL {
+                self.joining_since = None;
+                is_stale |= !self.subscription.is_covered_by(&assignment);
+            }
+        }
+        if is_stale {
+            // The library rejoins only if the list differs, so repeat a topic for a moment.
+            for repeated in [1, 0] {
+                let topics = self
+                    .subscription
+                    .topics()
+                    .chain(self.subscription.topics().take(repeated));
+                let subscribed = self.consumer.subscribe(topics.collect::<Vec<_>>()).await;
+                subscribed.map_err(|error| connector_error(&error))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if records come from a recreated topic, which the library reads from the old offsets.
+    async fn check_topic_ids(&self, runs: &[PartitionRecords]) -> Result<(), ConnectorError> {
+        let cached = self.consumer.fetch_metadata(None).await;
+        for topic in cached.map_err(|error| connector_error(&error))?.topics {
+            if runs.iter().any(|run| *run.partition.0 == topic.name) {
+                self.member
+                    .partitions()
+                    .check_topic_id(&topic.name, topic.topic_id)?;
             }
         }
         Ok(())
@@ -191,7 +246,9 @@ impl KafkaPollTask {
         let mut report = SourceReport::default();
         let lags = self.consumer.lag().await;
         let lag: u64 = lags.values().filter_map(|partition| partition.lag).sum();
-        report.phase = if lags.is_empty() {
+        report.phase = if self.subscription.topics().len() == 0 {
+            "waiting for a topic that matches the pattern".into()
+        } else if lags.is_empty() {
             "waiting for partition assignment".into()
         } else {
             "reading".into()

@@ -1,4 +1,4 @@
-//! Verifies publishes that the server reported as duplicates.
+//! Verifies that a message whose ID is already in a stream is really a duplicate.
 
 use std::borrow::Cow;
 
@@ -12,12 +12,14 @@ use async_nats::{
     },
 };
 use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
-use hermod_sdk::RecordOutcome;
+use hermod_sdk::{Message, OutputFormat, RecordOutcome};
+
+use super::NatsOptions;
 
 /// Maximum number of concurrent lookups.
 const MAX_CONCURRENT_LOOKUPS: usize = 64;
 
-/// A message that the server reported as a duplicate.
+/// A message whose ID is already in a stream.
 pub(crate) struct NatsDuplicate<'a> {
     /// Index in the batch.
     pub(crate) index: usize,
@@ -26,6 +28,8 @@ pub(crate) struct NatsDuplicate<'a> {
     pub(crate) stream: String,
     /// Sequence of the original message, according to the server.
     pub(crate) sequence: u64,
+    /// The payload, if it is sent unchanged and can therefore be compared with the original.
+    pub(crate) payload: Option<bytes::Bytes>,
 }
 
 /// Fetches the stored originals and checks that each one is really the same message.
@@ -44,7 +48,23 @@ pub(crate) async fn verify_all(
         .await
 }
 
-impl NatsDuplicate<'_> {
+impl<'a> NatsDuplicate<'a> {
+    pub(crate) fn new(
+        options: &NatsOptions,
+        (index, message): (usize, &'a Message),
+        subject: Subject,
+        (stream, sequence): (String, u64),
+    ) -> Self {
+        Self {
+            index,
+            id: options.dedup_id(message, &subject),
+            subject,
+            stream,
+            sequence,
+            payload: (options.format == OutputFormat::Payload).then(|| message.payload.bytes()),
+        }
+    }
+
     async fn verify(self, context: &Context) -> (usize, RecordOutcome) {
         let Ok(stream) = context.get_stream_no_info(&self.stream).await else {
             return (self.index, RecordOutcome::Written);
@@ -80,6 +100,19 @@ impl NatsDuplicate<'_> {
                 reason,
                 after: None,
             };
+        }
+        let has_other_payload = self
+            .payload
+            .as_ref()
+            .is_some_and(|payload| *payload != original.payload);
+        if original.subject == self.subject && has_other_payload {
+            // I3: the source gave one ID to different messages.
+            let reason = format!(
+                "stream `{}` already has another message with the ID `{}` and discards duplicates; give each \
+                 message its own ID, or replay this one after the stream's duplicate window",
+                self.stream, self.id
+            );
+            return RecordOutcome::Rejected { reason };
         }
         if original.subject == self.subject {
             return RecordOutcome::Written;

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeSet, HashMap, VecDeque},
     future::IntoFuture as _,
     pin::{Pin, pin},
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
@@ -44,6 +45,7 @@ pub(crate) struct JetStreamPublisher {
     context: Context,
     options: NatsOptions,
     recent_ids: RecentMessageIds,
+    was_denied: AtomicBool,
 }
 
 /// A published message that is awaiting its acknowledgment.
@@ -69,6 +71,7 @@ impl JetStreamPublisher {
             connection,
             options: options.clone(),
             recent_ids: RecentMessageIds::default(),
+            was_denied: AtomicBool::new(false),
         })
     }
 
@@ -116,6 +119,7 @@ impl JetStreamPublisher {
         &mut self,
         route: &NatsSubjectRoute,
         batch: &Batch,
+        dropped: &mut Vec<hermod_sdk::Text>,
     ) -> Result<SinkWriteResult, ConnectorError> {
         let mut progress = NatsBatchProgress::new(batch);
         let mut found_duplicate = false;
@@ -138,8 +142,11 @@ impl JetStreamPublisher {
                 }
             };
             let id = self.options.dedup_id(&record.message, &subject);
-            if self.recent_ids.contains(&subject, &id) {
+            if let Some(original) = self.recent_ids.find(&subject, &id) {
                 found_duplicate = true;
+                let duplicate =
+                    NatsDuplicate::new(&self.options, (index, &record.message), subject, original);
+                progress.duplicates.push(duplicate);
                 continue;
             }
             let sent = tokio::select! {
@@ -167,9 +174,60 @@ impl JetStreamPublisher {
         if !found_duplicate && !self.recent_ids.is_empty() {
             self.recent_ids = RecentMessageIds::default();
         }
-        self.connection
+        self.resolve(progress, route, dropped).await
+    }
+
+    /// Returns the result of a batch whose acknowledgments have all arrived.
+    async fn resolve(&self, mut progress: NatsBatchProgress<'_>, route: &NatsSubjectRoute, dropped: &mut Vec<hermod_sdk::Text>) -> Result<SinkWriteResult, ConnectorError> {
+        let batch = progress.batch;
+        let duplicates = std::mem::take(&mut progress.duplicates);
+        let mut outcomes = self
+            .connection
             .run(progress.finish(&self.context, route))
-            .await
+            .await?;
+        for (index, outcome) in self.verify_duplicates(duplicates).await? {
+            if outcome == RecordOutcome::Written {
+                dropped.push(batch.records[index].message.id.clone());
+            }
+            outcomes[index] = outcome;
+        }
+        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
+        Ok(if outcomes.iter().all(is_written) {
+            SinkWriteResult::All
+        } else {
+            SinkWriteResult::Each(outcomes)
+        })
+    }
+
+    /// Returns whether the connection reported a fault that the last batch survived.
+    pub(crate) fn must_reconnect(&self) -> bool {
+        self.was_denied.load(Ordering::Relaxed)
+    }
+
+    async fn verify_duplicates(
+        &self,
+        duplicates: Vec<NatsDuplicate<'_>>,
+    ) -> Result<Vec<(usize, RecordOutcome)>, ConnectorError> {
+        if duplicates.is_empty() {
+            return Ok(Vec::new());
+        }
+        let unverified = duplicates
+            .iter()
+            .map(|duplicate| (duplicate.index, RecordOutcome::Written));
+        let unverified = unverified.collect();
+        let verified = async { Ok(duplicate::verify_all(&self.context, duplicates).await) };
+        match self.connection.run(verified).await {
+            // A publish-only user is a valid setup.
+            Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED => {
+                tracing::warn!(
+                    error = %error.report(),
+                    "cannot compare duplicates with their originals, so only their IDs are known to match"
+                );
+                self.was_denied.store(true, Ordering::Relaxed);
+                Ok(unverified)
+            }
+            result => result,
+        }
     }
 
     /// Returns the subject and message to publish, or the reason the message cannot be sent.
@@ -235,13 +293,13 @@ impl<'a> NatsBatchProgress<'a> {
         match ack {
             Ok(publish_ack) if publish_ack.duplicate => {
                 let subject = route.subject(message).unwrap_or_else(|_| "".into());
-                self.duplicates.push(NatsDuplicate {
-                    index,
-                    id: options.dedup_id(message, &subject),
+                let original = (publish_ack.stream, publish_ack.sequence);
+                self.duplicates.push(NatsDuplicate::new(
+                    options,
+                    (index, message),
                     subject,
-                    stream: publish_ack.stream,
-                    sequence: publish_ack.sequence,
-                });
+                    original,
+                ));
             }
             Ok(_) => {}
             Err(error) if error.kind() == PublishErrorKind::StreamNotFound => {
@@ -265,7 +323,7 @@ impl<'a> NatsBatchProgress<'a> {
         mut self,
         context: &Context,
         route: &NatsSubjectRoute,
-    ) -> Result<SinkWriteResult, ConnectorError> {
+    ) -> Result<Vec<RecordOutcome>, ConnectorError> {
         let mut by_subject: HashMap<String, RecordOutcome> = HashMap::new();
         for index in self.no_responders {
             let subject = route.subject(&self.batch.records[index].message);
@@ -277,15 +335,7 @@ impl<'a> NatsBatchProgress<'a> {
             by_subject.insert(subject, outcome.clone());
             self.outcomes[index] = outcome;
         }
-        for (index, outcome) in duplicate::verify_all(context, self.duplicates).await {
-            self.outcomes[index] = outcome;
-        }
-        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
-        Ok(if self.outcomes.iter().all(is_written) {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(self.outcomes)
-        })
+        Ok(self.outcomes)
     }
 }
 

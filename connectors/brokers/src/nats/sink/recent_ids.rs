@@ -4,7 +4,7 @@
 //! or a slow restart, a message that was stored but not acknowledged would be stored again.
 
 use std::{
-    collections::{BTreeSet, HashSet},
+    collections::{BTreeSet, HashMap},
     time::Duration,
 };
 
@@ -26,9 +26,9 @@ use crate::nats::error;
 /// more (I9).
 const MAX_SUBJECTS: usize = 64;
 
-/// Subjects and IDs of the most recent messages in streams.
+/// The stream and sequence of the most recent messages, by subject and ID.
 #[derive(Default)]
-pub(crate) struct RecentMessageIds(HashSet<(String, String)>);
+pub(crate) struct RecentMessageIds(HashMap<(String, String), (String, u64)>);
 
 impl RecentMessageIds {
     /// Reads the IDs of the last `limit` messages of each stream that is bound to one of the
@@ -103,7 +103,13 @@ impl RecentMessageIds {
                 let headers = message.headers.as_ref();
                 if let Some(id) = headers.and_then(|headers| headers.get(NATS_MESSAGE_ID)) {
                     let subject = message.subject.to_string();
-                    self.0.insert((subject, id.as_str().to_owned()));
+                    let info = message
+                        .info()
+                        .map_err(|error| error::request_error(&*error))?;
+                    self.0.insert(
+                        (subject, id.as_str().to_owned()),
+                        (name.to_owned(), info.stream_sequence),
+                    );
                 }
             }
         }
@@ -116,7 +122,10 @@ impl RecentMessageIds {
         self.0.is_empty()
     }
 
-    pub(crate) fn contains(&self, subject: &str, id: &str) -> bool {
-        !self.0.is_empty() && self.0.contains(&(subject.to_owned(), id.to_owned()))
+    pub(crate) fn find(&self, subject: &str, id: &str) -> Option<(String, u64)> {
+        if self.0.is_empty() {
+            return None;
+        }
+        self.0.get(&(subject.to_owned(), id.to_owned())).cloned()
     }
 }

@@ -44,6 +44,10 @@ pub struct RedisSinkConfig {
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub maxlen: Option<u64>,
+    /// How many replicas must have an entry before it is confirmed. Defaults to all connected
+    /// replicas with Sentinel and Redis Cluster, and to none otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_replicas: Option<u32>,
     /// Whether to skip messages that have already been written, based on their IDs.
     #[serde(default = "default_deduplicate")]
     pub deduplicate: bool,
@@ -72,6 +76,7 @@ impl RedisSinkConfig {
             fields: RedisFields::default(),
             format: OutputFormat::default(),
             maxlen: None,
+            wait_replicas: None,
             deduplicate: default_deduplicate(),
             idempotency_ttl_ms: None,
             idempotency_namespace: None,

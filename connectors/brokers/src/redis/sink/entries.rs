@@ -1,6 +1,6 @@
 //! Encodes a batch as stream entries.
 
-use std::{collections::HashSet, time::Duration};
+use std::{collections::HashMap, time::Duration};
 
 use bytes::Bytes;
 use hermod_connectors_kit::idempotency::IdempotencyKeys;
@@ -105,9 +105,9 @@ impl RedisEntryEncoder {
 
     /// Returns harmless commands that require the same permissions as deduplication, or `None` if
     /// deduplication is off.
-    pub(crate) fn permission_probe(&self) -> Option<RedisPipeline> {
+    pub(crate) fn permission_probe(&self, stream: &str) -> Option<RedisPipeline> {
         self.ttl?;
-        let name = self.dedup_key_prefix("attempt");
+        let name = self.dedup_key_prefix(stream) + ":attempt";
         let mut commands = cmd("HSET");
         commands.arg(&name).arg("").arg("");
         commands.cmd("PEXPIRE").arg(&name).number(1_u64);
@@ -118,7 +118,7 @@ impl RedisEntryEncoder {
 /// Returns the part of a key that Redis Cluster hashes to choose a slot.
 ///
 /// Source: <https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>
-fn hash_tag(key: &str) -> &str {
+pub(super) fn hash_tag(key: &str) -> &str {
     let inner = key
         .split_once('{')
         .and_then(|(_, rest)| rest.split_once('}'));
@@ -248,14 +248,65 @@ impl<'a> RedisEntryBatch<'a> {
         Some(self.dedup_command("find", self.encoder.ttl?))
     }
 
-    /// Removes duplicates, given as 1-based indexes in the order that the script uses.
-    pub(crate) fn remove_duplicates(&mut self, duplicates: &[usize]) {
-        let duplicate_indexes: HashSet<usize> = duplicates.iter().copied().collect();
+    /// Splits the batch into groups that one transaction can write in a cluster.
+    pub(crate) fn split_by_hash_tag(self) -> Vec<Self> {
+        let (mut groups, mut by_tag) = (Vec::<Self>::new(), HashMap::new());
+        // For each stream, its group and its index there.
+        let mut placements = Vec::with_capacity(self.streams.len());
+        for stream in &self.streams {
+            let group = *by_tag.entry(hash_tag(stream)).or_insert_with(|| {
+                groups.push(Self {
+                    encoder: self.encoder,
+                    batch: self.batch,
+                    streams: Vec::new(),
+                    entries: Vec::new(),
+                    rejected: Vec::new(),
+                });
+                groups.len() - 1
+            });
+            placements.push((group, groups[group].streams.len()));
+            groups[group].streams.push(stream.clone());
+        }
+        for entry in self.entries {
+            let (group, stream) = placements[entry.stream];
+            groups[group]
+                .entries
+                .push(EncodedRedisEntry { stream, ..entry });
+        }
+        groups
+    }
+
+    /// Converts the script's 1-based indexes, which count stream by stream, to entry indexes.
+    fn entry_indexes(&self, script_indexes: &[usize]) -> Vec<usize> {
+        if script_indexes.is_empty() {
+            return Vec::new();
+        }
         let mut by_stream: Vec<usize> = (0..self.entries.len()).collect();
         by_stream.sort_by_key(|entry_index| self.entries[*entry_index].stream);
+        let indexes = script_indexes.iter();
+        indexes
+            .filter_map(|index| by_stream.get(index.checked_sub(1)?).copied())
+            .collect()
+    }
+
+    /// Returns the IDs of the messages at the script's indexes.
+    pub(crate) fn ids_at(&self, script_indexes: &[usize]) -> Vec<Text> {
+        let entries = self.entry_indexes(script_indexes).into_iter();
+        entries
+            .map(|entry| {
+                self.batch.records[self.entries[entry].index]
+                    .message
+                    .id
+                    .clone()
+            })
+            .collect()
+    }
+
+    /// Removes the entries at the script's indexes.
+    pub(crate) fn remove_duplicates(&mut self, script_indexes: &[usize]) {
         let mut is_duplicate = vec![false; self.entries.len()];
-        for (script_index, entry_index) in (1..).zip(by_stream) {
-            is_duplicate[entry_index] = duplicate_indexes.contains(&script_index);
+        for entry_index in self.entry_indexes(script_indexes) {
+            is_duplicate[entry_index] = true;
         }
         let mut is_duplicate = is_duplicate.into_iter();
         self.entries.retain(|_| is_duplicate.next() != Some(true));
@@ -301,6 +352,14 @@ impl<'a> RedisEntryBatch<'a> {
             command.number(stream_entries().count());
             for entry in stream_entries() {
                 command.arg(&self.batch.records[entry.index].message.id);
+            }
+            for entry in stream_entries() {
+                let record = &self.batch.records[entry.index];
+                command.arg(format!(
+                    "{:x}:{}",
+                    crc32fast::hash(&record.message.payload.bytes()),
+                    record.seq
+                ));
             }
         }
         command

@@ -1,15 +1,18 @@
 -- Deduplicates stream entries by message ID.
 --
 -- KEYS: for each stream, its name and the prefix of its deduplication keys.
--- ARGV: the action, the ID retention in milliseconds, then for each stream an ID count followed by those IDs.
+-- ARGV: the action, the ID retention in milliseconds, then for each stream an ID count, those IDs, and as many tags.
 --   `find`: read-only.
 --   `keep`: runs right after the entries for these IDs were added, in the same transaction. Records the IDs and deletes
 --           the entries whose IDs were already recorded.
 -- Returns the 1-based indexes, across all streams, of the IDs that were already recorded.
 --
 -- IDs are stored in one hash per retention period, so an ID can be in the current hash or the previous one. Its value is the
--- stream's total entry count and the time of recording. If the stream's count is now lower, the stream was recreated and no
--- longer has the entry.
+-- stream's total entry count, the time of recording and the tag. If the stream's count is now lower, the stream was recreated
+-- and no longer has the entry.
+--
+-- A tag is `CHECKSUM:SEQUENCE`, of the payload and in the log. If both differ from the recorded ones, a source gave one ID to
+-- different messages, and the later one is recorded as `ID#CHECKSUM`. Earlier releases recorded no tag.
 local SOME = 3500 -- a script can pass about 8,000 arguments to one command
 local NO_MORE = '18446744073709551615-18446744073709551615'
 
@@ -33,15 +36,19 @@ local function look(stream)
   return got, is_open
 end
 
--- Marks the IDs from `first` to `last` that are recorded in the hash `name`.
-local function recall(name, first, last, got, known)
+-- Returns the tag of a recorded ID, or nil if the record is missing or no longer valid.
+local function tag_of(mark, got)
+  if not mark then return nil end
+  local number, noted, tag = string.match(mark, '^(%d+):(%d+):?(.*)')
+  if now - noted < ttl and not (got and tonumber(number) > got) then return tag end
+end
+
+-- Collects the tags of the IDs from `first` to `last` that are recorded in the hash `name`.
+local function recall(name, first, last, got, tags)
   for from = first, last, SOME do
     local marks = redis.call('HMGET', name, unpack(ARGV, from, math.min(from + SOME - 1, last)))
     for i, mark in ipairs(marks) do
-      if mark then
-        local number, noted = string.match(mark, '(%d+):(%d+)')
-        if now - noted < ttl and not (got and tonumber(number) > got) then known[from + i - 1] = true end
-      end
+      if mark then tags[from + i - 1] = tags[from + i - 1] or tag_of(mark, got) end
     end
   end
 end
@@ -54,14 +61,25 @@ for i = 1, #KEYS, 2 do
   local known, marks, names = {}, {}, {}
   if is_added or not keeps then
     local before = got and keeps and got - count or got
-    recall(KEYS[i + 1] .. ':' .. period, first, last, before, known)
-    recall(KEYS[i + 1] .. ':' .. (period - 1), first, last, before, known)
+    local current, previous, tags = KEYS[i + 1] .. ':' .. period, KEYS[i + 1] .. ':' .. (period - 1), {}
+    recall(current, first, last, before, tags)
+    recall(previous, first, last, before, tags)
     for id = first, last do
-      if known[id] or names[ARGV[id]] then
+      local name, tag = ARGV[id], ARGV[id + count]
+      local earlier = names[name] or tags[id]
+      if earlier and earlier ~= '' then
+        local checksum, sequence = string.match(tag, '(%x+):(%d+)')
+        local earlier_checksum, earlier_sequence = string.match(earlier, '(%x+):(%d+)')
+        if checksum ~= earlier_checksum and sequence ~= earlier_sequence then
+          name = name .. '#' .. checksum
+          earlier = names[name] or tag_of(redis.call('HMGET', current, name)[1], before) or tag_of(redis.call('HMGET', previous, name)[1], before)
+        end
+      end
+      if earlier then
         known[id] = true
         repeated[#repeated + 1] = place + id - first + 1
       else
-        names[ARGV[id]] = true
+        names[name] = tag
       end
     end
   end
@@ -72,9 +90,9 @@ for i = 1, #KEYS, 2 do
     end
     local name, mark = KEYS[i + 1] .. ':' .. period, (got or 0) .. ':' .. now
     -- All IDs in a hash expire together with the newest one.
-    for id in pairs(names) do
+    for id, tag in pairs(names) do
       marks[#marks + 1] = id
-      marks[#marks + 1] = mark
+      marks[#marks + 1] = mark .. ':' .. tag
       if #marks >= 2 * SOME then
         redis.call('HSET', name, unpack(marks))
         marks = {}
@@ -83,6 +101,6 @@ for i = 1, #KEYS, 2 do
     if #marks > 0 then redis.call('HSET', name, unpack(marks)) end
     if next(names) then redis.call('PEXPIRE', name, ttl) end
   end
-  place, at = place + count, last + 1
+  place, at = place + count, last + count + 1
 end
 return repeated

@@ -32,7 +32,7 @@ impl RedisStreamScan {
             ConnectorError::new(ErrorKind::Invalid, message)
                 .with_remedy("use a `stream` without placeholders and set `fields: message`")
         })?;
-        let connection = RedisConnection::open(&config.server).await?;
+        let connection = crate::redis::topology::connect_for(&config.server, &stream).await?;
         let mut last = cmd("XREVRANGE");
         last.arg(&stream)
             .arg("+")

@@ -63,6 +63,17 @@ impl RedisStreamCursor {
         loss
     }
 
+    /// Continues on a promoted replica that lacks the last entries that were read, and returns
+    /// whether that was the case. Unlike a recreated stream, it still has older entries.
+    pub(crate) fn follow_failover(&mut self, info: &RedisStreamInfo) -> bool {
+        let is_behind = info.newest < self.id || info.added.is_some() && info.added < self.number;
+        let is_rollback = is_behind && info.oldest.is_timestamp() && info.oldest <= self.id;
+        if is_rollback {
+            (self.id, self.number) = (self.id.min(info.newest), None);
+        }
+        is_rollback
+    }
+
     /// Advances past an entry that was read.
     pub(crate) fn advance(&mut self, id: RedisEntryId) {
         self.id = id;
@@ -76,6 +87,7 @@ mod tests {
 
     fn stream_info(length: u64, newest: &str, added: u64, max_deleted: &str) -> RedisStreamInfo {
         RedisStreamInfo {
+            oldest: RedisEntryId::ZERO,
             length,
             newest: newest.parse().unwrap(),
             added: Some(added),

@@ -17,10 +17,12 @@ use super::{
     standalone::RedisStandaloneReader,
 };
 use crate::redis::{
-    client::RedisConnection,
+    client::{RedisConnection, RedisMode},
     entry::{RedisEntryId, expect_array, text},
     protocol::{RespValue, cmd},
+    replication::ReplicaQuorum,
     stream_info::{RedisStreamInfo, parse_stream_info},
+    topology,
 };
 
 pub(crate) async fn source(
@@ -33,7 +35,7 @@ pub(crate) async fn source(
     for stream in &streams {
         stored_positions.push(stored_position(position.as_ref(), stream)?);
     }
-    let connection = RedisConnection::open(&config.server).await?;
+    let connection = connect(&config, &streams).await?;
     let mut initial_positions = Vec::new();
     let reader = if let Some(name) = config.group.clone() {
         for (stream, stream_position) in streams.iter().zip(&stored_positions) {
@@ -57,7 +59,7 @@ pub(crate) async fn source(
                 .iter()
                 .map(|_| RedisPendingEntries::default())
                 .collect(),
-            ack_connection: RedisConnection::open(&config.server).await?,
+            ack_connection: RedisConnection::open_at(&config.server, connection.address()).await?,
         }
     } else {
         let mut cursors = Vec::new();
@@ -97,6 +99,29 @@ pub(crate) async fn source(
         source.initial_positions.push_back(position);
     }
     Ok(source)
+}
+
+/// Connects to the server of the streams, which in a cluster must share a slot.
+async fn connect(
+    config: &RedisSourceConfig,
+    streams: &[String],
+) -> Result<RedisConnection, ConnectorError> {
+    let first_stream = streams.first().map_or("", String::as_str);
+    let connection = topology::connect_for(&config.server, first_stream).await?;
+    if connection.mode() != RedisMode::Cluster || streams.len() < 2 {
+        return Ok(connection);
+    }
+    let mut command = cmd("EXISTS");
+    for stream in streams {
+        command.arg(stream);
+    }
+    match connection
+        .try_query(command, "locating the streams")
+        .await?
+    {
+        Err(reply) if reply.code == "CROSSSLOT" => Err(reply.to_error("locating the streams")),
+        _ => Ok(connection),
+    }
 }
 
 /// Returns the stored position for a stream.
@@ -202,7 +227,8 @@ async fn ensure_group(
         Err(error_reply) if error_reply.code != "BUSYGROUP" => {
             Err(error_reply.to_error("creating the consumer group"))
         }
-        _ => Ok(()),
+        // A failover must not take the group away again.
+        _ => ReplicaQuorum::new(None).confirm(connection).await,
     }
 }
 

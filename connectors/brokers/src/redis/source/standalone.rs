@@ -106,6 +106,10 @@ impl RedisStandaloneReader {
         for (cursor, info) in self.cursors.iter_mut().zip(replies) {
             let info = parse_stream_info(into_result(info))?;
             let previous_id = cursor.id;
+            if connection.can_fail_over() && info.is_some_and(|info| cursor.follow_failover(&info))
+            {
+                tracing::warn!(stream = %cursor.stream, "after a failover, the primary lacks entries that were already read; reading continues");
+            }
             if let Some(loss) = cursor.detect_loss(info.as_ref()) {
                 self.last_loss = Some(handle_loss(loss, self.on_loss)?);
             }

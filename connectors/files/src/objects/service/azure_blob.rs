@@ -2,14 +2,20 @@
 
 use std::sync::Arc;
 
+use hermod_connectors_kit::connection::identity::{AzureIdentity, IdentitySettings};
 use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
-use object_store::{ObjectStore, azure::MicrosoftAzureBuilder};
+use object_store::{
+    ObjectStore,
+    azure::{AzureCredential, MicrosoftAzureBuilder},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys, resolve_secret,
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys,
+    credentials::{self, IdentityProvider},
+    resolve_secret,
 };
 use crate::objects::client::ObjectBucket;
 
@@ -30,9 +36,13 @@ pub struct AzureBlob {
     /// A shared access signature (SAS) token, as an alternative to the account key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sas_token: Option<Secret>,
-    /// Whether to authenticate with the managed identity of the host that Hermod runs on.
+    /// Whether to use the node's own identity: AKS workload identity, or its managed identity.
     #[serde(default)]
     pub instance_credentials: bool,
+    /// Short-lived credentials, for a service principal or a user-assigned managed identity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// The Blob service endpoint. Defaults to the account's standard Azure endpoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
@@ -48,6 +58,7 @@ impl AzureBlob {
             access_key: None,
             sas_token: None,
             instance_credentials: false,
+            identity: None,
             endpoint: None,
         }
     }
@@ -68,6 +79,12 @@ impl ObjectService for AzureBlob {
             ("sas_token", self.sas_token.is_some()),
         ];
         check_keys(self.instance_credentials, &keys, problems);
+        credentials::check(
+            self.identity.as_ref(),
+            "azure",
+            (self.instance_credentials, &keys),
+            problems,
+        );
         if self.access_key.is_some() && self.sas_token.is_some() {
             let message = "conflicts with `access_key`; set only one of them";
             problems.add("/sas_token", message);
@@ -90,8 +107,16 @@ impl ObjectService for AzureBlob {
             builder = builder.with_sas_authorization(pairs.into_owned().collect::<Vec<_>>());
         } else if self.access_key.is_some() {
             builder = builder.with_access_key(resolve_secret(self.access_key.as_ref())?);
-        } else if self.instance_credentials {
-            builder = builder.with_credential_type("managed_identity");
+        } else if self.instance_credentials || self.identity.is_some() {
+            let mut own = AzureIdentity::default();
+            own.instance_credentials = true;
+            let identity = self
+                .identity
+                .clone()
+                .unwrap_or(IdentitySettings::Azure(own));
+            builder = builder.with_credentials(IdentityProvider::<AzureCredential>::open(
+                &identity, transport,
+            ));
         } else {
             builder = builder.with_skip_signature(true);
         }
@@ -102,6 +127,7 @@ impl ObjectService for AzureBlob {
         transport.open_bucket(
             &format!("container `{}`", self.container),
             &address,
+            false,
             Box::new(build_store),
         )
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_connectors_kit::connection::identity::{GoogleIdentity, IdentitySettings};
 use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
 use object_store::{
     ObjectStore, StaticCredentialProvider,
@@ -12,7 +13,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys, resolve_secret,
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys,
+    credentials::{self, IdentityProvider},
+    resolve_secret,
 };
 use crate::objects::client::ObjectBucket;
 
@@ -27,10 +30,14 @@ pub struct Gcs {
     /// unsigned, which works for public buckets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_json: Option<Secret>,
-    /// Whether to authenticate as the service account of the host or pod that Hermod runs on, or as
-    /// the user logged in there.
+    /// Whether to use the node's application default credentials: the file in
+    /// `GOOGLE_APPLICATION_CREDENTIALS`, the `gcloud` login, or the account of the host or pod.
     #[serde(default)]
     pub instance_credentials: bool,
+    /// Short-lived credentials, for other scopes than the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// The endpoint of a GCS-compatible service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
@@ -44,6 +51,7 @@ impl Gcs {
             bucket: bucket.into(),
             credentials_json: None,
             instance_credentials: false,
+            identity: None,
             endpoint: None,
         }
     }
@@ -61,6 +69,12 @@ impl ObjectService for Gcs {
         check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
         let keys = [("credentials_json", self.credentials_json.is_some())];
         check_keys(self.instance_credentials, &keys, problems);
+        credentials::check(
+            self.identity.as_ref(),
+            "google",
+            (self.instance_credentials, &keys),
+            problems,
+        );
     }
 
     fn open(&self, transport: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError> {
@@ -73,7 +87,17 @@ impl ObjectService for Gcs {
         if self.credentials_json.is_some() {
             let key = resolve_secret(self.credentials_json.as_ref())?;
             builder = builder.with_service_account_key(key);
-        } else if !self.instance_credentials {
+        } else if self.instance_credentials || self.identity.is_some() {
+            let mut own = GoogleIdentity::default();
+            own.instance_credentials = true;
+            let identity = self
+                .identity
+                .clone()
+                .unwrap_or(IdentitySettings::Google(own));
+            builder = builder.with_credentials(IdentityProvider::<GcpCredential>::open(
+                &identity, transport,
+            ));
+        } else {
             // Without explicit credentials, the library would fall back to those of the logged-in
             // user.
             let anonymous = StaticCredentialProvider::new(GcpCredential {
@@ -90,6 +114,7 @@ impl ObjectService for Gcs {
         transport.open_bucket(
             &format!("bucket `{}`", self.bucket),
             address,
+            false,
             Box::new(build_store),
         )
     }

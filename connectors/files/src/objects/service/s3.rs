@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
+use hermod_connectors_kit::connection::identity::{AwsIdentity, IdentitySettings};
+use hermod_sdk::{ConfigProblems, ConnectorError, ConnectorStability, Secret};
 use object_store::{
     ObjectStore,
-    aws::{AmazonS3Builder, AmazonS3ConfigKey},
+    aws::{AmazonS3Builder, AwsCredential},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys, resolve_secret,
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys,
+    credentials::{self, IdentityProvider},
+    resolve_secret,
 };
 use crate::objects::client::ObjectBucket;
 
@@ -41,6 +44,10 @@ pub struct S3 {
     /// from the metadata service.
     #[serde(default)]
     pub instance_credentials: bool,
+    /// Short-lived credentials, for a profile, the full AWS credential chain, or a role to assume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub identity: Option<IdentitySettings>,
     /// The endpoint of an S3-compatible service, such as MinIO. Defaults to the AWS endpoint for
     /// the region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -51,6 +58,11 @@ pub struct S3 {
     #[serde(default = "default_true")]
     #[schemars(extend("x-advanced" = true))]
     pub path_style: bool,
+    /// The ID or ARN of the KMS key that written objects are encrypted with (SSE-KMS). Defaults to
+    /// the bucket's encryption settings. Reading needs no setting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-advanced" = true))]
+    pub kms_key_id: Option<String>,
 }
 
 fn default_region() -> String {
@@ -71,33 +83,13 @@ impl S3 {
             secret_key: None,
             session_token: None,
             instance_credentials: false,
+            identity: None,
             endpoint: None,
             path_style: true,
+            kms_key_id: None,
         }
     }
 }
-
-/// Environment variables through which AWS assigns a role to a container or pod.
-const ROLE_ENV_VARS: [(&str, AmazonS3ConfigKey); 6] = [
-    (
-        "AWS_WEB_IDENTITY_TOKEN_FILE",
-        AmazonS3ConfigKey::WebIdentityTokenFile,
-    ),
-    ("AWS_ROLE_ARN", AmazonS3ConfigKey::RoleArn),
-    ("AWS_ROLE_SESSION_NAME", AmazonS3ConfigKey::RoleSessionName),
-    (
-        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-        AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
-    ),
-    (
-        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-        AmazonS3ConfigKey::ContainerCredentialsFullUri,
-    ),
-    (
-        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
-        AmazonS3ConfigKey::ContainerAuthorizationTokenFile,
-    ),
-];
 
 impl S3 {
     /// Returns the endpoint URL, with the bucket name in the host unless path-style URLs are used.
@@ -120,7 +112,8 @@ impl ObjectService for S3 {
     const SINK: &'static str =
         "Writes messages as objects to S3, MinIO, R2 and others: NDJSON, CSV or Parquet.";
     const SOURCE: &'static str = "Reads CSV, JSON, spreadsheets, text lines or Parquet from objects in S3, MinIO, R2 and others.";
-    const VERIFIED: &'static str = "moto 5.2 (not tested against Amazon S3)";
+    const VERIFIED: &'static str = "MinIO (not tested against Amazon S3)";
+    const STABILITY: ConnectorStability = ConnectorStability::Stable;
 
     fn check(&self, problems: &mut ConfigProblems) {
         check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
@@ -130,6 +123,12 @@ impl ObjectService for S3 {
             ("session_token", self.session_token.is_some()),
         ];
         check_keys(self.instance_credentials, &keys, problems);
+        credentials::check(
+            self.identity.as_ref(),
+            "aws",
+            (self.instance_credentials, &keys),
+            problems,
+        );
         for ((name, is_set), (other, has_other)) in [(keys[0], keys[1]), (keys[1], keys[0])] {
             if !is_set && has_other {
                 let message = format!("is required when `{other}` is set");
@@ -146,13 +145,19 @@ impl ObjectService for S3 {
             .with_endpoint(&address)
             .with_virtual_hosted_style_request(!self.path_style)
             .with_retry(RETRIES);
-        if self.instance_credentials {
-            // Query the host's credential services only if the user opted in.
-            for (name, key) in ROLE_ENV_VARS {
-                if let Ok(value) = std::env::var(name) {
-                    builder = builder.with_config(key, value);
-                }
+        if let Some(key) = &self.kms_key_id {
+            builder = builder.with_sse_kms_encryption(key);
+        }
+        let machine_role = self
+            .instance_credentials
+            .then(|| IdentitySettings::Aws(AwsIdentity::machine_role()));
+        if let Some(mut identity) = self.identity.clone().or(machine_role) {
+            if let IdentitySettings::Aws(aws) = &mut identity {
+                aws.region.get_or_insert_with(|| self.region.clone());
             }
+            builder = builder.with_credentials(IdentityProvider::<AwsCredential>::open(
+                &identity, transport,
+            ));
         } else if let Some(id) = &self.access_key {
             builder = builder
                 .with_access_key_id(id)
@@ -170,6 +175,7 @@ impl ObjectService for S3 {
         transport.open_bucket(
             &format!("bucket `{}`", self.bucket),
             &address,
+            true,
             Box::new(build_store),
         )
     }

@@ -9,8 +9,8 @@ use hermod_connectors_kit::text::{
 use hermod_formats::records::{csv::check_delimiter, options};
 use hermod_sdk::{
     Batch, BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
-    ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, UnflushedLimits,
+    ConnectorSpec, Dataset, DeliveryGuarantee, PreflightFinding, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, UnflushedLimits,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -249,7 +249,7 @@ impl<S: ObjectService> SinkConnector for ObjectSink<S> {
         kind: S::KIND,
         title: S::TITLE,
         summary: S::SINK,
-        stability: ConnectorStability::Experimental,
+        stability: S::STABILITY,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

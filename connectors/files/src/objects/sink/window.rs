@@ -151,12 +151,16 @@ impl ObjectFlushWindow {
         self.latest_seq = self.latest_seq.max(record.seq);
         let message = &record.message;
         let context = TemplateMessageContext::new(message, self.settings.time_field.as_deref());
-        let encoded = self.settings.prefix.render(&context).and_then(|prefix| {
-            if self.settings.prefix.fixed().is_none() {
-                check_name(&self.object_name(&prefix, record.seq))?;
-            }
-            Ok((prefix, ObjectEntry::encode(message, &self.settings)?))
-        });
+        let encoded = self
+            .settings
+            .prefix
+            .render_path(&context)
+            .and_then(|prefix| {
+                if self.settings.prefix.fixed().is_none() {
+                    check_name(&self.object_name(&prefix, record.seq))?;
+                }
+                Ok((prefix, ObjectEntry::encode(message, &self.settings)?))
+            });
         let (prefix, entry) = match encoded {
             Ok(encoded) => encoded,
             Err(reason) => return Ok(ObjectPlacement::Rejected(reason)),

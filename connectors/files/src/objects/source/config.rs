@@ -79,6 +79,7 @@ pub(crate) struct ObjectSourceSettings {
     pub(crate) poll_interval_ms: u64,
     pub(crate) on_error: ObjectErrorPolicy,
     pub(crate) key_field: Option<String>,
+    pub(crate) hive_partitions: bool,
     pub(crate) max_record_bytes: usize,
 }
 

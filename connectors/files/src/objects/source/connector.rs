@@ -8,9 +8,9 @@ use hermod_formats::records::{
     options,
 };
 use hermod_sdk::{
-    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
-    ConnectorStability, Dataset, DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit,
-    ReadOutcome, SinkDurability, Source, SourceConnector, SourceContext, SourceReport,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec, Dataset,
+    DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
+    Source, SourceConnector, SourceContext, SourceReport,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -127,6 +127,10 @@ pub struct ObjectSourceConfig<S> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,
+    /// Whether to add the values of `NAME=VALUE` folders in an object's key to its records, as text
+    /// fields. Spark and Hive store partition columns only there.
+    #[serde(default)]
+    pub hive_partitions: bool,
     /// The maximum size of a record.
     #[serde(default = "default_record_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
@@ -173,6 +177,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             encoding: None,
             line_end: None,
             key_field: None,
+            hive_partitions: false,
             record_bytes_max: default_record_bytes_max(),
             road: ObjectTransportConfig::default(),
         }
@@ -211,6 +216,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             poll_interval_ms: self.poll_interval_ms,
             on_error: self.on_trouble,
             key_field: self.key_field.clone(),
+            hive_partitions: self.hive_partitions,
             max_record_bytes: self.record_bytes_max,
         }
     }
@@ -271,7 +277,7 @@ impl<S: ObjectService> SourceConnector for ObjectSource<S> {
         kind: S::KIND,
         title: S::TITLE,
         summary: S::SOURCE,
-        stability: ConnectorStability::Experimental,
+        stability: S::STABILITY,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

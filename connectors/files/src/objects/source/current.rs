@@ -9,7 +9,10 @@ use hermod_formats::records::{
 };
 use hermod_sdk::{ConnectorError, ErrorKind, Message, MessageMetadata, Payload};
 
-use super::{config::ObjectSourceSettings, listing::ListedObject};
+use super::{
+    config::ObjectSourceSettings, encoded::EncodedObject, listing::ListedObject,
+    partitions::HivePartitions,
+};
 
 #[cfg(feature = "parquet")]
 use super::config::ObjectInputFormat;
@@ -29,6 +32,9 @@ enum ObjectRecordParser {
 pub(super) struct CurrentObject {
     pub(super) entry: ListedObject,
     parser: ObjectRecordParser,
+    /// Decompresses the object for the parser, until it has reached the end.
+    encoded: Option<Box<EncodedObject>>,
+    partitions: HivePartitions,
     /// Number of bytes received.
     bytes_received: u64,
     /// Number of records emitted, including those from an earlier run.
@@ -71,6 +77,8 @@ impl CurrentObject {
         Self {
             is_exhausted: entry.bytes == 0,
             deferred_error: None,
+            encoded: None,
+            partitions: HivePartitions::of(&entry.key),
             entry,
             parser,
             bytes_received: 0,
@@ -82,7 +90,49 @@ impl CurrentObject {
         }
     }
 
-    /// Supplies the requested bytes.
+    /// Supplies the requested bytes. `encoding` is the object's `Content-Encoding`.
+    pub(super) fn push(
+        &mut self,
+        bytes: &[u8],
+        encoding: Option<&str>,
+    ) -> Result<(), ConnectorError> {
+        if let Some(encoding) = encoding.filter(|_| self.bytes_received == 0) {
+            let is_parquet = !matches!(self.parser, ObjectRecordParser::Text(_));
+            self.encoded =
+                EncodedObject::detect(encoding, bytes, self.entry.bytes, is_parquet).map(Box::new);
+        }
+        self.bytes_received += bytes.len() as u64;
+        let Some(encoded) = &mut self.encoded else {
+            return self.feed_parser(bytes);
+        };
+        encoded.push(bytes).map_err(|error| {
+            ConnectorError::new(ErrorKind::Unavailable, "cannot spool the object to disk")
+                .with_source(error)
+        })
+    }
+
+    /// Decompresses more of a fully received object, and returns whether there was any to do.
+    fn decode_more(&mut self) -> Result<bool, ConnectorError> {
+        let Some(encoded) = self
+            .encoded
+            .as_mut()
+            .filter(|_| self.bytes_received >= self.entry.bytes)
+        else {
+            return Ok(false);
+        };
+        let chunk = encoded.next_chunk().map_err(|error| {
+            let message = format!(
+                "object `{}` does not match its `Content-Encoding`: {error}",
+                self.entry.key
+            );
+            ConnectorError::new(ErrorKind::Corrupt, message)
+        })?;
+        if chunk.is_empty() {
+            self.encoded = None;
+        }
+        self.feed_parser(&chunk).map(|()| true)
+    }
+
     #[cfg_attr(
         not(feature = "parquet"),
         expect(
@@ -90,8 +140,7 @@ impl CurrentObject {
             reason = "only spooling Parquet files can fail"
         )
     )]
-    pub(super) fn push(&mut self, bytes: &[u8]) -> Result<(), ConnectorError> {
-        self.bytes_received += bytes.len() as u64;
+    fn feed_parser(&mut self, bytes: &[u8]) -> Result<(), ConnectorError> {
         match &mut self.parser {
             ObjectRecordParser::Text(parser) => {
                 parser.push(bytes);
@@ -149,7 +198,7 @@ impl CurrentObject {
         settings: &ObjectSourceSettings,
     ) -> Result<Option<Message>, ConnectorError> {
         loop {
-            let is_complete = self.bytes_received >= self.entry.bytes;
+            let is_complete = self.bytes_received >= self.entry.bytes && self.encoded.is_none();
             let message = match &mut self.parser {
                 ObjectRecordParser::Text(parser) => {
                     if is_complete {
@@ -168,6 +217,9 @@ impl CurrentObject {
                 ObjectRecordParser::Parquet(_) => None,
             };
             let Some(mut message) = message else {
+                if self.decode_more()? {
+                    continue;
+                }
                 self.is_exhausted = is_complete;
                 return Ok(None);
             };
@@ -178,6 +230,10 @@ impl CurrentObject {
             message.id =
                 format!("{:016x}-{}", self.entry.fingerprint(), self.records_parsed).into();
             message.table = self.entry.key.clone();
+            self.partitions.add_to_metadata(&mut message);
+            if settings.hive_partitions {
+                self.partitions.add_to_payload(&mut message);
+            }
             if let Some(path) = &settings.key_field {
                 message.key = ordering_key(&mut message.payload, path);
             }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, ErrorKind, Text};
-use object_store::{Error, GetOptions};
+use object_store::{Attribute, Error, GetOptions};
 
 use super::{config::ObjectErrorPolicy, listing::ListedObject};
 use crate::objects::{
@@ -14,7 +14,8 @@ use crate::objects::{
 
 /// The result of fetching part of an object.
 pub(super) enum FetchOutcome {
-    Bytes(Bytes),
+    /// The bytes, and the object's `Content-Encoding`.
+    Bytes(Bytes, Option<String>),
     /// The object was replaced by a newer version.
     Replaced,
     /// The object cannot be read, although the bucket can.
@@ -35,7 +36,7 @@ impl FetchRequest {
     pub(super) async fn send(self) -> Result<FetchOutcome, ConnectorError> {
         let key = &self.entry.key;
         let error = match self.get().await? {
-            Ok(bytes) => return Ok(FetchOutcome::Bytes(bytes)),
+            Ok(fetched) => return Ok(fetched),
             Err(Error::Precondition { .. }) => return Ok(FetchOutcome::Replaced),
             Err(Error::NotFound { .. }) => {
                 let message = format!("object `{key}` was deleted after it was listed");
@@ -52,7 +53,7 @@ impl FetchRequest {
         } else if may_concern_one_object(&error) && self.can_read_neighbor().await {
             // The error may have cleared just before the neighbor was read.
             match self.get().await? {
-                Ok(bytes) => return Ok(FetchOutcome::Bytes(bytes)),
+                Ok(fetched) => return Ok(fetched),
                 Err(retry_error) if may_concern_one_object(&retry_error) => reported.to_string(),
                 Err(_) => return Err(reported),
             }
@@ -66,13 +67,22 @@ impl FetchRequest {
         )))
     }
 
-    async fn get(&self) -> Result<Result<Bytes, Error>, ConnectorError> {
+    async fn get(&self) -> Result<Result<FetchOutcome, Error>, ConnectorError> {
         let options = GetOptions::new()
             .with_if_match(self.entry.etag.clone())
             .with_range(Some(self.range.clone()));
         let path = ObjectBucket::path(&self.entry.key)?;
         Ok(match self.bucket.store.get_opts(&path, options).await {
-            Ok(result) => result.bytes().await,
+            Ok(result) => {
+                let encoding = result
+                    .attributes
+                    .get(&Attribute::ContentEncoding)
+                    .map(|value| value.as_ref().to_owned());
+                result
+                    .bytes()
+                    .await
+                    .map(|bytes| FetchOutcome::Bytes(bytes, encoding))
+            }
             Err(error) => Err(error),
         })
     }

@@ -72,7 +72,14 @@ pub(super) async fn list(
         let Some(next) = next else { break };
         count += 1;
         let entry = ListedObject::from_meta(next);
-        if !entry.key.ends_with(&*settings.suffix) || progress.is_read(&entry) {
+        let is_wanted = entry.key.ends_with(&*settings.suffix)
+            && !is_job_artifact(
+                entry
+                    .key
+                    .strip_prefix(&*settings.prefix)
+                    .unwrap_or(&entry.key),
+            );
+        if !is_wanted || progress.is_read(&entry) {
             continue;
         }
         let time = if by_name { 0 } else { entry.modified_ms };
@@ -117,4 +124,18 @@ impl Ord for RankedObject {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.rank().cmp(&other.rank())
     }
+}
+
+/// Returns whether a key belongs to the uncommitted output or the bookkeeping of a Hadoop, Hive or
+/// Spark job. Uncommitted files appear again under their final names.
+fn is_job_artifact(key: &str) -> bool {
+    let (folders, name) = key.rsplit_once('/').unwrap_or(("", key));
+    let is_staging = |folder: &str| {
+        folder == "_temporary"
+            || [".spark-staging", ".hive-staging", "__magic"]
+                .iter()
+                .any(|start| folder.starts_with(start))
+    };
+    let is_checksum = name.starts_with('.') && name.rsplit('.').next() == Some("crc");
+    name == "_SUCCESS" || is_checksum || folders.split('/').any(is_staging)
 }

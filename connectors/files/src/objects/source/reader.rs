@@ -110,10 +110,10 @@ impl ObjectSourceReader {
                         current.defer_error(error);
                     }
                 }
-                ObjectRequestResult::Part(FetchOutcome::Bytes(bytes)) => {
+                ObjectRequestResult::Part(FetchOutcome::Bytes(bytes, encoding)) => {
                     if let Some(current) = &mut self.current {
                         self.last_readable = Some(current.entry.key.clone());
-                        current.push(&bytes)?;
+                        current.push(&bytes, encoding.as_deref())?;
                     }
                 }
                 ObjectRequestResult::Part(FetchOutcome::Replaced) => {

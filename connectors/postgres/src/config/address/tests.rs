@@ -11,6 +11,7 @@ fn connection_fields(connection_string: &Secret) -> PgConnectionFields<'_> {
         port: 5432,
         user: None,
         password: None,
+        identity: None,
         dbname: None,
         sslmode: None,
         sslrootcert: None,

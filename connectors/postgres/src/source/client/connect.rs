@@ -113,7 +113,7 @@ impl PgCdcEndpoint {
         } else {
             self.settings.modes
         };
-        let login = self.login(session_mode)?;
+        let login = Self::login(&self.settings.login_options(server).await?, session_mode)?;
         let mut modes = modes.iter().peekable();
         while let Some(mode) = modes.next() {
             let transport = self.open_transport(server, *mode).await?;
@@ -131,8 +131,10 @@ impl PgCdcEndpoint {
         Err(ConnectorError::new(ErrorKind::Internal, message))
     }
 
-    fn login(&self, session_mode: PgSessionMode) -> Result<PgLogin, ConnectorError> {
-        let options = &self.settings.options;
+    fn login(
+        options: &tokio_postgres::Config,
+        session_mode: PgSessionMode,
+    ) -> Result<PgLogin, ConnectorError> {
         let user = match options.get_user() {
             Some(user) => user.to_owned(),
             // Default to the operating system user, as libpq does.

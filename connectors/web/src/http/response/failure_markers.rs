@@ -103,7 +103,8 @@ pub(crate) fn failure_in(
         .find(|(name, value)| indicates_failure(&normalize_name(name), value, max_messages))?;
     let transient = error_names(marker, DEPTH_MAX).any(|name| is_transient_name(&name))
         || error_names_in_fields(fields, DEPTH_MAX).any(|name| is_transient_name(&name));
-    let is_auth = error_names_in_fields(fields, DEPTH_MAX).any(|name| AUTH_CODES.contains(&&*name));
+    let is_auth = error_names_in_fields(fields, DEPTH_MAX).any(|name| AUTH_CODES.contains(&&*name))
+        || rejects_access_token(fields);
     Some((
         if is_auth {
             ErrorKind::ACTION_REQUIRED
@@ -116,12 +117,35 @@ pub(crate) fn failure_in(
 
 /// Returns the kind of a 4xx response whose error code shows that the message is not at fault.
 pub(crate) fn kind_by_error_code(body: &Value) -> Option<ErrorKind> {
-    error_names_in_fields(body.as_object()?, DEPTH_MAX).find_map(|name| {
+    let fields = body.as_object()?;
+    if rejects_access_token(fields) {
+        return Some(ErrorKind::ACTION_REQUIRED);
+    }
+    error_names_in_fields(fields, DEPTH_MAX).find_map(|name| {
         if AUTH_CODES.contains(&&*name) {
             return Some(ErrorKind::ACTION_REQUIRED);
         }
         let is_transient = TRANSIENT_CODES.iter().any(|code| name.contains(code));
         is_transient.then_some(ErrorKind::Throttled)
+    })
+}
+
+/// Returns whether an error message blames the access token, as those of Marketo and WeChat do.
+/// Other tokens, such as those of devices and cards, belong to a message.
+fn rejects_access_token(fields: &Map<String, Value>) -> bool {
+    let errors = ["error", "errors"]
+        .iter()
+        .filter_map(|name| fields.get(*name));
+    let nested = errors.filter_map(|error| error.get(0).unwrap_or(error).get("message"));
+    let direct = ["error", "error_description", "errmsg", "message"]
+        .iter()
+        .filter_map(|name| fields.get(*name));
+    direct.chain(nested).filter_map(Value::as_str).any(|text| {
+        let text = normalize_name(text);
+        text.contains("accesstoken")
+            && ["expired", "invalid", "revoked"]
+                .iter()
+                .any(|word| text.contains(word))
     })
 }
 

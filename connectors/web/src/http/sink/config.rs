@@ -4,6 +4,8 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use hermod_connectors_kit::connection::{
     access::{AuthSettings, TlsSettings, check_transport},
+    compression::RequestCompression,
+    identity::IdentitySettings,
     proxy::ProxySettings,
     service::{WebAccess, check_auth, check_headers, check_url},
 };
@@ -109,6 +111,12 @@ pub struct HttpOptions {
     /// How to authenticate with the service.
     #[serde(default)]
     pub auth: Option<AuthSettings>,
+    /// Short-lived credentials from OAuth 2.0, AWS IAM, Google Cloud or Microsoft Entra ID, instead of `auth`.
+    #[serde(default)]
+    pub identity: Option<IdentitySettings>,
+    /// How request bodies are compressed. The service must support that `Content-Encoding`.
+    #[serde(default)]
+    pub compression: RequestCompression,
     /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
@@ -125,6 +133,8 @@ impl From<HttpSinkConfig> for HttpOptions {
         Self {
             requests,
             auth: None,
+            identity: None,
+            compression: RequestCompression::None,
             tls: None,
             proxy: None,
         }
@@ -137,6 +147,7 @@ impl HttpOptions {
         let mut access = WebAccess::default();
         access.headers.clone_from(&self.requests.headers);
         access.auth.clone_from(&self.auth);
+        access.identity.clone_from(&self.identity);
         access.tls.clone_from(&self.tls);
         access.proxy.clone_from(&self.proxy);
         access.connect_timeout_ms = self.requests.connect_timeout_ms;
@@ -195,6 +206,16 @@ impl ConnectorConfig for HttpOptions {
     fn check(&self, problems: &mut ConfigProblems) {
         self.requests.check(problems);
         check_auth(self.auth.as_ref(), &self.requests.headers, problems);
+        self.access().check_identity(problems);
+        let mut names = self.requests.headers.keys();
+        if self.compression != RequestCompression::None
+            && names.any(|name| name.eq_ignore_ascii_case("content-encoding"))
+        {
+            problems.add(
+                "/compression",
+                "conflicts with the `Content-Encoding` header in `headers`; set only one of them",
+            );
+        }
         let ca = self.requests.tls_ca_file.as_ref().map(|_| "tls_ca_file");
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
     }

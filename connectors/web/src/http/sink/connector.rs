@@ -60,10 +60,12 @@ impl SinkConnector for HttpSinkConnector {
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
         let url = parse_url(&options)?;
         let access = options.access();
+        let mut headers = access.headers()?;
+        let authenticator = access.authenticator(&url, &mut headers);
         let SensitiveHeaders {
             all: headers,
             credentials,
-        } = access.headers()?;
+        } = headers;
         let config = options.requests;
         let client = access.client(
             &url,
@@ -73,6 +75,8 @@ impl SinkConnector for HttpSinkConnector {
         let content_type = config.content_type.as_deref();
         Ok(Self(HttpSink {
             client,
+            authenticator,
+            compression: options.compression,
             method: match config.method {
                 HttpMethod::Post => Method::POST,
                 HttpMethod::Put => Method::PUT,
@@ -93,7 +97,12 @@ impl SinkConnector for HttpSinkConnector {
     /// none is free of side effects on every service.
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
         let url = parse_url(options)?;
-        options.access().connect(&url).await.map(drop)
+        let access = options.access();
+        access.connect(&url).await?;
+        access
+            .authenticator(&url, &mut SensitiveHeaders::default())
+            .verify()
+            .await
     }
 
     fn terms(_options: &Self::Config) -> SinkCapabilities {

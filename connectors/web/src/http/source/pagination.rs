@@ -18,12 +18,18 @@ use super::{
 pub(crate) struct HttpPaginator<'a> {
     pages: Option<&'a HttpPagination>,
     first_request: PageRequest,
-    /// Fingerprints of this poll's requests. A repeated request would loop forever.
+    /// Fingerprints of this poll's requests.
     requested: HashSet<u64>,
+    /// Fingerprints of the contents of this poll's pages.
+    pages_read: HashSet<u64>,
+    /// Whether the second page merely repeated the first.
+    is_token_ignored: bool,
     /// The page number, or the offset of the page's first record.
     cursor: u64,
     /// Fingerprints of the previous page's records.
     previous: Vec<u64>,
+    /// A page that equals its predecessor, until the next page shows whether it was the end.
+    withheld: Vec<PolledRecord>,
     /// Whether the last request stepped back because records had shifted.
     is_backtracking: bool,
 }
@@ -46,9 +52,12 @@ impl<'a> HttpPaginator<'a> {
         Self {
             pages,
             requested: HashSet::from([first_request.fingerprint()]),
+            pages_read: HashSet::new(),
+            is_token_ignored: false,
             first_request,
             cursor,
             previous: Vec::new(),
+            withheld: Vec::new(),
             is_backtracking: false,
         }
     }
@@ -84,22 +93,36 @@ impl<'a> HttpPaginator<'a> {
             }
             Some(HttpPagination::Offset { parameter }) => return self.next_offset(parameter, page),
         };
-        if let Some(next) = &next
-            && !self.requested.insert(next.fingerprint())
-        {
-            let message = format!(
-                "page {} of `{}` links to a next page that was already read",
-                self.requested.len(),
-                display_url(&request.url)
-            );
-            return Err(
-                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(
-                    "check `pages`: the service must return a different cursor or URL for each \
-                 page, and none on the last",
-                ),
-            );
+        let Some(next) = next else {
+            return Ok(None);
+        };
+        let contents: Vec<u8> = fingerprints(page)
+            .iter()
+            .flat_map(|record| record.to_le_bytes())
+            .collect();
+        let is_new_page = self.pages_read.insert(hermod_sdk::fingerprint(&contents));
+        if self.requested.insert(next.fingerprint()) {
+            return Ok(Some(next));
         }
-        Ok(next)
+        // Scroll APIs return the same token with every page.
+        if is_new_page && !page.records.is_empty() {
+            return Ok(Some(next));
+        }
+        // Others name the last page as its own successor, or wrap around to an earlier one.
+        self.is_token_ignored = self.pages_read.len() == 1 && !page.records.is_empty();
+        page.records.clear();
+        Ok(None)
+    }
+
+    /// Returns a warning if the poll may have ended before the last page.
+    pub(crate) fn warning(&self) -> Option<String> {
+        self.is_token_ignored.then(|| {
+            format!(
+                "the second page of `{}` repeats the first, so only one page is read; if there are \
+                 more, check `pages`, because the service appears to ignore the cursor",
+                display_url(&self.first_request.url)
+            )
+        })
     }
 
     fn next_number(
@@ -108,6 +131,9 @@ impl<'a> HttpPaginator<'a> {
         page: &mut RecordPage,
     ) -> Result<Option<PageRequest>, ConnectorError> {
         let records = fingerprints(page);
+        if records != self.previous {
+            page.records.splice(..0, std::mem::take(&mut self.withheld));
+        }
         if records.is_empty() {
             return Ok(None);
         }
@@ -118,9 +144,13 @@ impl<'a> HttpPaginator<'a> {
             if self.cursor == first + 1 {
                 return Err(repeated_page_error(parameter));
             }
-            // Past the end, some services repeat the last page.
-            page.records.clear();
-            return Ok(None);
+            // Past the end, some services repeat the last page. Records without IDs can also
+            // simply be equal, so one more page decides.
+            let repeated = std::mem::take(&mut page.records);
+            if !self.withheld.is_empty() || repeated.iter().any(|record| record.id.is_some()) {
+                return Ok(None);
+            }
+            self.withheld = repeated;
         }
         self.previous = records;
         self.cursor += 1;

@@ -279,7 +279,7 @@ impl HttpPoller {
                     .flatten();
                 let warning = poll.commit(service_time, validators, next.is_none());
                 self.position = poll.position.clone();
-                sender.set_warning(warning);
+                sender.set_warning(paginator.warning().or(warning));
             }
             if !poll.emit_ready(sender, should_commit).await {
                 return Ok(HttpPollEnd::Closed);
@@ -354,7 +354,7 @@ impl HttpPoller {
         };
         Err(
             ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(format!(
-                "narrow the request with `parameters` or `changes`, or raise `{key}`"
+                "check that `pages` reaches a last page, narrow the request with `parameters` or `changes`, or raise `{key}`"
             )),
         )
     }

@@ -8,6 +8,7 @@ use super::{
     config::{HttpFormat, HttpSourceConfig},
     watermark::ChangeWatermark,
 };
+use crate::http::response::error_in_body;
 
 /// Maximum depth at which to search for arrays to suggest to the user.
 const SUGGESTION_DEPTH_MAX: usize = 4;
@@ -90,7 +91,13 @@ fn record_array<'a>(
     let Some(path) = &config.data_path else {
         return Ok(document.as_array().map(Vec::as_slice));
     };
-    match get_path(document, path) {
+    let found = get_path(document, path);
+    if found.is_none_or(Value::is_null)
+        && let Some(error) = error_in_body(document)
+    {
+        return Err(error);
+    }
+    match found {
         Some(Value::Array(items)) => Ok(Some(items)),
         // Some services use null for an empty list.
         Some(Value::Null) => Ok(Some(&[])),

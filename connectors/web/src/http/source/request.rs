@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use hermod_connectors_kit::{
     connection::{
+        identity::RequestAuthenticator,
         service::set_parameter,
         web::{LimitedBody, SecretRedactor, describe_request_error, display_url},
     },
@@ -113,6 +114,7 @@ impl PageResponse {
 /// Sends page requests.
 pub(crate) struct PageClient {
     client: Client,
+    authenticator: RequestAuthenticator,
     method: Method,
     format: HttpFormat,
     body_bytes_max: usize,
@@ -123,6 +125,7 @@ impl PageClient {
     /// Resolves secrets and returns the client and the request for the first page.
     pub(crate) fn open(config: &HttpSourceConfig) -> Result<(Self, PageRequest), ConnectorError> {
         let (url, mut headers) = config.access.open(&config.url)?;
+        let authenticator = config.access.authenticator(&url, &mut headers);
         let defaults = [
             (ACCEPT, "application/json, */*;q=0.5"),
             (ACCEPT_ENCODING, "gzip, deflate, zstd"),
@@ -146,6 +149,7 @@ impl PageClient {
                 client: config
                     .access
                     .client(&page_request.url, headers.all, timeout)?,
+                authenticator,
                 method: if is_post { Method::POST } else { Method::GET },
                 format: config.format,
                 body_bytes_max: config.body_bytes_max,
@@ -188,7 +192,7 @@ impl PageClient {
             .denied()
             .with_source(describe_request_error(error))
         };
-        let mut response = request.send().await.map_err(to_error)?;
+        let mut response = self.authenticator.send(request).await?.map_err(to_error)?;
         let status = response.status();
         if status == StatusCode::NOT_MODIFIED {
             return Ok(None);

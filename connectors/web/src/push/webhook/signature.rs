@@ -42,10 +42,29 @@ const TIMESTAMP_TOLERANCE: Duration = Duration::from_mins(5);
 pub(super) enum WebhookSignatureError {
     #[error("signature is missing; send `X-Hub-Signature-256: sha256=HEX`")]
     Missing,
+    #[error("`{0}` is missing, which this provider authenticates with")]
+    MissingHeader(&'static str),
+    #[error("token does not match the secret")]
+    WrongToken,
+    #[error(
+        "signature does not match the request; check the auth token, and set `public_url` to the URL that Twilio calls"
+    )]
+    TwilioMismatch,
     #[error("signature does not match the body")]
     Mismatch,
     #[error("the signed timestamp is more than 5 minutes from this node's time; check both clocks")]
     Stale,
+}
+
+impl WebhookSignatureError {
+    /// Names the header that was expected, if nothing was found.
+    pub(super) fn expecting(self, header: &'static str) -> Self {
+        if self == Self::Missing {
+            Self::MissingHeader(header)
+        } else {
+            self
+        }
+    }
 }
 
 /// Verifies signatures with one secret. The keyed HMAC states are cloned for each request, and the
@@ -58,6 +77,7 @@ pub(super) struct WebhookSignatureVerifier {
 
 /// A signature found in a request.
 struct RequestSignature {
+    header: &'static str,
     /// The signed text that precedes the body.
     prefix: String,
     /// The timestamp, if the scheme signs one.
@@ -82,15 +102,20 @@ impl WebhookSignatureVerifier {
         })
     }
 
-    /// Checks that one of the request's signatures matches the body and the secret.
-    pub(super) fn verify(
+    /// Checks that one of the request's signatures matches the body and the secret. `only` restricts
+    /// the headers that count.
+    pub(super) fn verify_in(
         &self,
+        only: Option<&[&str]>,
         headers: &HeaderMap,
         body: &[u8],
         now: SystemTime,
     ) -> Result<(), WebhookSignatureError> {
         let mut error = WebhookSignatureError::Missing;
-        for signature in extract_signatures(headers) {
+        let signatures = extract_signatures(headers).into_iter();
+        for signature in
+            signatures.filter(|signature| only.is_none_or(|only| only.contains(&signature.header)))
+        {
             let mac = match &self.standard {
                 Some(standard) if signature.is_standard => standard,
                 _ => &self.mac,
@@ -117,11 +142,17 @@ impl WebhookSignatureVerifier {
 /// Extracts all signatures from a request's headers.
 fn extract_signatures(headers: &HeaderMap) -> Vec<RequestSignature> {
     let header = |name: &str| headers.get(name)?.to_str().ok();
-    let values = |name: &'static str| headers.get_all(name).into_iter();
+    let values = |name: &'static str| {
+        headers
+            .get_all(name)
+            .into_iter()
+            .map(move |value| (name, value))
+    };
     let body_only = BODY_SIGNATURE_HEADERS
         .into_iter()
         .flat_map(values)
-        .map(|value| RequestSignature {
+        .map(|(header, value)| RequestSignature {
+            header,
             prefix: String::new(),
             timestamp: None,
             digest: value.to_str().ok().and_then(parse_digest),
@@ -136,29 +167,35 @@ fn extract_signatures(headers: &HeaderMap) -> Vec<RequestSignature> {
         let timestamp = timestamp.map_or("", |(_, timestamp)| timestamp);
         let encoded = parts.filter(|(name, _)| *name == "v1");
         signatures.extend(encoded.map(|(_, encoded)| {
-            RequestSignature::timestamped(timestamp, format!("{timestamp}."), encoded)
+            RequestSignature::timestamped(STRIPE, timestamp, format!("{timestamp}."), encoded)
         }));
     }
     if let Some(encoded) = header(SLACK[1]) {
         let timestamp = header(SLACK[0]).unwrap_or_default();
         let encoded = encoded.trim().strip_prefix("v0=").unwrap_or_default();
         signatures.push(RequestSignature::timestamped(
+            SLACK[1],
             timestamp,
             format!("v0:{timestamp}:"),
             encoded,
         ));
     }
-    for [id, timestamp, encoded] in STANDARD_WEBHOOKS {
+    for [id, timestamp, name] in STANDARD_WEBHOOKS {
         let (id, timestamp) = (
             header(id).unwrap_or_default(),
             header(timestamp).unwrap_or_default(),
         );
         // There are several during secret rotation.
-        for encoded in header(encoded).unwrap_or_default().split_ascii_whitespace() {
+        for encoded in header(name).unwrap_or_default().split_ascii_whitespace() {
             let encoded = encoded.strip_prefix("v1,").unwrap_or_default();
             signatures.push(RequestSignature {
                 is_standard: true,
-                ..RequestSignature::timestamped(timestamp, format!("{id}.{timestamp}."), encoded)
+                ..RequestSignature::timestamped(
+                    name,
+                    timestamp,
+                    format!("{id}.{timestamp}."),
+                    encoded,
+                )
             });
         }
     }
@@ -166,8 +203,9 @@ fn extract_signatures(headers: &HeaderMap) -> Vec<RequestSignature> {
 }
 
 impl RequestSignature {
-    fn timestamped(time: &str, prefix: String, encoded: &str) -> Self {
+    fn timestamped(header: &'static str, time: &str, prefix: String, encoded: &str) -> Self {
         Self {
+            header,
             prefix,
             timestamp: Some(time.to_owned()),
             digest: parse_digest(encoded),
@@ -186,7 +224,7 @@ fn is_recent(time: &str, now: SystemTime) -> bool {
 }
 
 /// Parses a 32-byte digest in hex or base64, with an optional `sha256=` prefix.
-fn parse_digest(text: &str) -> Option<[u8; 32]> {
+pub(super) fn parse_digest(text: &str) -> Option<[u8; 32]> {
     let text = text.trim();
     let text = text.strip_prefix("sha256=").unwrap_or(text);
     let hex = text.as_bytes();
@@ -231,7 +269,7 @@ mod tests {
         let now = UNIX_EPOCH + Duration::from_secs(now);
         WebhookSignatureVerifier::new(secret)
             .unwrap()
-            .verify(&pairs.collect(), BODY, now)
+            .verify_in(None, &pairs.collect(), BODY, now)
     }
 
     #[test]

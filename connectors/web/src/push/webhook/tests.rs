@@ -1,5 +1,6 @@
 use hermod_sdk::{ErrorKind, SourceEntry, validate};
 use hmac::{Hmac, KeyInit, Mac};
+use serde_json::{Value, json};
 use sha2::Sha256;
 
 use super::*;
@@ -8,7 +9,7 @@ use super::*;
 /// `openssl dgst -sha256 -hmac hunter2`.
 const SIGNATURE: &str = "6e73a1a57a6e6edb9dff174d2a53bc61a27cfc639a2964743ed35fd59c8bc82d";
 
-fn sign(body: &[u8]) -> String {
+pub(super) fn sign(body: &[u8]) -> String {
     let mac = Hmac::<Sha256>::new_from_slice(b"hunter2").unwrap();
     let bytes = mac.chain_update(body).finalize().into_bytes();
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
@@ -17,13 +18,14 @@ fn sign(body: &[u8]) -> String {
         .collect()
 }
 
-fn open(config: &Value) -> WebhookSource {
+pub(super) fn open(config: &Value) -> WebhookEndpoint {
     let config =
-        validate::<WebhookConfig>(&SourceEntry::push::<WebhookSource>().schema(), config).unwrap();
-    WebhookSource::open(config).unwrap()
+        validate::<WebhookOptions>(&SourceEntry::push::<WebhookEndpoint>().schema(), config)
+            .unwrap();
+    WebhookEndpoint::open(config).unwrap()
 }
 
-fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
+pub(super) fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
     let parse = |(name, value): &(&'static str, &str)| {
         (http::HeaderName::from_static(name), value.parse().unwrap())
     };
@@ -31,7 +33,7 @@ fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
 }
 
 fn post(
-    source: &WebhookSource,
+    source: &WebhookEndpoint,
     pairs: &[(&'static str, &str)],
     body: &'static [u8],
 ) -> Result<Message, PushRejection> {
@@ -200,8 +202,8 @@ fn rejects_other_methods_and_oversized_bodies() {
 
 #[test]
 fn validates_config_across_fields() {
-    let schema = SourceEntry::push::<WebhookSource>().schema();
-    let problems = |config: &Value| validate::<WebhookConfig>(&schema, config).unwrap_err();
+    let schema = SourceEntry::push::<WebhookEndpoint>().schema();
+    let problems = |config: &Value| validate::<WebhookOptions>(&schema, config).unwrap_err();
     for path in ["", "a//b", "a/../b", "a b", "a?b", "/"] {
         let reported = problems(&json!({ "path": path }));
         assert_eq!(reported.iter().next().unwrap().pointer, "/path", "{path}");
@@ -213,18 +215,18 @@ fn validates_config_across_fields() {
 
 #[test]
 fn unauthenticated_webhook_warns_and_empty_secret_fails_to_open() {
-    let unauthenticated: WebhookConfig = serde_json::from_value(json!({"path": "x"})).unwrap();
+    let unauthenticated: WebhookOptions = serde_json::from_value(json!({"path": "x"})).unwrap();
     assert!(
-        WebhookSource::warning(&unauthenticated)
+        WebhookEndpoint::warning(&unauthenticated)
             .unwrap()
             .contains("`x`")
     );
     let file = tempfile::NamedTempFile::new().unwrap();
     let reference = format!("${{file:{}}}", file.path().display());
     let config = json!({"path": "x", "secret": reference});
-    let config: WebhookConfig = serde_json::from_value(config).unwrap();
-    assert_eq!(WebhookSource::warning(&config), None);
-    let error = WebhookSource::open(config).err().unwrap();
+    let config: WebhookOptions = serde_json::from_value(config).unwrap();
+    assert_eq!(WebhookEndpoint::warning(&config), None);
+    let error = WebhookEndpoint::open(config).err().unwrap();
     assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
 }
 

@@ -167,6 +167,12 @@ impl RabbitmqQueueReader {
         );
         let Some(mut message) = pending.message else {
             self.duplicates += 1;
+            if self.duplicates.is_power_of_two() {
+                tracing::info!(
+                    count = self.duplicates,
+                    "skipped redelivered messages that are already in the log"
+                );
+            }
             return Ok(None);
         };
         // Only the last message lists possible redeliveries, to avoid repeating the list in every

@@ -35,6 +35,7 @@ struct ColumnChunk {
     end: u64,
     column: usize,
     is_gzip: bool,
+    is_brotli: bool,
 }
 
 struct BoundedPages<R> {
@@ -58,6 +59,7 @@ pub(super) fn open<R: ChunkReader + 'static>(file: R) -> Result<Box<dyn FileRead
                 end: start + length,
                 column,
                 is_gzip,
+                is_brotli: matches!(chunk.compression(), Compression::BROTLI(_)),
             });
         }
     }
@@ -136,6 +138,12 @@ impl<R: ChunkReader> ChunkReader for BoundedPages<R> {
         {
             let mut inflated = MultiGzDecoder::new(&page[gzip_start..]).take(MAX_PAGES_BYTES + 1);
             // The library reports corrupt data itself.
+            io::copy(&mut inflated, &mut io::sink()).ok();
+            self.reserve(chunk.column, MAX_PAGES_BYTES + 1 - inflated.limit())?;
+        }
+        // Brotli has no magic bytes, so this covers pages without separate levels.
+        if let Some(chunk) = self.chunk_at(start).filter(|chunk| chunk.is_brotli) {
+            let mut inflated = brotli::Decompressor::new(&page[..], 4096).take(MAX_PAGES_BYTES + 1);
             io::copy(&mut inflated, &mut io::sink()).ok();
             self.reserve(chunk.column, MAX_PAGES_BYTES + 1 - inflated.limit())?;
         }

@@ -25,7 +25,7 @@ const ENVIRONMENT: &str = "environment";
 
 /// Proxy for outbound connections. If unset, Hermod connects directly and ignores proxy environment
 /// variables.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ProxySettings {
@@ -42,6 +42,16 @@ pub struct ProxySettings {
 }
 
 impl ProxySettings {
+    /// Returns the settings that select the proxies from the environment.
+    #[doc(hidden)]
+    pub fn environment() -> Self {
+        Self {
+            url: ENVIRONMENT.to_owned(),
+            username: None,
+            password: None,
+        }
+    }
+
     /// Validates the settings, reporting errors at `pointer`.
     #[doc(hidden)]
     pub fn check(&self, pointer: &str, problems: &mut ConfigProblems) {

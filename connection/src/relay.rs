@@ -61,7 +61,12 @@ impl<P> RelaySender<P> {
 
     /// Sets or clears the reported warning.
     pub fn set_warning(&self, warning: Option<String>) {
-        self.status.send_modify(|status| status.warning = warning);
+        self.status.send_modify(|status| {
+            if let (None, Some(warning)) = (&status.warning, &warning) {
+                tracing::warn!("{warning}");
+            }
+            status.warning = warning;
+        });
     }
 }
 
@@ -98,7 +103,11 @@ impl<P: TypedPosition> SourceRelay<P> {
     ) -> Self {
         // A capacity of one lets the task fetch the next item while the current one is consumed.
         let (sender, items) = channel(1);
-        let status = watch::Sender::default();
+        // A source whose first report is empty is not asked for reports again.
+        let status = watch::Sender::new(RelayStatus {
+            phase: "starting",
+            warning: None,
+        });
         let status_receiver = status.subscribe();
         let mut task = JoinSet::new();
         task.spawn(run(RelaySender {

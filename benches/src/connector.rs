@@ -25,7 +25,7 @@ const READ_LIMIT: ReadLimit = ReadLimit {
 };
 
 /// Writes `count` messages to a sink and returns the confirmed messages per second.
-pub(super) fn write(
+pub(crate) fn write(
     runtime: &Runtime,
     kind: &str,
     config: &Value,
@@ -44,7 +44,7 @@ pub(super) fn write(
 
 /// Reads `count` messages from a source and returns the messages per second, timed from the first
 /// batch.
-pub(super) fn read(
+pub(crate) fn read(
     runtime: &Runtime,
     kind: &str,
     config: &Value,

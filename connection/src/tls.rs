@@ -104,11 +104,15 @@ pub fn build_client_config(
     builder
         .with_client_auth_cert(chain, private_key)
         .map_err(|error| {
-            let message = format!(
-                "the client certificate `{}` does not match the key `{}`",
-                certificate.display(),
-                key.display()
-            );
+            let (certificate, key) = (certificate.display(), key.display());
+            let message = if format!("{error:?}").contains("UnsupportedCertVersion") {
+                format!(
+                    "the client certificate `{certificate}` is an X.509 version 1 certificate; issue \
+                     it as version 3, for example with `openssl x509 -req -extfile`"
+                )
+            } else {
+                format!("the client certificate `{certificate}` does not match the key `{key}`")
+            };
             tls_error(message, error)
         })
 }

@@ -59,9 +59,21 @@ pub fn decode(coding: &[u8], body: Bytes, limit: usize) -> Result<Bytes, PushRej
         b"gzip" | b"x-gzip" => ("gzip", read_limited(MultiGzDecoder::new(&*body), limit)),
         // `deflate` means the zlib format, but some senders omit the zlib header.
         b"deflate" if has_zlib_header(&body) => {
-            ("deflate", read_limited(ZlibDecoder::new(&*body), limit))
+            let mut decoder = ZlibDecoder::new(&*body);
+            let read = read_limited(&mut decoder, limit);
+            (
+                "deflate",
+                reject_rest(read, decoder.total_in(), &body, limit),
+            )
         }
-        b"deflate" => ("deflate", read_limited(DeflateDecoder::new(&*body), limit)),
+        b"deflate" => {
+            let mut decoder = DeflateDecoder::new(&*body);
+            let read = read_limited(&mut decoder, limit);
+            (
+                "deflate",
+                reject_rest(read, decoder.total_in(), &body, limit),
+            )
+        }
         b"zstd" => ("zstd", read_zstd(&body, limit)),
         _ => {
             let message = "`Content-Encoding` is not one of `gzip`, `deflate`, `zstd`, `identity`";
@@ -95,11 +107,29 @@ fn read_limited(decoder: impl Read, limit: usize) -> io::Result<Vec<u8>> {
     Ok(decompressed)
 }
 
+/// Fails if data follows a deflate stream, because the decoder would ignore it.
+fn reject_rest(
+    read: io::Result<Vec<u8>>,
+    consumed: u64,
+    body: &[u8],
+    limit: usize,
+) -> io::Result<Vec<u8>> {
+    let decompressed = read?;
+    let rest = body.get(consumed as usize..).unwrap_or_default();
+    if decompressed.len() <= limit && rest.len() > DEFLATE_TRAILER_BYTES_MAX {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    Ok(decompressed)
+}
+
 fn read_zstd(body: &[u8], limit: usize) -> io::Result<Vec<u8>> {
     let mut decoder = zstd::Decoder::with_buffer(body)?;
     decoder.window_log_max(WINDOW_LOG_MAX)?;
     read_limited(decoder, limit)
 }
+
+/// Some senders of raw deflate append the checksum of zlib or gzip.
+pub const DEFLATE_TRAILER_BYTES_MAX: usize = 8;
 
 /// Checks for a zlib header. Source: RFC 1950, section 2.2.
 fn has_zlib_header(body: &[u8]) -> bool {

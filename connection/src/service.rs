@@ -20,6 +20,7 @@ use url::Url;
 
 use super::{
     access::{AuthSettings, TlsSettings, check_transport},
+    identity::{IdentitySettings, IdentityTarget, RequestAuthenticator},
     keepalive::set_default_keepalive,
     proxy::{ProxySelector, ProxySettings, connect_error_kind, dial},
     tls::{DisabledTlsVersions, ServerTrust, build_client_config},
@@ -42,6 +43,10 @@ pub struct WebAccess {
     /// The authentication strategy for requests to the service.
     #[serde(default)]
     pub auth: Option<AuthSettings>,
+    /// Short-lived credentials from OAuth 2.0, AWS IAM, Google Cloud or Microsoft Entra ID, instead
+    /// of `auth`.
+    #[serde(default)]
+    pub identity: Option<IdentitySettings>,
     /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
@@ -67,6 +72,7 @@ impl Default for WebAccess {
             headers: BTreeMap::new(),
             parameters: BTreeMap::new(),
             auth: None,
+            identity: None,
             tls: None,
             proxy: None,
             connect_timeout_ms: default_connect_timeout_ms(),
@@ -81,7 +87,31 @@ impl WebAccess {
     pub fn check(&self, reserved: &[&str], problems: &mut ConfigProblems) {
         check_headers(&self.headers, reserved, problems);
         check_auth(self.auth.as_ref(), &self.headers, problems);
+        self.check_identity(problems);
         check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
+    }
+
+    /// Validates `identity`.
+    #[doc(hidden)]
+    pub fn check_identity(&self, problems: &mut ConfigProblems) {
+        let mut names = self.headers.keys();
+        let has_header = names.any(|name| name.eq_ignore_ascii_case("authorization"));
+        let alternatives = [
+            ("auth", self.auth.is_some()),
+            ("headers.Authorization", has_header),
+        ];
+        if let Some(identity) = &self.identity {
+            identity.check(IdentityTarget::Web, &alternatives, problems);
+        }
+    }
+
+    /// Returns what authenticates requests to `url` in addition to `headers`.
+    #[doc(hidden)]
+    pub fn authenticator(&self, url: &Url, headers: &mut SensitiveHeaders) -> RequestAuthenticator {
+        let (host, proxy) = (url.host_str().unwrap_or_default(), self.proxy.as_ref());
+        let identity = self.identity.as_ref();
+        let identity = identity.map(|settings| settings.open(IdentityTarget::Web, host, proxy));
+        RequestAuthenticator::new(identity, headers)
     }
 
     /// Returns the URL with the query parameters applied, and the headers for every request.

@@ -1,10 +1,14 @@
-//! Connection building blocks shared by connectors: common settings, proxies, TLS, HTTP clients,
+//! Outbound connections: common settings, proxies, TLS, HTTP clients, short-lived credentials,
 //! transports for client libraries, decompression, offloading of blocking calls, message queues,
 //! background reader tasks and TCP keepalive.
+//!
+//! This crate is internal; programs use `hermod-connectors`.
 
 pub mod access;
+pub mod compression;
 pub mod content_encoding;
 pub mod handshake;
+pub mod identity;
 pub mod keepalive;
 pub mod message_queue;
 pub mod offload;

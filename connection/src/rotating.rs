@@ -44,6 +44,17 @@ impl<T> RotatingSecret<T> {
         })
     }
 
+    /// Returns the value that the most recent request was verified with.
+    pub fn current(&self) -> Arc<T> {
+        Arc::clone(
+            &self
+                .current
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .0,
+        )
+    }
+
     /// Verifies a request. On failure, resolves the secret again and retries once.
     pub fn verify<E>(&self, check: impl Fn(&T) -> Result<(), E>) -> Result<(), E> {
         let (value, resolved_at) = self

@@ -4,7 +4,7 @@ use hermod_sdk::access::resolve_host;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 /// Resolves names with [`resolve_host`].
-pub(super) struct PolicyResolver;
+pub(crate) struct PolicyResolver;
 
 impl Resolve for PolicyResolver {
     fn resolve(&self, name: Name) -> Resolving {

@@ -1,7 +1,11 @@
 //! HTTP building blocks shared by connectors: the client, its headers, and size-limited response
 //! bodies.
 
-use std::time::Duration;
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use bytes::{Bytes, BytesMut};
 use hermod_sdk::{ConnectorError, ErrorKind, PushRejectionKind, cause_of_request};
@@ -20,9 +24,38 @@ const CREDENTIAL_BYTES_MIN: usize = 6;
 /// Secrets to redact from server responses before they are shown, because some services echo the
 /// request (I10).
 #[derive(Default)]
-pub struct SecretRedactor(Vec<String>);
+pub struct SecretRedactor(Vec<String>, Option<IssuedSecrets>);
+
+/// The most recent tokens that an identity was issued.
+#[derive(Clone, Default)]
+pub(crate) struct IssuedSecrets(Arc<Mutex<VecDeque<String>>>);
+
+impl IssuedSecrets {
+    /// Older tokens have expired or were rejected.
+    const COUNT_MAX: usize = 4;
+
+    pub(crate) fn add(&self, secret: &str) {
+        if secret.len() >= CREDENTIAL_BYTES_MIN {
+            let mut secrets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            secrets.push_front(secret.to_owned());
+            secrets.truncate(Self::COUNT_MAX);
+        }
+    }
+
+    fn current(&self) -> VecDeque<String> {
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+}
 
 impl SecretRedactor {
+    /// Also redacts the tokens that are issued from now on.
+    pub(crate) fn follow(&mut self, issued: IssuedSecrets) {
+        self.1 = Some(issued);
+    }
+
     /// Adds more secrets to redact.
     pub fn extend(&mut self, secrets: impl IntoIterator<Item = String>) {
         self.0.extend(secrets);
@@ -37,7 +70,8 @@ impl SecretRedactor {
 
     /// Replaces all known secrets in `text` with `[redacted]`.
     pub fn redact(&self, mut text: String) -> String {
-        for credential in &self.0 {
+        let issued = self.1.as_ref().map(IssuedSecrets::current);
+        for credential in self.0.iter().chain(issued.iter().flatten()) {
             if text.contains(credential.as_str()) {
                 text = text.replace(credential.as_str(), "[redacted]");
             }

@@ -1,0 +1,159 @@
+//! Authenticates a request by its signature or token.
+
+use std::time::SystemTime;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use bytes::Bytes;
+use hermod_connectors_kit::connection::content_encoding::decompress;
+use hermod_sdk::{ConnectorError, PushRequest};
+use http::header::AUTHORIZATION;
+use percent_encoding::percent_decode_str;
+use ring::hmac;
+
+use super::{
+    WebhookOptions,
+    provider::WebhookScheme,
+    signature::{WebhookSignatureError, WebhookSignatureVerifier},
+    twilio::TwilioVerifier,
+};
+
+/// Headers in which senders put the secret itself, besides `Authorization`.
+const TOKEN_HEADERS: [&str; 5] = [
+    "x-gitlab-token",
+    "x-telegram-bot-api-secret-token",
+    "x-api-key",
+    "x-webhook-token",
+    "x-webhook-secret",
+];
+
+/// Returns the token in a `NAME=VALUE` pair of the query, which senders use if they cannot set headers.
+pub(super) fn token_in_parameter(pair: &str) -> Option<Vec<u8>> {
+    let token = pair
+        .strip_prefix("access_")
+        .unwrap_or(pair)
+        .strip_prefix("token=")?;
+    Some(percent_decode_str(token).collect())
+}
+
+/// Recognizes a secret in constant time, without storing it.
+pub(super) struct TokenMatcher {
+    key: hmac::Key,
+    tag: hmac::Tag,
+}
+
+impl TokenMatcher {
+    pub(super) fn new(secret: &str) -> Self {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, b"hermod webhook token");
+        Self {
+            tag: hmac::sign(&key, secret.as_bytes()),
+            key,
+        }
+    }
+
+    pub(super) fn matches(&self, token: &[u8]) -> bool {
+        hmac::verify(&self.key, token, self.tag.as_ref()).is_ok()
+    }
+}
+
+/// Verifies requests with one secret.
+pub(super) struct WebhookAuthenticator {
+    signatures: WebhookSignatureVerifier,
+    twilio: TwilioVerifier,
+    pub(super) token: TokenMatcher,
+}
+
+impl WebhookAuthenticator {
+    pub(super) fn new(secret: &str) -> Result<Self, ConnectorError> {
+        Ok(Self {
+            signatures: WebhookSignatureVerifier::new(secret)?,
+            twilio: TwilioVerifier::new(secret),
+            token: TokenMatcher::new(secret),
+        })
+    }
+
+    /// Accepts a request that passes its provider's scheme or, without a provider, any scheme.
+    pub(super) fn verify(
+        &self,
+        options: &WebhookOptions,
+        request: &PushRequest<'_>,
+        body: &Bytes,
+    ) -> Result<(), WebhookSignatureError> {
+        let signature =
+            |only| self.verify_signature(only, request, body, options.endpoint.body_bytes_max);
+        let twilio = || {
+            self.twilio
+                .verify(options.public_url.as_deref(), request, body)
+        };
+        match options.provider.map(|provider| provider.profile().scheme) {
+            Some(WebhookScheme::Signature(headers)) => {
+                signature(Some(headers)).map_err(|error| error.expecting(headers[0]))
+            }
+            Some(WebhookScheme::Twilio) => {
+                twilio().map_err(|error| error.expecting("x-twilio-signature"))
+            }
+            Some(WebhookScheme::Token) => self
+                .verify_token(request)
+                .map_err(|error| error.expecting("authorization")),
+            None => signature(None)
+                .or_else(|first| twilio().map_err(|error| error.max(first)))
+                .or_else(|first| self.verify_token(request).map_err(|error| error.max(first))),
+        }
+    }
+
+    fn verify_signature(
+        &self,
+        only: Option<&[&str]>,
+        request: &PushRequest<'_>,
+        body: &Bytes,
+        limit: usize,
+    ) -> Result<(), WebhookSignatureError> {
+        let verify = |body: &[u8]| {
+            self.signatures
+                .verify_in(only, request.headers, body, SystemTime::now())
+        };
+        match verify(body) {
+            // A proxy may have compressed the body after the sender signed it.
+            Err(WebhookSignatureError::Mismatch) => {
+                match decompress(request.headers, body.clone(), limit) {
+                    Ok(decompressed) if decompressed != body => verify(&decompressed),
+                    _ => Err(WebhookSignatureError::Mismatch),
+                }
+            }
+            other => other,
+        }
+    }
+
+    fn verify_token(&self, request: &PushRequest<'_>) -> Result<(), WebhookSignatureError> {
+        let headers = TOKEN_HEADERS
+            .iter()
+            .flat_map(|name| request.headers.get_all(*name));
+        let mut tokens: Vec<Vec<u8>> = headers.map(|value| value.as_bytes().to_vec()).collect();
+        for value in request.headers.get_all(AUTHORIZATION) {
+            tokens.push(value.as_bytes().to_vec());
+            let (scheme, rest) = value
+                .to_str()
+                .unwrap_or_default()
+                .split_once(' ')
+                .unwrap_or_default();
+            if !scheme.eq_ignore_ascii_case("basic") {
+                tokens.push(rest.trim().into());
+            } else if let Ok(pair) = BASE64_STANDARD.decode(rest.trim()) {
+                // The secret is the password, or `USER:PASSWORD`.
+                tokens.extend(
+                    pair.splitn(2, |byte| *byte == b':')
+                        .nth(1)
+                        .map(<[u8]>::to_vec),
+                );
+                tokens.push(pair);
+            }
+        }
+        tokens.extend(request.query.split('&').filter_map(token_in_parameter));
+        if tokens.iter().any(|token| self.token.matches(token)) {
+            Ok(())
+        } else if tokens.is_empty() {
+            Err(WebhookSignatureError::Missing)
+        } else {
+            Err(WebhookSignatureError::WrongToken)
+        }
+    }
+}

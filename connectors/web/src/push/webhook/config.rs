@@ -1,0 +1,139 @@
+//! Configuration of the `webhook` source.
+
+use hermod_sdk::{ConfigProblems, ConnectorConfig, PushProtocol, Secret};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{headers, provider::WebhookProvider};
+use crate::push;
+
+/// Configuration of the `webhook` source.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WebhookConfig {
+    /// Path of the endpoint under `/api/webhooks/`.
+    #[schemars(length(min = 1, max = 200), example = &"orders")]
+    pub path: String,
+    /// The shared secret. Each request must carry a signature made with it, such as the HMAC-SHA256
+    /// of the raw body in `X-Hub-Signature-256: sha256=HEX`, or the secret itself as a token. If
+    /// unset, requests are not authenticated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<Secret>,
+    /// Maximum size of a request body, both before and after decompression. Larger requests are
+    /// rejected with status 413.
+    #[serde(default = "push::default_body_bytes_max")]
+    #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
+    pub body_bytes_max: usize,
+    /// Header that carries the message ID. Retries with the same value get the same ID, so that
+    /// sinks can deduplicate them. If the header is absent, a UUIDv7 is generated.
+    #[serde(default = "push::default_id_header")]
+    #[schemars(extend("x-advanced" = true))]
+    pub id_header: String,
+    /// Dotted path of the JSON body field to use as the ordering key. A message without this field
+    /// has no key, and is ordered relative to the whole stream.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-advanced" = true))]
+    pub key_field: Option<String>,
+    /// Header to use as the ordering key. Cannot be combined with `key_field`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-advanced" = true))]
+    pub key_header: Option<String>,
+}
+
+impl WebhookConfig {
+    /// Returns the path without the prefix and slashes that users often paste along with it.
+    pub(super) fn clean_path(&self) -> &str {
+        PushProtocol::Webhook.clean_path(&self.path)
+    }
+}
+
+impl ConnectorConfig for WebhookConfig {
+    fn check(&self, problems: &mut ConfigProblems) {
+        push::check_path(self.clean_path(), problems);
+        if self.secret.as_ref().is_some_and(Secret::is_empty) {
+            problems.add(
+                "/secret",
+                "must not be empty; omit it to accept unsigned requests",
+            );
+        }
+        push::check_header("/id_header", Some(&self.id_header), problems);
+        push::check_header("/key_header", self.key_header.as_ref(), problems);
+        if self.key_field.is_some() && self.key_header.is_some() {
+            problems.add(
+                "/key_header",
+                "cannot be combined with `key_field`; set only one of them",
+            );
+        }
+    }
+
+    fn example() -> Value {
+        json!({"path": "orders", "secret": "${env:ORDERS_SECRET}", "key_field": "customer.id"})
+    }
+}
+
+/// Configuration of the `webhook` source.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(extend("additionalProperties" = false))]
+#[non_exhaustive]
+pub struct WebhookOptions {
+    /// The path, the secret and the limits.
+    #[serde(flatten)]
+    pub endpoint: WebhookConfig,
+    /// The service that sends the requests. It determines the signature scheme, and where the event
+    /// name and the idempotency key come from. If unset, any supported scheme is accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provider: Option<WebhookProvider>,
+    /// Further headers to store in the message's metadata, as `header_NAME`. A trailing `*` matches
+    /// any suffix. Headers that carry credentials are never stored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(example = ["X-Tenant", "X-Acme-*"])]
+    pub include_headers: Vec<String>,
+    /// The verify token for Meta's subscription handshake. Defaults to `secret`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub verify_token: Option<Secret>,
+    /// The URL that Twilio calls, without its query string. Twilio signs it, so set this if a proxy
+    /// changes the host or the path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub public_url: Option<String>,
+}
+
+impl From<WebhookConfig> for WebhookOptions {
+    fn from(endpoint: WebhookConfig) -> Self {
+        Self {
+            endpoint,
+            provider: None,
+            include_headers: Vec::new(),
+            verify_token: None,
+            public_url: None,
+        }
+    }
+}
+
+impl ConnectorConfig for WebhookOptions {
+    fn check(&self, problems: &mut ConfigProblems) {
+        self.endpoint.check(problems);
+        for (index, pattern) in self.include_headers.iter().enumerate() {
+            let pointer = format!("/include_headers/{index}");
+            push::check_header(&pointer, Some(pattern), problems);
+            if !pattern.ends_with('*') && headers::is_credential(&pattern.to_ascii_lowercase()) {
+                problems.add(pointer, "may carry a credential, so it cannot be stored");
+            }
+        }
+        if self.verify_token.as_ref().is_some_and(Secret::is_empty) {
+            problems.add("/verify_token", "must not be empty");
+        }
+        let is_plain_url = |text: &String| {
+            url::Url::parse(text).is_ok_and(|url| url.has_host() && url.query().is_none())
+        };
+        if !self.public_url.iter().all(is_plain_url) {
+            problems.add("/public_url", "must be a URL without a query string");
+        }
+    }
+
+    fn example() -> Value {
+        WebhookConfig::example()
+    }
+}

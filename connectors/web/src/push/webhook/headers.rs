@@ -1,0 +1,156 @@
+//! Chooses the request headers that reach the workflow.
+
+use hermod_sdk::Message;
+use http::{HeaderMap, header::CONTENT_TYPE};
+use percent_encoding::percent_decode;
+
+/// The metadata key of the event name.
+pub(super) const EVENT: &str = "event";
+
+/// Headers in which common senders name the event.
+const EVENT_HEADERS: &[&str] = &[
+    "x-github-event",
+    "x-gitlab-event",
+    "x-gitea-event",
+    "x-event-key",
+    "x-shopify-topic",
+    "x-wc-webhook-topic",
+    "linear-event",
+    "sentry-hook-resource",
+    "x-amz-sns-message-type",
+    "x-event-type",
+    "x-event-name",
+];
+
+/// Headers that identify a delivery or its origin, which the body often does not.
+const DELIVERY_HEADERS: &[&str] = &[
+    "x-github-delivery",
+    "x-github-hook-id",
+    "x-gitlab-event-uuid",
+    "x-gitlab-instance",
+    "x-shopify-shop-domain",
+    "x-shopify-event-id",
+    "x-shopify-webhook-id",
+    "x-shopify-triggered-at",
+    "x-shopify-api-version",
+    "x-wc-webhook-source",
+    "aeg-event-type",
+    "aeg-subscription-name",
+];
+
+/// Parts of the names of headers that carry credentials.
+const CREDENTIAL_WORDS: &[&str] = &[
+    "auth",
+    "cookie",
+    "token",
+    "secret",
+    "signature",
+    "hmac",
+    "password",
+    "credential",
+    "session",
+    "jwt",
+    "assertion",
+    "apikey",
+    "-oidc-",
+    "-sas-",
+];
+
+/// Names that look like those of credentials, but are not.
+const HARMLESS_KEYS: [&str; 4] = [
+    "x-event-key",
+    "idempotency-key",
+    "x-partition-key",
+    "x-routing-key",
+];
+
+/// Returns whether a header may carry a credential (I10). `name` is in lowercase.
+pub(super) fn is_credential(name: &str) -> bool {
+    let is_key = name.ends_with("-key") || name.ends_with("_key") || name.ends_with("-sig");
+    is_key && !HARMLESS_KEYS.contains(&name)
+        || CREDENTIAL_WORDS.iter().any(|word| name.contains(word))
+}
+
+/// Copies headers to a message. `included` holds lowercase names and prefixes that end in `*`.
+/// `is_secret` recognizes a value that contains the source's secret.
+pub(super) fn copy(
+    headers: &HeaderMap,
+    included: &[String],
+    is_secret: impl Fn(&[u8]) -> bool,
+    message: &mut Message,
+) {
+    let content_type = headers.get(CONTENT_TYPE).map(http::HeaderValue::as_bytes);
+    let is_binary_event = headers.contains_key("ce-specversion")
+        && !content_type.is_some_and(|value| {
+            value
+                .to_ascii_lowercase()
+                .starts_with(b"application/cloudevents")
+        });
+    for header in headers.keys() {
+        let name = header.as_str();
+        let is_event = EVENT_HEADERS.contains(&name);
+        let attribute = name.strip_prefix("ce-").filter(|_| is_binary_event);
+        let is_included = included
+            .iter()
+            .any(|pattern| match pattern.strip_suffix('*') {
+                Some(prefix) => name.starts_with(prefix),
+                None => name == pattern,
+            });
+        let is_wanted =
+            is_event || is_included || attribute.is_some() || DELIVERY_HEADERS.contains(&name);
+        if !is_wanted || attribute.is_none() && is_credential(name) {
+            continue;
+        }
+        let values: Vec<&[u8]> = headers
+            .get_all(header)
+            .iter()
+            .map(http::HeaderValue::as_bytes)
+            .collect();
+        if values.iter().any(|value| is_secret(value)) {
+            continue;
+        }
+        let value = values.join(&b", "[..]);
+        if let Some(attribute) = attribute {
+            set_attribute(message, attribute, &value);
+            continue;
+        }
+        let value = decode_text(value);
+        if is_event && message.metadata.get(EVENT).is_none() {
+            message.metadata.set(EVENT, value.clone());
+        }
+        message
+            .metadata
+            .set(format!("header_{}", name.replace('-', "_")), value);
+    }
+}
+
+/// Stores an attribute of a binary-mode CloudEvent as the `cloudevents` format does, and as the
+/// header of the Kafka binding.
+///
+/// Source: CloudEvents HTTP protocol binding 1.0.2, section 3.1.3.2.
+fn set_attribute(message: &mut Message, name: &str, value: &[u8]) {
+    let unquoted = value
+        .strip_prefix(b"\"")
+        .and_then(|rest| rest.strip_suffix(b"\""));
+    let value = unquoted.map_or_else(
+        || decode_text(value.to_vec()),
+        |text| {
+            decode_text(text.to_vec())
+                .replace("\\\"", "\"")
+                .replace("\\\\", "\\")
+        },
+    );
+    let decoded = percent_decode(value.as_bytes()).decode_utf8();
+    let value = decoded.map_or_else(|_| value.clone(), std::borrow::Cow::into_owned);
+    if name == "type" {
+        message.metadata.set(EVENT, value.clone());
+    }
+    message.set_header(format!("ce_{name}"), value.clone());
+    message.metadata.set(format!("ce_{name}"), value);
+}
+
+/// Header values that are not UTF-8 are Latin-1.
+fn decode_text(bytes: Vec<u8>) -> String {
+    String::from_utf8(bytes)
+        .unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect())
+}

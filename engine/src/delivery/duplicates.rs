@@ -1,0 +1,50 @@
+//! Counts and logs the messages that a sink drops as duplicates.
+
+use std::{
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use hermod_sdk::Text;
+use prometheus::IntCounter;
+use tokio::time::Instant;
+
+/// Minimum time between two log lines of one sink.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub(super) struct DuplicateTally {
+    total: IntCounter,
+    logged_at: Arc<Mutex<Option<Instant>>>,
+}
+
+impl DuplicateTally {
+    pub(super) fn new(total: IntCounter) -> Self {
+        Self {
+            total,
+            logged_at: Arc::default(),
+        }
+    }
+
+    pub(super) fn record(&self, workflow: &str, sink: &str, ids: &[Text]) {
+        let Some(first) = ids.first() else {
+            return;
+        };
+        self.total.inc_by(ids.len() as u64);
+        let mut logged_at = self
+            .logged_at
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if logged_at.is_none_or(|time| time.elapsed() >= LOG_INTERVAL) {
+            *logged_at = Some(Instant::now());
+            tracing::info!(
+                workflow,
+                sink,
+                count = ids.len(),
+                total = self.total.get(),
+                first_id = &**first,
+                "dropped duplicates: the target already has messages with these IDs"
+            );
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The source and sink settings that older compatibility levels do not support.
+
+use std::{collections::HashMap, sync::LazyLock};
+
+use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{OutdatedMember, problem};
+use crate::platform::documents::catalog;
+
+/// Top-level source and sink keys that level 1 does not support.
+const NEW_CONNECTOR_KEYS: &[&str] = &["on_table_event", "on_oversized", "decode", "encode"];
+
+/// The keys of `decode` and `encode` that level 6 does not support.
+const NEW_IN_FORMATS: &[(&str, &[&str])] = &[
+    ("decode", &["envelope", "identity", "keys", "tls"]),
+    (
+        "encode",
+        &[
+            "auto_register",
+            "identity",
+            "include_schema",
+            "key_schema",
+            "tls",
+        ],
+    ),
+];
+
+/// What a release accepts.
+#[derive(Default, Deserialize)]
+struct ReleasePromises {
+    /// The keys of each connector and their allowed values, by direction and connector type.
+    connectors: HashMap<String, HashMap<String, Vec<Value>>>,
+}
+
+static LEVEL_1: LazyLock<ReleasePromises> = LazyLock::new(|| {
+    ReleasePromises::parse(include_str!(
+        "../../../../../../tests/released/8c10f7e/promises.json"
+    ))
+});
+
+/// Level 6 added nothing to connectors, so this is the level 5 release.
+static LEVEL_6: LazyLock<ReleasePromises> = LazyLock::new(|| {
+    ReleasePromises::parse(include_str!(
+        "../../../../../../tests/released/f3fb254/promises.json"
+    ))
+});
+
+impl ReleasePromises {
+    /// An unparsable file would reject every connector, which the tests would notice.
+    fn parse(text: &str) -> Self {
+        serde_json::from_str(text).unwrap_or_default()
+    }
+
+    /// Returns the connector type, keys and values that this build knows and the release does not.
+    /// What no version knows is reported by regular validation.
+    fn unsupported(
+        &self,
+        member: &OutdatedMember,
+        direction: ConnectorDirection,
+        document: &Value,
+    ) -> Vec<DocumentDiagnostic> {
+        let kind = document["type"].as_str().unwrap_or_default();
+        let side = match direction {
+            ConnectorDirection::Source => "source",
+            ConnectorDirection::Sink => "sink",
+        };
+        let Some(schema) = catalog::schema(direction, kind) else {
+            return Vec::new();
+        };
+        let Some(supported) = self.connectors.get(&format!("{side} {kind}")) else {
+            return vec![problem(member, "/type", kind)];
+        };
+        let settings = document["config"].as_object().into_iter().flatten();
+        let settings = settings
+            .filter(|(name, value)| !value.is_null() && schema["properties"].get(name).is_some());
+        let problems = settings.filter_map(|(name, value)| {
+            let pointer = format!("/config/{name}");
+            match supported.get(name) {
+                None => Some(problem(member, &pointer, name)),
+                Some(values) if values.is_empty() || values.contains(value) => None,
+                Some(_) => Some(problem(member, &pointer, value.as_str().unwrap_or(name))),
+            }
+        });
+        problems.collect()
+    }
+}
+
+/// Returns the parts of a source or sink that level 1 does not support.
+pub(super) fn unsupported_at_level_1(
+    member: &OutdatedMember,
+    direction: ConnectorDirection,
+    document: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let in_config = LEVEL_1.unsupported(member, direction, document);
+    if in_config.iter().any(|problem| problem.pointer == "/type") {
+        return in_config;
+    }
+    let top_level = NEW_CONNECTOR_KEYS.iter();
+    let top_level = top_level.filter(|name| !document[**name].is_null());
+    let top_level = top_level.map(|name| problem(member, &format!("/{name}"), name));
+    let is_postgres = direction == ConnectorDirection::Sink && document["type"] == "postgres";
+    let dynamic = is_postgres.then(|| dynamic_table_problem(member, document));
+    top_level
+        .chain(in_config)
+        .chain(dynamic.flatten())
+        .collect()
+}
+
+/// Returns the parts of `decode` and `encode` that level 6 does not support.
+pub(super) fn formats_unsupported_at_level_6(
+    member: &OutdatedMember,
+    document: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let mut problems = Vec::new();
+    for (side, names) in NEW_IN_FORMATS {
+        let used = names
+            .iter()
+            .filter(|name| document[side].get(name).is_some());
+        problems.extend(used.map(|name| problem(member, &format!("/{side}/{name}"), name)));
+    }
+    problems
+}
+
+/// Returns the parts of a source's or sink's `config` that level 6 does not support.
+pub(super) fn config_unsupported_at_level_6(
+    member: &OutdatedMember,
+    direction: ConnectorDirection,
+    document: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let config = &document["config"];
+    let mut problems = LEVEL_6.unsupported(member, direction, document);
+    match (direction, document["type"].as_str().unwrap_or_default()) {
+        (ConnectorDirection::Source, "mongodb")
+            if problems.is_empty() && config["collection"].is_null() =>
+        {
+            problems.push(problem(member, "/config/database", "database"));
+        }
+        (ConnectorDirection::Sink, "kafka") => {
+            let template = config["topic"].as_str().filter(|topic| topic.contains('{'));
+            problems.extend(template.map(|topic| problem(member, "/config/topic", topic)));
+        }
+        (ConnectorDirection::Source, "mysql_cdc" | "postgres_cdc") => {
+            let tables = config["tables"].as_array().into_iter().flatten();
+            for (index, table) in tables.enumerate() {
+                if let Some(pattern) = table.as_str().filter(|table| is_name_pattern(table)) {
+                    problems.push(problem(member, &format!("/config/tables/{index}"), pattern));
+                }
+            }
+        }
+        _ => {}
+    }
+    problems
+}
+
+/// Returns whether an entry of `tables` has a `*` that level 6 would read as part of a name. It
+/// knows `*` only in place of the whole table name.
+fn is_name_pattern(table: &str) -> bool {
+    let names = table.strip_suffix(".*").unwrap_or(table);
+    let mut unquoted = names.split(['"', '`']).step_by(2);
+    table != "*" && unquoted.any(|text| text.contains('*'))
+}
+
+/// Detects per-message table routing. Level 1 requires a fixed name, and would treat placeholders
+/// as part of it.
+fn dynamic_table_problem(member: &OutdatedMember, document: &Value) -> Option<DocumentDiagnostic> {
+    let table = document.pointer("/config/table").and_then(Value::as_str);
+    let is_dynamic = table.is_none_or(|table| table.contains('{'));
+    is_dynamic.then(|| problem(member, "/config/table", "{table}"))
+}
