@@ -109,6 +109,9 @@ export default defineConfig({
     setupFiles: ["src/jsdom.ts"],
     include: ["src/**/*.test.{ts,tsx}"],
     restoreMocks: true,
+    // A deadline only ends a failing test, so a loaded machine must not reach it.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
     // Share one environment across files. Creating one per file takes several times longer than the tests.
     isolate: false,
   },

@@ -6,6 +6,7 @@ import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 
 let node, browser, page;
 const notifications = [];
@@ -38,7 +39,7 @@ test("a notification channel can be configured and tested, and keeps its secret"
   await form.getByText(/^Webhook: sent in/).waitFor();
   await form.getByText(/^Email: not configured/).waitFor();
   assert.equal(notifications.length, 1);
-  assert.equal(await form.getByLabel("Webhook URL", { exact: true }).inputValue(), "");
+  await waitForValue(() => form.getByLabel("Webhook URL", { exact: true }).inputValue(), "");
   // The secret survives a save that does not change it.
   await form.getByLabel("SMTP host").fill("mail.example.org");
   await form.getByRole("button", { name: "Save" }).click();

@@ -5,6 +5,7 @@ import { apiRequest, auditPage, launchBrowser, logIn, newPage, openPage } from "
 import { startCluster } from "./fixtures/cluster.mjs";
 import { startAcceptingService } from "./fixtures/mock-services.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 
 let cluster, browser, page;
 before(async () => {
@@ -35,7 +36,7 @@ test("shows each node's free disk space", async () => {
   for (const name of cluster.names) {
     const row = nodes.getByRole("row").filter({ has: page.getByText(name, { exact: true }) });
     // A node reports its disk space with its lease.
-    await row.getByText(/^[\d.]+ [KMGT]iB free of [\d.]+ [KMGT]iB$/).waitFor({ timeout: 60_000 });
+    await row.getByText(/^[\d.]+ [KMGT]iB free of [\d.]+ [KMGT]iB$/).waitFor();
   }
 });
 
@@ -94,7 +95,7 @@ test("migrates a workflow to the cluster buffer and shows its group's replicas",
     (status) => status.buffer?.type === "cluster" && status.sinks[0]?.backlog === 2,
   );
   await page.getByText(`cluster, group ${buffer.group}`).waitFor();
-  assert.equal(await migrate.count(), 0);
+  await waitForValue(() => migrate.count(), 0);
 
   await openPage(page, "/cluster");
   const group = page
@@ -102,11 +103,11 @@ test("migrates a workflow to the cluster buffer and shows its group's replicas",
     .getByRole("row")
     .filter({ has: page.getByRole("link", { name: "orders" }) });
   await group.getByText(`Group ${buffer.group}`).waitFor();
-  await group.getByText("healthy").waitFor({ timeout: 30_000 });
+  await group.getByText("healthy").waitFor();
   for (const name of cluster.names) await group.getByText(`${name}: in sync`).waitFor();
 
   await cluster.kill(2);
-  await group.getByText("under-replicated").waitFor({ timeout: 30_000 });
+  await group.getByText("under-replicated").waitFor();
   await group.getByText("n3: down").waitFor();
   await page
     .getByRole("table", { name: "Nodes" })

@@ -14,6 +14,7 @@ import { startAcceptingService } from "./fixtures/mock-services.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
 import { expectEventually, messages } from "./journeys/first-message.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 
 const SHOP = `
   CREATE TABLE customers (id bigint PRIMARY KEY, full_name text NOT NULL, photo bytea, note text);
@@ -228,7 +229,7 @@ test("matches columns by exact and normalized name, and marks type mismatches", 
   await page.getByRole("button", { name: "Suggest mapping" }).click();
   const target = (column) => page.getByLabel(`Target column for ${column}`);
   await target("id").waitFor();
-  assert.equal(await target("customerId").inputValue(), "customer_id");
+  await waitForValue(() => target("customerId").inputValue(), "customer_id");
   await page.getByText("numeric(12,2) to integer").waitFor();
   await target("total").selectOption("");
   assert.deepEqual(await auditPage(page), []);
@@ -265,7 +266,7 @@ test(`virtualizes and searches a list of ${MANY} tables`, async () => {
   await apiRequest(page, "POST", "/api/sources", { ...many, config: { ...many.config, dbname: "many" } });
   await openPage(page, "/sources/many");
   await page.getByRole("button", { name: "List tables" }).click();
-  await page.getByText("5,000 tables").first().waitFor({ timeout: 30_000 });
+  await page.getByText("5,000 tables").first().waitFor();
   assert.ok((await page.getByRole("listbox").getByRole("option").count()) < 60);
   await page.getByLabel("Search tables").fill("t_4999");
   await page.getByText("1 of 5,000 tables").waitFor();

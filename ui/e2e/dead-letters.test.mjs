@@ -16,6 +16,7 @@ import { startRejectingService } from "./fixtures/mock-services.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { countingUser } from "./journeys/counting-user.mjs";
+import { waitFor } from "./fixtures/wait.mjs";
 
 const MISSING = 422;
 const WRONG_CURRENCY = 409;
@@ -51,11 +52,7 @@ async function postRejected(count) {
 
 /** Waits until the service has accepted `count` payments in total, and returns the last one. */
 async function waitForAccepted(count) {
-  const deadline = Date.now() + 60_000;
-  while (service.received.length < count) {
-    assert.ok(Date.now() < deadline, `${service.received.length} of ${count} payments were accepted`);
-    await page.waitForTimeout(50);
-  }
+  await waitFor(`${count} accepted payments`, () => service.received.length >= count);
   return service.received.at(-1);
 }
 

@@ -6,6 +6,7 @@ import { bundle } from "./bench/large-graph.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { waitForFocus } from "./journeys/first-message.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 
 const notes = {
   workflow: {
@@ -78,13 +79,13 @@ test("D8: a type error is found without running, links to its field and blocks p
 test("D20: a 500-step graph can be opened, searched and edited", async () => {
   await apiRequest(page, "POST", "/api/workflows/import", bundle());
   await page.goto("/workflows/big/edit?node=keep-0-0");
-  await page.getByLabel("Step name").waitFor({ timeout: 60_000 });
+  await page.getByLabel("Step name").waitFor();
   await page.keyboard.press("Escape");
   await waitForFocus(page, '[data-id="keep-0-0"]');
   await page.keyboard.press("c");
   await page.getByRole("combobox", { name: "Connect keep-0-0 to" }).fill("out-13");
   await page.getByRole("option", { name: /^out-13/ }).waitFor();
-  assert.equal(await page.getByRole("option").count(), 1);
+  await waitForValue(() => page.getByRole("option").count(), 1);
   const draftSaved = page.waitForResponse(
     (response) => response.request().method() === "PUT" && response.url().endsWith("/draft"),
   );
@@ -127,7 +128,7 @@ test("D20: a zoomed-out graph mounts few steps, yet all are reachable by pointer
   await page.mouse.move(x + width / 2, y + height / 2);
   const id = await middle.getAttribute("data-id");
   await page.locator(`[data-id="${id}"]`).click();
-  assert.equal(await page.getByLabel("Step name").inputValue(), id);
+  await waitForValue(() => page.getByLabel("Step name").inputValue(), id);
   await page.keyboard.press("Escape");
   await waitForFocus(page, `[data-id="${id}"]`);
   for (let step = 0; step < 10; step += 1) await page.keyboard.press("ArrowRight");

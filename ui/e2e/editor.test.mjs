@@ -19,6 +19,7 @@ import {
   waitForFocus,
   messages,
 } from "./journeys/first-message.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 
 let node, browser, page;
 before(async () => {
@@ -219,7 +220,7 @@ test("autocompletes VRL and reports conflicting settings", async () => {
   await page.keyboard.type(".it");
   await page.getByRole("option", { name: ".item" }).click();
   await page.keyboard.type(")");
-  assert.equal(await program.inputValue(), ".loud = upcase(.item)");
+  await waitForValue(() => program.inputValue(), ".loud = upcase(.item)");
   // The program conflicts with the fields that were set earlier.
   await page
     .getByText(/cannot be combined with vrl/)

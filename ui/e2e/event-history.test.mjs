@@ -12,6 +12,7 @@ import {
 } from "./fixtures/browser.mjs";
 import { startCluster } from "./fixtures/cluster.mjs";
 import { sinkName, runIncidentScenario } from "./fixtures/incident-scenario.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 
 /** User actions and node starts, which the timeline also lists. */
 const ROUTINE_EVENTS = /^(workflow_(published|switched_on)|administered|node_started)$/;
@@ -148,6 +149,6 @@ test("each event links to the logs and messages of its minute", async () => {
 
 test("all workflows are healthy afterward, including idle ones on other nodes", async () => {
   await openPage(page, "/");
-  assert.equal(await page.getByTestId("summary").innerText(), "All 3 workflows are healthy.");
+  await waitForValue(() => page.getByTestId("summary").innerText(), "All 3 workflows are healthy.");
   await page.getByTestId("sentence").getByText("0 pending, no data lost").waitFor();
 });

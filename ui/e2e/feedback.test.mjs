@@ -18,6 +18,7 @@ import { startAcceptingService } from "./fixtures/mock-services.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { waitForFocus } from "./journeys/first-message.mjs";
+import { waitFor, waitForValue } from "./fixtures/wait.mjs";
 
 let node, browser, page;
 before(async () => {
@@ -123,12 +124,13 @@ test("a replaced secret receives focus and is saved with Enter", async () => {
   await page.keyboard.press("Enter");
   await page.getByText("Saved: secret-out").waitFor();
   await waitForStatus(page, "secret", (status) => status.state === "running");
-  const deadline = Date.now() + 30_000;
-  while (receivedKeys.at(-1) !== "new secret,") {
-    assert.ok(Date.now() < deadline, `${receivedKeys}`);
-    await postWebhook(node, "secret", ["{}"]).catch(() => undefined);
-    await page.waitForTimeout(200);
-  }
+  await waitFor(
+    () => `the new secret among ${receivedKeys}`,
+    async () => {
+      await postWebhook(node, "secret", ["{}"]).catch(() => undefined);
+      return receivedKeys.at(-1) === "new secret,";
+    },
+  );
   server.closeAllConnections();
   server.close();
 });
@@ -146,7 +148,7 @@ test("a name keeps its spaces, and the ID is derived from it", async () => {
   await name.click();
   await page.keyboard.press("Control+a");
   await page.keyboard.type("Big orders");
-  assert.equal(await name.inputValue(), "Big orders");
+  await waitForValue(() => name.inputValue(), "Big orders");
   await button("Publish only").click();
   await page.waitForURL(/\/workflows\/big-orders\/edit/);
   assert.equal((await apiRequest(page, "GET", "/api/workflows/big-orders")).name, "Big orders");

@@ -30,7 +30,6 @@ before(async () => {
   node = await startNode();
   browser = await launchBrowser();
   page = await newPage(browser, node);
-  page.setDefaultTimeout(30_000);
   await completeSetup(page, node);
   await apiRequest(page, "POST", "/api/sources", {
     id: "shop",

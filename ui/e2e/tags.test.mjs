@@ -11,6 +11,7 @@ import {
   DESKTOP,
 } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 
 const COUNT = 6;
 const sinkId = (index) => `sink-${index}`;
@@ -92,18 +93,18 @@ test("saves favorites, filters by them and clears an empty filter", async () => 
   await page.getByRole("button", { name: `Favorite: ${sinkId(3)}`, pressed: true }).waitFor();
   await openPage(page, "/sinks?favourite=true");
   await row(sinkId(3)).waitFor();
-  assert.equal(await row(/sink-/).count(), 1);
+  await waitForValue(() => row(/sink-/).count(), 1);
   await openPage(page, "/sinks?favourite=true&tag=eu");
   await page.getByText(`No results (${COUNT} total)`).waitFor();
   await page.getByRole("button", { name: "Clear filters" }).last().click();
   await row(sinkId(1)).waitFor();
-  assert.equal(await row(/sink-/).count(), COUNT);
+  await waitForValue(() => row(/sink-/).count(), COUNT);
 });
 
 test("filters sinks by type and workflows by state", async () => {
   await openPage(page, "/sinks?type=stdout");
   await row(sinkId(0)).waitFor();
-  assert.equal(await row(/sink-/).count(), 1);
+  await waitForValue(() => row(/sink-/).count(), 1);
   await openPage(page, "/workflows?active=true");
   await page.getByText("No results (1 total)").waitFor();
 });

@@ -10,6 +10,7 @@ import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
 import { startRedis } from "./fixtures/redis.mjs";
+import { waitFor } from "./fixtures/wait.mjs";
 
 let node, browser, page, server, redis;
 before(async () => {
@@ -67,12 +68,10 @@ async function deliveredRows(id, count, name) {
 /** Waits until a template's output file has a line, and returns its content. */
 async function readWhenWritten(name) {
   const path = join(node.directory, "data", `${name}.ndjson`);
-  for (let attempt = 0; attempt < 100; attempt += 1) {
+  return waitFor(`a line in ${path}`, () => {
     const text = existsSync(path) ? readFileSync(path, "utf8") : "";
-    if (text.endsWith("\n")) return text.trim();
-    await page.waitForTimeout(200);
-  }
-  throw new Error(`nothing was written to ${path}`);
+    return text.endsWith("\n") && text.trim();
+  });
 }
 
 /** Creates a workflow from a gallery template that takes a service URL, and posts to it. */

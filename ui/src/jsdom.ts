@@ -1,3 +1,8 @@
+import { configure } from "@testing-library/react";
+
+// A loaded machine outlasts the default of one second.
+configure({ asyncUtilTimeout: 30_000 });
+
 /** Polyfills for browser APIs that jsdom lacks. */
 window.matchMedia = (query) =>
   ({

@@ -4,6 +4,7 @@ import { apiRequest, waitForIdle } from "../fixtures/browser.mjs";
 import { listen, startAcceptingService } from "../fixtures/mock-services.mjs";
 import { postWebhook, waitForStatus } from "../fixtures/seed-data.mjs";
 import { countingUser } from "./counting-user.mjs";
+import { waitFor } from "../fixtures/wait.mjs";
 
 /** Messages sent to each workflow. */
 const SENT = 7;
@@ -54,12 +55,10 @@ export async function triggerAlerts(page, node) {
     unreachable.close();
     const messages = Array.from({ length: SENT }, (_, number) => JSON.stringify({ number }));
     for (const path of ["invoices", "orders"]) await postWebhook(node, path, messages);
-    const deadline = Date.now() + 120_000;
-    while (!links.workflow_stalled || !links.dead_letters) {
-      if (Date.now() > deadline)
-        throw new Error(`timed out waiting for alerts; received only: ${JSON.stringify(links)}`);
-      await page.waitForTimeout(100);
-    }
+    await waitFor(
+      () => `alerts; received only: ${JSON.stringify(links)}`,
+      () => links.workflow_stalled && links.dead_letters,
+    );
     return links;
   } finally {
     for (const service of [channel, unreachable, rejecting]) service.close();

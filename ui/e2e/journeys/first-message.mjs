@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { openPage } from "../fixtures/browser.mjs";
 import { countingUser } from "./counting-user.mjs";
+import { waitFor } from "../fixtures/wait.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 const option = (page, name) => page.getByRole("option", { name }).first();
@@ -22,18 +23,18 @@ export function messages(node, name) {
 
 /** Waits until `read` returns the expected value. On timeout, shows the node's log. */
 export async function expectEventually(node, read, expected) {
-  const deadline = Date.now() + 30_000;
-  for (;;) {
-    let actual;
-    try {
-      actual = read();
-    } catch (error) {
-      actual = String(error);
-    }
-    if (isDeepStrictEqual(actual, expected)) return;
-    if (Date.now() > deadline) assert.deepEqual(actual, expected, node.log());
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+  let actual;
+  await waitFor(
+    () => `${JSON.stringify(expected)}; last read: ${JSON.stringify(actual)}\n${node.log()}`,
+    () => {
+      try {
+        actual = read();
+      } catch (error) {
+        actual = String(error);
+      }
+      return isDeepStrictEqual(actual, expected);
+    },
+  );
 }
 
 /** Waits until the test message is accepted and the sink confirms it. */

@@ -1,6 +1,7 @@
 // A new user's path from an empty list to PostgreSQL changes in a search index.
 import { openPage } from "../fixtures/browser.mjs";
 import { countingUser } from "./counting-user.mjs";
+import { waitFor } from "../fixtures/wait.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 
@@ -31,11 +32,12 @@ export async function buildPostgresToSearch(page, from, to) {
 
 /** Waits until a search for a word returns exactly these documents. */
 export async function expectSearchResults(search, index, word, expected) {
-  const deadline = Date.now() + 60_000;
-  for (;;) {
-    const documents = JSON.stringify(await search.find(index, word));
-    if (documents === JSON.stringify(expected)) return;
-    if (Date.now() > deadline) throw new Error(`a search for ${word} returned ${documents}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+  let documents;
+  await waitFor(
+    () => `the results for ${word}; last found: ${documents}`,
+    async () => {
+      documents = JSON.stringify(await search.find(index, word));
+      return documents === JSON.stringify(expected);
+    },
+  );
 }
