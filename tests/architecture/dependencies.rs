@@ -31,10 +31,12 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-history",
             "hermod-language",
             "hermod-proto",
+            "hermod-replication",
             "hermod-schemas",
             "hermod-sdk",
             "hermod-storage",
             "hermod-testkit",
+            "hermod-verify",
             "hermod-wal",
         ],
     },
@@ -260,7 +262,22 @@ const PACKAGE_RULES: &[PackageRule] = &[
         directory: "proto",
         allowed_dependencies: &[],
     },
+    PackageRule {
+        package: WORKSPACE_HACK,
+        directory: "workspace-hack",
+        allowed_dependencies: &[],
+    },
 ];
+
+/// The generated package that unifies the features of dependencies in tests.
+const WORKSPACE_HACK: &str = "hermod-workspace-hack";
+
+/// Returns whether a dependency only makes a crate's tests reuse the workspace's build: either
+/// [`WORKSPACE_HACK`], or the log with the `sim` feature that other tests enable.
+fn only_unifies_features(dependency: &Value) -> bool {
+    let is_simulated_log = dependency["name"] == "hermod-wal" && dependency["features"][0] == "sim";
+    dependency["kind"] == "dev" && (dependency["name"] == WORKSPACE_HACK || is_simulated_log)
+}
 
 fn packages() -> Vec<Value> {
     let output = Command::new(env!("CARGO"))
@@ -315,7 +332,11 @@ fn dependencies_only_point_down_the_table() {
             // Build and dev dependencies count too: a crate that needs a higher layer for its tests
             // is not really below it.
             let is_internal = used == "hermod" || used.starts_with("hermod-");
-            if is_internal && used != name && !allowed.contains(&used) {
+            if is_internal
+                && used != name
+                && !allowed.contains(&used)
+                && !only_unifies_features(dependency)
+            {
                 let kind = dependency["kind"].as_str().unwrap_or("normal");
                 findings.push(format!("`{name}` uses `{used}` ({kind})"));
             }
@@ -363,7 +384,7 @@ fn every_dependency_is_inherited_from_workspace() {
     let mut findings = Vec::new();
     for rule in PACKAGE_RULES {
         let manifest = root().join(rule.directory).join("Cargo.toml");
-        if !manifest.exists() {
+        if rule.package == WORKSPACE_HACK {
             continue;
         }
         let document: toml::Table = read(&manifest).parse().unwrap();

@@ -45,16 +45,20 @@ const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 /// An HTTP service that all nodes write to. It can be made unavailable or set to reject every
 /// request.
 #[derive(Clone, Default)]
-struct MockHttpService {
+pub(crate) struct MockHttpService {
     unavailable: Arc<AtomicBool>,
     rejecting: Arc<AtomicBool>,
-    received: Arc<Mutex<Vec<String>>>,
+    pub(crate) received: Arc<Mutex<Vec<String>>>,
 }
 
 impl MockHttpService {
     /// Starts the service and returns its port. It runs until the process exits.
     fn start(&self) -> u16 {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        self.start_on(0)
+    }
+
+    pub(crate) fn start_on(&self, port: u16) -> u16 {
+        let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
         let port = listener.local_addr().unwrap().port();
         let service = self.clone();
         std::thread::spawn(move || {

@@ -107,7 +107,6 @@ fn secret_file_is_reloaded_after_authentication_failure() {
     node.stop();
 }
 
-#[cfg(feature = "lua")]
 mod scripts {
     use std::time::Duration;
 

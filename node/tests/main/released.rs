@@ -6,10 +6,12 @@
 //! - `raft.tar.gz`, `sqlite.tar.gz`: the files of a killed node of that commit: 20 undelivered
 //!   messages, 3 dead letters, a fully read source file, a user and an encrypted secret.
 //! - `state.tar.gz`, from the second release on: operator state, an API token and a backup.
+//! - `cluster.tar.gz`, from the third release on: three killed nodes with a cluster buffer.
 //!
 //! `tests/released/make PROGRAM COMMIT` generates such a directory using that commit's binary.
 //! These directories are never edited.
 
+mod cluster;
 mod public_interface;
 mod state;
 

@@ -12,8 +12,9 @@
 //! | 3 | schemas | 0.2.0 |
 //! | 4 | VRL programs, error outputs, workflow tests, `rate_limit`, sink lanes, and all step types other than `condition`, `filter` and `mapping` | 0.2.0 |
 //! | 5 | `keep` | 0.2.0 |
-//! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | the release after `f3fb254` |
-//! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | the release after `f3fb254` |
+//! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | `333a044` |
+//! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | `333a044` |
+//! | 8 | Kafka topic templates, and the keys missing from `333a044` | 0.3.0 |
 
 mod checks;
 
@@ -32,7 +33,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The level of this build.
-pub(crate) const NEWEST: u32 = 7;
+pub(crate) const NEWEST: u32 = 8;
 
 /// First level that supports the current source, sink and condition keys.
 pub(crate) const CONNECTORS: u32 = 2;
@@ -58,6 +59,9 @@ pub(crate) const CLUSTER_BUFFER: u32 = 7;
 
 /// First level that knows the alert and the timeline events about tables.
 pub(crate) const TABLE_STATUS: u32 = 7;
+
+/// First level that supports the connector and format keys for managed services.
+const MANAGED_SERVICES: u32 = 8;
 
 /// The level of a member that publishes none.
 pub(crate) const FIRST: u32 = 1;

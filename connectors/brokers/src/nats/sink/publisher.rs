@@ -178,7 +178,12 @@ impl JetStreamPublisher {
     }
 
     /// Returns the result of a batch whose acknowledgments have all arrived.
-    async fn resolve(&self, mut progress: NatsBatchProgress<'_>, route: &NatsSubjectRoute, dropped: &mut Vec<hermod_sdk::Text>) -> Result<SinkWriteResult, ConnectorError> {
+    async fn resolve(
+        &self,
+        mut progress: NatsBatchProgress<'_>,
+        route: &NatsSubjectRoute,
+        dropped: &mut Vec<hermod_sdk::Text>,
+    ) -> Result<SinkWriteResult, ConnectorError> {
         let batch = progress.batch;
         let duplicates = std::mem::take(&mut progress.duplicates);
         let mut outcomes = self

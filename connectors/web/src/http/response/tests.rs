@@ -255,8 +255,16 @@ fn throttling_and_expired_credentials_never_reject_a_message() {
             r#"{"error":"invalid_token"}"#,
             ErrorKind::ACTION_REQUIRED,
         ),
-        (400, r#"{"errors":[{"message":"Access token expired"}]}"#, ErrorKind::ACTION_REQUIRED),
-        (400, r#"{"error":"The device token is invalid"}"#, ErrorKind::Rejected),
+        (
+            400,
+            r#"{"errors":[{"message":"Access token expired"}]}"#,
+            ErrorKind::ACTION_REQUIRED,
+        ),
+        (
+            400,
+            r#"{"error":"The device token is invalid"}"#,
+            ErrorKind::Rejected,
+        ),
         (409, "deadlock detected", ErrorKind::Unavailable),
         (499, "", ErrorKind::Unavailable),
         (400, r#"{"error":"invalid_timeout"}"#, ErrorKind::Rejected),

@@ -9,11 +9,12 @@ use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
 use serde_json::Value;
 
 use super::{
-    CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, OIDC_EMAIL_RULES,
-    OutdatedMember, RETENTION, SCHEMAS, STEPS,
+    CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, MANAGED_SERVICES,
+    OIDC_EMAIL_RULES, OutdatedMember, RETENTION, SCHEMAS, STEPS,
 };
 use connectors::{
-    config_unsupported_at_level_6, formats_unsupported_at_level_6, unsupported_at_level_1,
+    config_unsupported_at_level_6, config_unsupported_at_level_7, unsupported_at_level_1,
+    unsupported_format_keys,
 };
 use workflow::{check_conditions, unsupported_at_level_3, workflow_unsupported_at_level_6};
 
@@ -49,13 +50,15 @@ impl ClusterCompatibility {
         {
             problems.push(problem(&member, "/tags", "tags"));
         }
-        if let Some(member) = self.member_below(CLUSTER_BUFFER) {
-            problems.extend(formats_unsupported_at_level_6(&member, document));
+        if let Some(member) = self.member_below(MANAGED_SERVICES) {
+            problems.extend(unsupported_format_keys(&member, document));
         }
         if let Some(member) = self.member_below(CONNECTORS) {
             problems.extend(unsupported_at_level_1(&member, direction, document));
         } else if let Some(member) = self.member_below(CLUSTER_BUFFER) {
             problems.extend(config_unsupported_at_level_6(&member, direction, document));
+        } else if let Some(member) = self.member_below(MANAGED_SERVICES) {
+            problems.extend(config_unsupported_at_level_7(&member, direction, document));
         }
         problems
     }

@@ -6,24 +6,21 @@ use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{OutdatedMember, problem};
+use super::{CLUSTER_BUFFER, MANAGED_SERVICES, OutdatedMember, problem};
 use crate::platform::documents::catalog;
 
 /// Top-level source and sink keys that level 1 does not support.
 const NEW_CONNECTOR_KEYS: &[&str] = &["on_table_event", "on_oversized", "decode", "encode"];
 
-/// The keys of `decode` and `encode` that level 6 does not support.
-const NEW_IN_FORMATS: &[(&str, &[&str])] = &[
-    ("decode", &["envelope", "identity", "keys", "tls"]),
+/// The keys of `decode` and `encode`, by the first level that supports them.
+const NEW_IN_FORMATS: &[(u32, &str, &[&str])] = &[
+    (CLUSTER_BUFFER, "decode", &["envelope"]),
+    (CLUSTER_BUFFER, "encode", &["include_schema"]),
+    (MANAGED_SERVICES, "decode", &["identity", "keys", "tls"]),
     (
+        MANAGED_SERVICES,
         "encode",
-        &[
-            "auto_register",
-            "identity",
-            "include_schema",
-            "key_schema",
-            "tls",
-        ],
+        &["auto_register", "identity", "key_schema", "tls"],
     ),
 ];
 
@@ -44,6 +41,12 @@ static LEVEL_1: LazyLock<ReleasePromises> = LazyLock::new(|| {
 static LEVEL_6: LazyLock<ReleasePromises> = LazyLock::new(|| {
     ReleasePromises::parse(include_str!(
         "../../../../../../tests/released/f3fb254/promises.json"
+    ))
+});
+
+static LEVEL_7: LazyLock<ReleasePromises> = LazyLock::new(|| {
+    ReleasePromises::parse(include_str!(
+        "../../../../../../tests/released/333a044/promises.json"
     ))
 });
 
@@ -108,13 +111,16 @@ pub(super) fn unsupported_at_level_1(
         .collect()
 }
 
-/// Returns the parts of `decode` and `encode` that level 6 does not support.
-pub(super) fn formats_unsupported_at_level_6(
+/// Returns the parts of `decode` and `encode` that a member does not support.
+pub(super) fn unsupported_format_keys(
     member: &OutdatedMember,
     document: &Value,
 ) -> Vec<DocumentDiagnostic> {
     let mut problems = Vec::new();
-    for (side, names) in NEW_IN_FORMATS {
+    for (level, side, names) in NEW_IN_FORMATS {
+        if member.level >= *level {
+            continue;
+        }
         let used = names
             .iter()
             .filter(|name| document[side].get(name).is_some());
@@ -138,8 +144,7 @@ pub(super) fn config_unsupported_at_level_6(
             problems.push(problem(member, "/config/database", "database"));
         }
         (ConnectorDirection::Sink, "kafka") => {
-            let template = config["topic"].as_str().filter(|topic| topic.contains('{'));
-            problems.extend(template.map(|topic| problem(member, "/config/topic", topic)));
+            problems.extend(topic_template_problem(member, config));
         }
         (ConnectorDirection::Source, "mysql_cdc" | "postgres_cdc") => {
             let tables = config["tables"].as_array().into_iter().flatten();
@@ -152,6 +157,27 @@ pub(super) fn config_unsupported_at_level_6(
         _ => {}
     }
     problems
+}
+
+/// Returns the parts of a source's or sink's `config` that level 7 does not support.
+pub(super) fn config_unsupported_at_level_7(
+    member: &OutdatedMember,
+    direction: ConnectorDirection,
+    document: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let mut problems = LEVEL_7.unsupported(member, direction, document);
+    if direction == ConnectorDirection::Sink && document["type"] == "kafka" {
+        problems.extend(topic_template_problem(member, &document["config"]));
+    }
+    problems
+}
+
+/// Detects a Kafka topic with placeholders, which levels up to 7 would treat as part of its name.
+fn topic_template_problem(member: &OutdatedMember, config: &Value) -> Option<DocumentDiagnostic> {
+    let template = config["topic"]
+        .as_str()
+        .filter(|topic| topic.contains('{'))?;
+    Some(problem(member, "/config/topic", template))
 }
 
 /// Returns whether an entry of `tables` has a `*` that level 6 would read as part of a name. It

@@ -166,7 +166,7 @@ fn accepts_documents_of_first_release() {
 }
 
 #[test]
-fn managed_service_settings_require_level_7() {
+fn managed_service_settings_require_level_8() {
     let bundle = json!({
         "sources": [
             {"type": "kafka", "config": {"topic_pattern": "a.*"}, "decode": {"format": "registry", "keys": true}},
@@ -194,6 +194,17 @@ fn managed_service_settings_require_level_7() {
     );
     assert_eq!(
         pointers(&with_member_at_level(7).check_bundle(&bundle)),
+        [
+            "/sources/0/decode/keys",
+            "/sources/0/config/topic_pattern",
+            "/sources/1/config/provider",
+            "/sources/2/config/sentinel_master",
+            "/sinks/0/config/topic",
+            "/sinks/2/config/identity"
+        ]
+    );
+    assert_eq!(
+        pointers(&with_member_at_level(8).check_bundle(&bundle)),
         [""; 0]
     );
 }
