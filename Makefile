@@ -1,13 +1,14 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster test test-databases outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
+TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 # `cargo install` puts tools there; it is not on everyone's PATH.
 export PATH := $(if $(CARGO_HOME),$(CARGO_HOME),$(HOME)/.cargo)/bin:$(PATH)
 
-# Most tests wait for servers, not for the CPU.
-export RUST_TEST_THREADS ?= $(shell n=$$(nproc); echo $$((n > 4 ? n : 4)))
+# Per test binary, of which two run at a time. Many tests wait for servers, not for the CPU.
+export RUST_TEST_THREADS ?= $(shell n=$$(nproc); echo $$((n > 3 ? n : 3)))
 
 PORT ?= 8080
 DATA ?= data
@@ -21,7 +22,7 @@ help: ## Lists the targets
 # `quick` compiles about three times faster than `release` and optimizes only the write-ahead log,
 # checksums and password hashing. `make run PROFILE=release` runs the fully optimized binary.
 PROFILE ?= quick
-BINARY = $(or $(CARGO_TARGET_DIR),target)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))/hermod
+BINARY = $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))/hermod
 run: ## Builds Hermod with the quick profile and starts a node with the example workflows
 	@scripts/servers build
 	@scripts/ui
@@ -43,10 +44,23 @@ cluster: ## Starts a local three-node cluster with a load balancer and PostgreSQ
 	$(CARGO) build --profile $(PROFILE) --bin hermod
 	@PORT=$(PORT) exec scripts/cluster $(BINARY)
 
-test: ## Installs the test servers (Debian, as root) and runs all tests
-	@scripts/servers test
-	@scripts/ui
-	@CARGO=$(CARGO) REQUIRE_ALL_SERVERS=$(REQUIRE_ALL_SERVERS) scripts/test
+# The `test` profile enables the tests' features, so this is the binary that they run.
+debug: ## Builds target/debug/hermod from the same artifacts as the tests
+	@scripts/servers compilers
+	$(CARGO) build --profile test --package hermod-node --bin hermod
+
+SINCE ?= HEAD
+check: ## Run before a commit: formatting, Clippy, and the tests of what changed since the commit SINCE (HEAD)
+	$(CARGO) fmt --all --check
+	@$(CARGO) clippy --version
+	@CARGO=$(CARGO) scripts/test --since $(SINCE)
+
+test: ## Installs the test servers (Debian, as root) and runs the Rust tests
+	@CARGO=$(CARGO) scripts/test
+
+test-long: ## Runs the Rust and browser tests with the long tests, seeds and combinations
+	@CARGO=$(CARGO) scripts/test --long
+	@HERMOD_TEST_LONG=1 $(MAKE) --no-print-directory e2e
 
 # `make test` uses Debian's servers. The two lists are run side by side, and the shorter one repeats its last entry.
 MYSQL ?= mariadb 8.4 9
@@ -62,17 +76,20 @@ outside: ## Builds external programs and runs `cargo install` against HEAD with 
 mixed-cluster: ## Builds each release from source and performs a rolling upgrade from it under load
 	@scripts/servers test
 	@set -e; for source in tests/released/*/source.tar.gz; do tests/released/build $$(basename $$(dirname $$source)); done
-	$(CARGO) test --workspace --all-features --test main -- --ignored cluster::versions
+	$(CARGO) test --workspace --test main -- --ignored cluster::versions
 
 # `make test` tries 100,000. A failure prints how to reproduce it and keeps the disk image.
 STATES ?= 10000000
 crash: ## Recovers the WAL from STATES (10000000) simulated power losses and from every single-bit flip; FIRST=n starts at a seed, SEED=n repeats one
 	HERMOD_WAL_STATES=$(STATES) $(if $(FIRST),HERMOD_WAL_FIRST=$(FIRST)) $(if $(SEED),HERMOD_WAL_SEED=$(SEED)) $(CARGO) test -p hermod-wal --test main -- power:: flips:: cleaning:: --nocapture
 
+# The simulations reuse the test build. For very long runs, PROFILE=release repays its own build.
+OPTIMIZED = $(if $(filter release,$(PROFILE)),--release)
+
 # `make test` tries a few hundred. The progress output names the FIRST to resume from.
 GRAPHS ?= 100000
 model: ## Compares the engine with its model on GRAPHS (100000) random workflows; FIRST=n starts at a seed, SEED=n repeats one
-	HERMOD_MODEL_RUNS=$(GRAPHS) $(if $(FIRST),HERMOD_MODEL_FIRST=$(FIRST)) $(if $(SEED),HERMOD_MODEL_SEED=$(SEED)) $(CARGO) test --release -p hermod-engine --test main -- model:: --nocapture
+	HERMOD_MODEL_RUNS=$(GRAPHS) $(if $(FIRST),HERMOD_MODEL_FIRST=$(FIRST)) $(if $(SEED),HERMOD_MODEL_SEED=$(SEED)) $(CARGO) test $(OPTIMIZED) -p hermod-engine --test main -- model:: --nocapture
 
 # Each run is a seed with a dozen kills; `make test` runs one to four. FIRST=n starts at a seed, SEED=n repeats one.
 RUNS ?= 100
@@ -81,37 +98,39 @@ SWEPT = kafka nats redis rabbitmq mqtt elasticsearch mongodb s3 http
 sweep-%: ## Fault-injection sweep for kafka, nats, redis, rabbitmq, mqtt, elasticsearch, mongodb, s3 or http: RUNS (100) rounds of kills, then compares source and target
 	@$(if $(filter $*,$(SWEPT)),,$(error there is no sweep of `$*`; there are $(SWEPT) mysql postgres differential disks replication))
 	@scripts/servers test
-	$(SWEEP) -p hermod-connectors --all-features --test main -- $(if $(filter http,$*),http_source,$*)::kills --nocapture
+	$(SWEEP) -p hermod-connectors --test main -- $(if $(filter http,$*),http_source,$*)::kills --nocapture
 
 sweep-mysql: ## Fault-injection sweep for MySQL CDC
 	@scripts/servers test
-	$(SWEEP) -p hermod-connectors-mysql --all-features --lib -- source::tests::kills --nocapture
+	$(SWEEP) -p hermod-connectors-mysql --lib -- source::tests::kills --nocapture
 
 sweep-differential: ## Differential test of CDC for four database pairs, RUNS (100) seeds each; FIRST=n starts at a seed, SEED=n repeats one, PAIR=mysql_to_postgres selects one
 	@scripts/servers test
-	$(SWEEP) -p hermod-node --all-features --test main -- differential::i12_$(PAIR) --nocapture --test-threads=2
+	$(SWEEP) -p hermod-node --test main -- differential::i12_$(PAIR) --nocapture --test-threads=2
 
 sweep-disks: ## Kills a workflow's owner and wipes its disk RUNS (100) times, with a NATS and then a Kafka buffer
 	@scripts/servers test
-	$(SWEEP) -p hermod-node --all-features --test main -- lost_disks --nocapture
+	$(SWEEP) -p hermod-node --test main -- lost_disks --nocapture
 
 sweep-replication: ## Simulates the cluster buffer's groups under RUNS (100) seeded fault schedules; FIRST=n starts at a seed, SEED=n repeats one
-	$(SWEEP) --release -p hermod-replication --test main -- sweep:: --nocapture
+	$(SWEEP) $(OPTIMIZED) -p hermod-replication --test main -- sweep:: --nocapture
 
 lint: ## Checks formatting, lints, API docs, licenses, banned crates and advisories
 	$(CARGO) fmt --all --check
-	$(CARGO) clippy --workspace --all-targets --all-features -- -D warnings
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
+	@$(CARGO) clippy --version
+	@CARGO=$(CARGO) scripts/test --build-only
+	RUSTDOC=$(CURDIR)/.ci/rustdoc $(CARGO) test --workspace --doc --quiet
+	workspace-hack/generate.py --check
 	@$(MAKE) --no-print-directory licenses lint-python
 
-packaging: ## Validates packaging/ with each target system's own tools (Debian, as root; needs Python, Node.js, Go and micromamba)
+packaging: debug ## Validates packaging/ with each target system's own tools (Debian, as root; needs Python, Node.js, Go and micromamba)
 	@scripts/servers packaging
-	$(CARGO) build --bin hermod
-	@scripts/packaging $(or $(CARGO_TARGET_DIR),target)/debug/hermod
+	@scripts/packaging $(TARGET)/debug/hermod
 
-lint-python: ## Lints and type-checks the generator of the public API check
-	"$$(scripts/pypi ruff)" check --no-cache tests/public_api
-	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null tests/public_api
+PYTHON_SOURCES = scripts/checks tests/public_api workspace-hack
+lint-python: ## Lints and type-checks the test runner and the generators
+	"$$(scripts/pypi ruff)" check --no-cache $(PYTHON_SOURCES)
+	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null $(PYTHON_SOURCES)
 
 licences: licenses
 licenses: ## Checks dependencies for licenses, banned crates and advisories
@@ -186,10 +205,10 @@ bench-cluster: ## Cluster buffer against one node and NATS, failover and catch-u
 	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" $(CARGO) run --release -p hermod-benches -- cluster
 
 bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open that long); writes target/bench/ui.json
-	@scripts/servers e2e
+	@scripts/servers e2e browser
 	@scripts/ui
 	$(CARGO) build --release --bin hermod
-	@cd ui && HERMOD_BIN=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/hermod npm run --silent bench
+	@cd ui && HERMOD_BIN=$(TARGET)/release/hermod npm run --silent bench
 
 # Without NEMESIS, one node is killed CYCLES times. With it, three nodes behind a load balancer run ROUNDS rounds, or
 # for MINUTES. The long form is `make chaos NEMESIS=all RUNS=50 MINUTES=10`; its progress output names the FIRST to
@@ -201,9 +220,9 @@ chaos: ## Kills a node under load CYCLES (1000) times; NEMESIS=all|kill,wipe,...
 ifdef NEMESIS
 	@scripts/servers chaos
 	@$(CARGO) build --release --bin hermod --bin hermod-chaos -p hermod-node -p hermod-chaos
-	@$(or $(CARGO_TARGET_DIR),target)/release/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
+	@$(TARGET)/release/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
 		$(if $(MINUTES),--minutes $(MINUTES),--rounds $(ROUNDS)) $(CHAOS_RUNS) \
-		--program $(or $(CARGO_TARGET_DIR),target)/release/hermod
+		--program $(TARGET)/release/hermod
 else
 	$(CARGO) run --release --bin hermod -- prove --cycles $(CYCLES)
 endif
@@ -211,7 +230,7 @@ endif
 sweep-postgres: ## Fault-injection sweep for PostgreSQL CDC, RUNS (100) rounds; FIRST=n starts at a seed, SEED=n repeats one
 	@scripts/servers test
 	HERMOD_SWEEP_RUNS=$(if $(SEED),1,$(RUNS)) HERMOD_SWEEP_FIRST=$(or $(SEED),$(FIRST),1) \
-		$(CARGO) test --workspace --all-features --test main -- sweep_postgres --nocapture
+		$(CARGO) test --workspace --test main -- sweep_postgres --nocapture
 
 # No sanitizer: the code has no `unsafe`, so the targets look for panics and violated invariants. New inputs go to
 # `fuzz/found`, which is not committed; `fuzz/corpus` holds the curated ones.
@@ -223,21 +242,20 @@ fuzz: ## Runs each fuzz target for FUZZ_SECONDS (60); needs nightly Rust
 		$(CARGO) +nightly fuzz run --sanitizer none $$target fuzz/found/$$target fuzz/corpus/$$target -- -max_total_time=$(FUZZ_SECONDS) -rss_limit_mb=4096; \
 	done
 
-fuzz-api: ## Fuzzes the API with schemathesis for FUZZ_SECONDS (60) per role; needs Python
-	$(CARGO) build --bin hermod
-	@SECONDS_EACH=$(FUZZ_SECONDS) scripts/fuzz-api $(or $(CARGO_TARGET_DIR),target)/debug/hermod
+fuzz-api: debug ## Fuzzes the API with schemathesis for FUZZ_SECONDS (60) per role; needs Python
+	@SECONDS_EACH=$(FUZZ_SECONDS) scripts/fuzz-api $(TARGET)/debug/hermod
 
 # Without Node.js, the binary serves a page that says the UI was not built.
 ui: ## Lints, tests and builds the web UI, which the next build embeds; needs Node.js 20
-	cd ui && npm ci --no-audit --no-fund
-	cd ui && npm run api -- --check && npm run lint && npm test && npm run build
+	@scripts/ui
+	cd ui && npm run api -- --check && npx --no-install tsc --noEmit && npm run lint && npm test
 
-# Builds exactly what `make test` builds, so that nothing is compiled twice.
 e2e: ## Runs the browser tests against the debug binary; needs Node.js 20
 	@scripts/servers e2e
 	@scripts/ui
-	$(CARGO) test --workspace --all-features --no-run --test main
-	@cd ui && HERMOD_BIN=$(abspath $(or $(CARGO_TARGET_DIR),target))/debug/hermod npm run --silent e2e
+	@$(MAKE) --no-print-directory debug
+	@mkdir -p $(TARGET)/test-logs
+	@cd ui && HERMOD_BIN=$(TARGET)/debug/hermod E2E_TIMES=$(TARGET)/test-logs/browser.times npm run --silent e2e
 
 docs: ## Builds the manual into docs/book
 	@scripts/tool mdbook mdbook 0.5.4

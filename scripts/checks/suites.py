@@ -1,0 +1,108 @@
+"""Runs test binaries side by side, and reports failures and times.
+
+Cargo runs one binary after another. nextest runs each test in its own process, which would start
+every shared server once per test.
+"""
+
+import os
+import re
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+from workspace import CARGO, ROOT, TestBinary
+
+LOGS = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "test-logs"
+# With two, the cores stay busy while one suite waits for its last test or for a server.
+CONCURRENT_SUITES = 2
+TEST_TIME = re.compile(r"^test (\S+) .*<([\d.]+)s>$", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class Suite:
+    name: str
+    command: list[str]
+    directory: Path
+    environment: dict[str, str]
+
+
+@dataclass(frozen=True)
+class SuiteResult:
+    name: str
+    passed: bool
+    seconds: float
+    output: str
+
+
+def binary_suite(binary: TestBinary, arguments: list[str]) -> Suite:
+    directory = ROOT / binary.directory
+    return Suite(
+        name=f"{directory.relative_to(ROOT) / binary.target}",
+        command=[binary.executable, "-Zunstable-options", "--report-time", *arguments],
+        directory=directory,
+        # The test harness reports times only with RUSTC_BOOTSTRAP.
+        environment={"CARGO_MANIFEST_DIR": str(directory), "RUSTC_BOOTSTRAP": "1"},
+    )
+
+
+def documentation_suite(packages: list[str]) -> Suite:
+    command = [CARGO, "test", "--doc", "--no-fail-fast", *(f"--package={name}" for name in packages)]
+    return Suite("documentation", command, ROOT, {"RUSTDOC": str(ROOT / ".ci/rustdoc")})
+
+
+def list_tests(binary: TestBinary) -> list[str]:
+    listing = subprocess.check_output([binary.executable, "--list", "--format=terse"], text=True)
+    return [line.removesuffix(": test") for line in listing.splitlines()]
+
+
+def run_suite(suite: Suite) -> SuiteResult:
+    log = LOGS / f"{suite.name.replace('/', '-')}.log"
+    start = time.monotonic()
+    with log.open("w") as file:
+        status = subprocess.call(
+            suite.command,
+            cwd=suite.directory,
+            env=os.environ | suite.environment,
+            stdin=subprocess.DEVNULL,
+            stdout=file,
+            stderr=file,
+        )
+
+    result = SuiteResult(suite.name, status == 0, time.monotonic() - start, log.read_text(errors="replace"))
+    print(f"--- {suite.name} ({result.seconds:.0f} s)\n{result.output}", flush=True)
+    return result
+
+
+def format_times(results: list[SuiteResult]) -> str:
+    suites = [(result.seconds, result.name) for result in results]
+    tests = [
+        (float(seconds), f"{result.name} {name}")
+        for result in results
+        for name, seconds in TEST_TIME.findall(result.output)
+    ]
+
+    text = ""
+    for title, times in [("slowest Rust suites", suites), ("slowest Rust tests", tests)]:
+        text += f"=== {title}\n"
+        text += "".join(f"{seconds:5.0f} s  {name}\n" for seconds, name in sorted(times, reverse=True)[:10])
+    return text
+
+
+def run_suites(suites: list[Suite]) -> bool:
+    """Starts the suites in order, and returns whether all passed."""
+    LOGS.mkdir(parents=True, exist_ok=True)
+    print(f"running {len(suites)} suites; follow their output in {LOGS}", flush=True)
+    with ThreadPoolExecutor(CONCURRENT_SUITES) as pool:
+        results = list(pool.map(run_suite, suites))
+
+    times = format_times(results)
+    (LOGS / "rust.times").write_text(times)
+    print(times, end="")
+
+    failed = [result for result in results if not result.passed]
+    for result in failed:
+        _, _, failures = result.output.partition("\nfailures:\n")
+        print(f"=== FAILED: {result.name}\n{failures}")
+    return not failed
