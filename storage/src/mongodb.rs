@@ -2,7 +2,7 @@
 //!
 //! It works like the SQL store: operations are applied by [`MetadataState`] to the few documents they
 //! touch, inside one transaction that first updates the single document of `hermod_meta`. Store time
-//! is the server's clock. `docs/formats/store.md` describes the collections.
+//! is the server's clock. `docs/formats/mongodb-store.md` describes the collections.
 
 mod documents;
 mod follow;

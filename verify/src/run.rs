@@ -239,10 +239,11 @@ fn comparisons_between(
     let obstacle = match RowSteps::new(plan, &source.step.id, &sink.id) {
         Ok(None) => return Vec::new(),
         _ if source.tables.is_none() => {
-            "only `postgres_cdc`, `mysql_cdc` and `sql_query` sources can be verified".to_owned()
+            "only `postgres_cdc`, `mysql_cdc`, `mongodb` and `sql_query` sources can be verified"
+                .to_owned()
         }
         _ if sink.factory.table_target().is_none() => {
-            "only `postgres`, `mysql` and `sqlite` sinks can be verified".to_owned()
+            "only `postgres`, `mysql`, `sqlite` and `mongodb` sinks can be verified".to_owned()
         }
         Err(reason) => reason,
         Ok(Some(_)) => {

@@ -1,8 +1,7 @@
 //! A connection to a MySQL server: authentication, queries, and the binlog stream.
 //!
 //! Handshake packets and password scrambling come from `mysql_common`. The connection is
-//! implemented here because `mysql_async` supports TLS only with a root certificate bundle whose
-//! license Hermod does not allow, and does not accept a custom TLS configuration.
+//! implemented here because `mysql_async` does not accept a custom TLS configuration.
 //!
 //! Source: MySQL Internals, "Client/Server Protocol"; MariaDB, "Client/Server Protocol".
 
