@@ -1,4 +1,4 @@
-//! The cluster buffer on three local nodes behind HAProxy. `docs/benchmarks.md` describes the method
+//! The cluster buffer on three local nodes behind HAProxy. `benches/README.md` describes the method
 //! of each workload.
 //!
 //! Workflows deliver to an HTTP endpoint in this process, which keeps only the IDs. A workload fails

@@ -49,7 +49,7 @@ fn step_reference_lists_every_type() {
             );
         }
     }
-    check_or_update("docs/nodes.md", |page| {
+    check_or_update("docs/reference/steps.md", |page| {
         replace_generated_section(page, &text)
     });
 }
@@ -68,7 +68,7 @@ fn language_reference_lists_every_function() {
     for (category, signatures) in by_category {
         text += &format!("| {category} | {} |\n", signatures.join(", "));
     }
-    check_or_update("docs/language.md", |page| {
+    check_or_update("docs/reference/functions.md", |page| {
         replace_generated_section(page, &text)
     });
 }

@@ -96,6 +96,10 @@ fn pages_with_links() -> Vec<PathBuf> {
         "README.md",
         "CONTRIBUTING.md",
         "DEVELOPERS.md",
+        "CHANGELOG.md",
+        "SECURITY.md",
+        "benches/README.md",
+        "chaos/README.md",
         "ui/README.md",
     ] {
         pages.push(root().join(path));

@@ -11,18 +11,4 @@ before_2() {
         done
     ) &
 }
-# An orphaned backlog needs a node that fails and returns, which `node/tests/main/cluster.rs` covers.
-before_3() {
-    hermod() { "$PROGRAM" "$1" "$2" --help | grep -q "${3:-Usage}"; }
-}
-# An API node and a worker on the same host.
-before_4() {
-    end_node
-    pkill -KILL hermod || true
-    until_true sh -c '! pgrep hermod'
-    mkdir -p n1
-    hermod() {
-        "$PROGRAM" "$@" --grpc-port off </dev/null >>"$2.out" 2>>"$2.log" &
-        until_true curl -sf --max-time 5 "localhost:$([[ "$1" == *worker ]] && echo 8081 || echo 8080)/readyz"
-    }
-}
+after() { until_true curl -sf --max-time 5 localhost:8080/readyz; }
