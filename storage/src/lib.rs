@@ -36,9 +36,11 @@ mod operation;
 mod raft;
 pub mod registry;
 mod remote;
+mod rollback;
 mod sql;
 mod sqlite;
 mod state;
+mod steady_clock;
 mod store;
 
 #[cfg(feature = "mongodb")]
@@ -68,3 +70,16 @@ pub use sql::{
 pub use sqlite::{SqliteOpenError, SqliteStore, SqliteStoreOptions};
 pub use state::MetadataState;
 pub use store::{ObjectRange, ReadConsistency, Store, StoreHealth, StoreRole};
+
+/// Items that are public only for Hermod's other crates. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::{
+        raft::{
+            clock_skews, conflicting_members, dismiss_kept_copy, kept_copies, rebuilding_members,
+        },
+        rollback::{
+            HistoryClaim, LogHistory, NOBODY, ReplicaHistory, has_confirmed, skip_terms, step_down,
+        },
+    };
+}

@@ -15,8 +15,7 @@
 //!   same ID.
 //! - A purge waits until a snapshot at or above its index is durable. Snapshots and purges are
 //!   triggered by bytes, not by entry count.
-//! - A leader serves no linearizable read until it has committed an entry of its own, and grants no
-//!   lease until it has compared its clock with the other members'.
+//! - A leader serves no linearizable read and no write until it has committed an entry of its own.
 //! - Anything that would break a guarantee stops the store: an error or panic in the core or the
 //!   state machine is reported by [`RaftStore::failed`], and the node shuts down.
 //!
@@ -30,14 +29,18 @@
 mod bootstrap;
 mod clock;
 pub(crate) mod codec;
+mod comparison;
 mod error;
 mod handler;
 mod identity;
+mod integrity;
+mod kept_copy;
 mod log;
 mod membership;
 mod network;
 mod node;
 mod options;
+mod probe;
 mod proposer;
 mod reads;
 mod repair;
@@ -62,7 +65,8 @@ use openraft::SnapshotPolicy;
 use tokio::sync::{Mutex, watch};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use clock::LeaderClockState;
+use clock::StoreClock;
+use comparison::HistoryComparisons;
 use identity::RaftIdentityFile;
 use log::RaftLogStore;
 use network::{PeerLastSeen, RaftNetworkClientFactory};
@@ -71,7 +75,10 @@ use proposer::ProposalQueue;
 use reads::ReadBarrier;
 use state_machine::MetadataStateMachine;
 
+pub use clock::clock_skews;
 pub use error::RaftError;
+pub use integrity::{conflicting_members, rebuilding_members};
+pub use kept_copy::{dismiss_kept_copy, kept_copies};
 pub use options::{RaftOptions, RaftTimings};
 pub use repair::{RaftRepairError, RaftRepairReport};
 pub use status::{RaftMemberStatus, RaftStatus};
@@ -111,6 +118,23 @@ impl RaftStore {
         wants_vote: bool,
     ) -> Result<Arc<Self>, RaftError> {
         validate_options(&options)?;
+        let mut member = Self::start_core(options.clone(), wants_vote).await?;
+        let has_peers = member.member_count().await? > 1 || member.node.log.is_rebuilding();
+        if has_peers && integrity::is_replaced(&member.node).await? {
+            crate::Store::close(&*member).await;
+            member = Self::start_core(options.clone(), wants_vote).await?;
+        }
+
+        member.spawn_task("integrity", move |node| integrity::run(node, has_peers));
+        member.spawn_task("form", bootstrap::run);
+        if options.founders.is_empty() && options.join.is_none() && !has_peers {
+            member.ready().await?;
+        }
+        Ok(member)
+    }
+
+    /// Starts a member that does not campaign or join a cluster yet.
+    async fn start_core(options: RaftOptions, wants_vote: bool) -> Result<Arc<Self>, RaftError> {
         let disk = RaftDiskState::open(options.clone());
         let disk = tokio::task::spawn_blocking(disk);
         let RaftDiskState {
@@ -123,21 +147,23 @@ impl RaftStore {
         let record = identity.record();
         let id = record.node;
         let cluster = Arc::new(AtomicU64::new(record.cluster));
-        let last_seen = PeerLastSeen::default();
         let network = RaftNetworkClientFactory {
             channel: Arc::clone(&options.channel),
             cluster: Arc::clone(&cluster),
             from: id,
-            last_seen: last_seen.clone(),
+            last_seen: PeerLastSeen::default(),
+            log: log.clone(),
+            comparisons: HistoryComparisons::default(),
+            metrics: Arc::default(),
             ping_after: options.timings.election_min,
         };
         let config = Arc::new(openraft_config(&options, id)?);
-        let raft = openraft::Raft::new(id, config, network, log.clone(), machine.clone());
+        let raft = openraft::Raft::new(id, config, network.clone(), log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })?;
+        network.metrics.get_or_init(|| raft.metrics());
         let ((queue, jobs), (barrier, read_requests)) = (ProposalQueue::new(), ReadBarrier::new());
-        let is_standalone = options.founders.is_empty() && options.join.is_none();
         let node = Arc::new(RaftNode {
             wants_vote,
             options,
@@ -147,13 +173,13 @@ impl RaftStore {
             raft,
             machine,
             log,
-            last_seen,
+            last_seen: network.last_seen,
+            comparisons: network.comparisons,
             established_vote: watch::Sender::new(None),
-            latest_ms: AtomicU64::new(0),
             queue,
             barrier,
             paused: watch::Sender::new(false),
-            clock_state: watch::Sender::new(LeaderClockState::Unknown),
+            clock: StoreClock::new(),
             peer_list_mismatch: watch::Sender::new(None),
             formed: watch::Sender::new(None),
             failed: watch::Sender::new(None),
@@ -166,15 +192,10 @@ impl RaftStore {
         let member = Arc::new(Self { node });
         member.spawn_task("core", supervise::monitor_core);
         member.spawn_task("tend", supervise::compact_log);
-        member.spawn_task("clock", clock::monitor_skew);
+        member.spawn_task("clock", clock::run);
         member.spawn_task("announce", reads::commit_initial_entries);
-        member.spawn_task("form", bootstrap::run);
         member.spawn_task("proposer", move |node| proposer::run(node, jobs));
         member.spawn_task("barrier", move |node| reads::run(node, read_requests));
-        let members = member.member_count().await?;
-        if is_standalone && members <= 1 {
-            member.ready().await?;
-        }
         Ok(member)
     }
 
@@ -281,7 +302,7 @@ impl RaftDiskState {
                 source,
             })?;
             // Opened first because it locks the directory.
-            let log = RaftLogStore::open(&dir.join("log"))?;
+            let log = kept_copy::open_log(dir)?;
             // A member with an address may have peers. A single-node cluster resumes leadership
             // immediately.
             if options.address.is_some() {
@@ -345,6 +366,8 @@ fn openraft_config(options: &RaftOptions, id: u64) -> Result<openraft::Config, R
     let election_timeout = ms(timings.election_timeout(&options.name, &options.founders, id));
     let config = openraft::Config {
         cluster_name: "hermod".into(),
+        // The `integrity` module enables elections.
+        enable_elect: false,
         heartbeat_interval: ms(timings.heartbeat),
         // openraft draws the timeout only once per process, so two members with equal draws would
         // split the vote repeatedly.

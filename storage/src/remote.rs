@@ -37,6 +37,7 @@ use crate::{
     limits::PAGE_MAX,
     memory::{check_submission, wall_ms},
     raft::codec,
+    steady_clock::SteadyClock,
 };
 
 /// Retry delay suggested to callers while the server is unreachable.
@@ -77,8 +78,8 @@ struct RemoteStoreCache {
     objects: MetadataState,
     status: RemoteStoreStatus,
     last_response: Instant,
-    /// How far the server's clock is ahead of the local clock, in milliseconds.
-    clock_offset_ms: i64,
+    /// The server's clock, as of its last response.
+    server_clock: SteadyClock,
     /// Latest store time observed so far.
     now_ms: u64,
     /// Why the last call got no response.
@@ -112,7 +113,7 @@ impl RemoteStore {
                 objects: MetadataState::new(),
                 status: RemoteStoreStatus::default(),
                 last_response: Instant::now(),
-                clock_offset_ms: 0,
+                server_clock: SteadyClock::starting_at(wall_ms()),
                 now_ms: 0,
                 last_error: None,
             }),
@@ -198,7 +199,7 @@ impl RemoteStoreClient {
     fn record_response(&self, status: RemoteStoreStatus) {
         let mut cache = self.cache();
         cache.last_response = Instant::now();
-        cache.clock_offset_ms = status.now_ms.cast_signed() - wall_ms().cast_signed();
+        cache.server_clock = SteadyClock::starting_at(status.now_ms);
         cache.now_ms = cache.now_ms.max(status.now_ms);
         cache.last_error = None;
         // Responses may arrive out of order.
@@ -350,8 +351,7 @@ impl Store for RemoteStore {
 
     fn now_ms(&self) -> u64 {
         let cache = self.client.cache();
-        let clock_ms = wall_ms().saturating_add_signed(cache.clock_offset_ms);
-        cache.now_ms.max(clock_ms)
+        cache.now_ms.max(cache.server_clock.now_ms())
     }
 
     fn health(&self) -> StoreHealth {

@@ -1,11 +1,13 @@
 //! Tests for the Raft store, as a single node and as a cluster.
 
 mod churn;
+mod clocks;
 mod cluster;
 mod conformance;
 mod kill;
 mod membership;
 mod network;
+mod restored_disks;
 mod single_node;
 mod three_nodes;
 mod wire;

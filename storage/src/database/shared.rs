@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::{
     StoreChangeFeed, StoreError, StoreErrorKind, StoreEvent, StoreHealth, StoreRole,
-    memory::wall_ms, state::rows::StoreCounters,
+    memory::wall_ms, state::rows::StoreCounters, steady_clock::SteadyClock,
 };
 
 /// The store's latest counters.
@@ -41,8 +41,8 @@ struct CachedDatabaseStatus {
     last_response: Instant,
     /// Why the last write failed, if it did.
     blocked: Option<String>,
-    /// Offset of the database's clock from the local clock, in milliseconds.
-    clock_offset_ms: i64,
+    /// The database server's clock, if there is a server.
+    server_clock: Option<SteadyClock>,
 }
 
 impl SharedDatabaseState {
@@ -51,7 +51,7 @@ impl SharedDatabaseState {
             head,
             last_response: Instant::now(),
             blocked: None,
-            clock_offset_ms: 0,
+            server_clock: None,
         };
         Self {
             name,
@@ -77,7 +77,7 @@ impl SharedDatabaseState {
 
     /// Records the database's clock, for stores that use it as store time.
     pub(crate) fn set_clock(&self, clock_ms: u64) {
-        self.cached().clock_offset_ms = clock_ms.cast_signed() - wall_ms().cast_signed();
+        self.cached().server_clock = Some(SteadyClock::starting_at(clock_ms));
     }
 
     /// Publishes each change once. `changes` must be all changes between the previously known state
@@ -164,7 +164,9 @@ impl SharedDatabaseState {
 
     pub(crate) fn now_ms(&self) -> u64 {
         let cached = self.cached();
-        let clock_ms = wall_ms().saturating_add_signed(cached.clock_offset_ms);
+        let clock_ms = cached
+            .server_clock
+            .map_or_else(wall_ms, |clock| clock.now_ms());
         cached.head.counters.now_ms.max(clock_ms)
     }
 

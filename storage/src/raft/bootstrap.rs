@@ -39,6 +39,8 @@ pub(crate) async fn run(node: Arc<RaftNode>) {
     };
     if let Err(error) = &formed {
         node.fail(&error.to_string());
+    } else {
+        node.cancel.run_until_cancelled(node.wait_for_clock()).await;
     }
     node.formed.send_replace(Some(formed.map_err(Arc::new)));
 }

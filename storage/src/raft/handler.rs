@@ -11,7 +11,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use super::{
-    RaftStore, codec, identity, membership, network,
+    RaftStore, codec, identity, integrity, membership, network,
     node::RaftNode,
     rpc::{RaftHello, RaftMembershipRequest, RaftPingResult},
     type_config::{Group, RaftCommand},
@@ -43,22 +43,12 @@ async fn handle_call(
     let deadline = Instant::now() + timeout;
     let from = call.from;
     match call.topic {
-        RpcTopic::Hello => {
-            let (theirs, ours) = (decode_request::<RaftHello>(&call)?, hello(node));
-            let lists = [theirs.peer_list_hash, ours.peer_list_hash];
-            if theirs.cluster == 0
-                && ours.cluster == 0
-                && lists[0] != lists[1]
-                && !lists.contains(&0)
-            {
-                // Record the mismatch on this side too: the peer may exit before this node queries
-                // it.
-                node.peer_list_mismatch.send_replace(Some(theirs.peer));
-            }
-            encode_response(&ours)
-        }
+        RpcTopic::Hello => encode_response(&answer_hello(node, decode_request(&call)?)),
         RpcTopic::RaftAppend => {
             let rpc: AppendEntriesRequest<Group> = decode_request(&call)?;
+            integrity::check_append(node, &rpc)
+                .await
+                .map_err(|error| error.to_string())?;
             let response = network::handle_append(&node.raft, rpc).await;
             if !matches!(&response, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
                 node.last_seen.record(from);
@@ -67,6 +57,9 @@ async fn handle_call(
         }
         RpcTopic::RaftVote => {
             let rpc: VoteRequest<u64> = decode_request(&call)?;
+            if rpc.last_log_id < node.log.vote_floor() && node.log.is_rebuilding() {
+                return Err("the candidate lacks committed entries".into());
+            }
             encode_response(&network::handle_vote(&node.raft, rpc).await)
         }
         RpcTopic::RaftSnapshot => {
@@ -89,9 +82,11 @@ async fn handle_call(
             let request: RaftMembershipRequest = decode_request(&call)?;
             encode_response(&membership::handle_request(node, request, deadline).await)
         }
-        RpcTopic::Ping => {
-            decode_request::<()>(&call)?;
+        RpcTopic::Ping if decode_request::<()>(&call).is_ok() => {
             encode_response(&RaftPingResult::Ok(()))
+        }
+        RpcTopic::Ping => {
+            encode_response(&integrity::answer_probe(node, decode_request(&call)?).await)
         }
         RpcTopic::StoreKey
         | RpcTopic::Store
@@ -100,6 +95,16 @@ async fn handle_call(
         | RpcTopic::Question
         | RpcTopic::Listen => Err(format!("the store does not handle `{:?}`", call.topic)),
     }
+}
+
+fn answer_hello(node: &RaftNode, theirs: RaftHello) -> RaftHello {
+    let ours = hello(node);
+    let lists = [theirs.peer_list_hash, ours.peer_list_hash];
+    if theirs.cluster == 0 && ours.cluster == 0 && lists[0] != lists[1] && !lists.contains(&0) {
+        // Record the mismatch on this side too: the peer may exit before this node queries it.
+        node.peer_list_mismatch.send_replace(Some(theirs.peer));
+    }
+    ours
 }
 
 /// Rejects calls from another cluster or for another node.
@@ -144,7 +149,7 @@ pub(crate) fn hello(node: &RaftNode) -> RaftHello {
             identity::list_hash(&node.options.founder_peers())
         },
         founders: node.identity.record().founders,
-        clock_ms: node.now_ms(),
+        clock_ms: node.wall_ms(),
     }
 }
 

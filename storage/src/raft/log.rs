@@ -1,10 +1,11 @@
-//! The Raft log: a stream of entries and three registers in a dedicated write-ahead log.
+//! The Raft log: a stream of entries and a few registers in a dedicated write-ahead log.
 
 #[cfg(test)]
 mod kill;
 #[cfg(test)]
 mod power;
 mod read;
+mod rollback;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -30,12 +31,15 @@ use super::{
     RaftError, codec,
     type_config::{Group, RaftLogEntry, RaftLogId, RaftStorageIoError, RaftVote, next_index},
 };
+use crate::rollback::{LogHistory, ReplicaHistory};
 
 /// The stream that holds the entries. An entry's sequence number is its Raft index.
 pub(crate) const STREAM: &str = "raft";
 const VOTE: &str = "vote";
 const COMMITTED: &str = "committed";
 const PURGED: &str = "purged";
+const HISTORY: &str = "history";
+const VOTE_FLOOR: &str = "floor";
 
 /// An entry is at most 2 MiB, so a segment fits two of them plus its table.
 const SEGMENT_BYTES: u32 = 4 << 20;
@@ -71,6 +75,9 @@ struct RaftLogState {
     /// A trim up to this entry is pending until a snapshot at or above it is durable.
     pending_trim: Option<RaftLogId>,
     last: Option<RaftLogId>,
+    history: ReplicaHistory,
+    /// This member votes for no candidate whose log ends before this entry.
+    vote_floor: Option<RaftLogId>,
     /// The most recent entries, contiguous, with their sizes.
     tail: VecDeque<(RaftLogEntry, usize)>,
     tail_bytes: usize,
@@ -119,9 +126,22 @@ impl RaftLogStore {
             vote: read_register(&wal, VOTE)?,
             committed: read_register(&wal, COMMITTED)?,
             purged: read_register(&wal, PURGED)?,
+            vote_floor: read_register(&wal, VOTE_FLOOR)?,
             ..RaftLogState::default()
         };
         inner.last = last_entry(&wal, stream)?.or(inner.purged);
+
+        let indexes = wal
+            .bounds(stream)
+            .map_or(0..0, |bounds| bounds.first.0..bounds.next.0);
+        let stored = LogHistory::scan(indexes, |index| {
+            read_log_id(&wal, stream, Seq(index))?.ok_or(RaftError::Incomplete)
+        })?;
+        let saved = read_register(&wal, HISTORY)?.unwrap_or_default();
+        inner.history = ReplicaHistory::new(saved, stored, inner.vote);
+        inner.history.commit(inner.purged);
+        inner.history.commit(inner.committed);
+
         let shared = Arc::new(SharedRaftLog {
             wal,
             stream,
@@ -174,18 +194,7 @@ impl RaftLogStore {
 
     /// Closes the log. All appended entries are durable on return.
     pub(crate) fn close(&self) {
-        let committed = self.shared.inner().committed;
-        let written = encode(&committed)
-            .map_err(io::Error::other)
-            .and_then(|value| {
-                let mut batch = Batch::new();
-                batch.set(COMMITTED, &value);
-                self.shared.wal.append(batch).map_err(io::Error::other)
-            });
-        if let Err(error) = written {
-            // The committed index may lag; that only means more replay on the next start.
-            tracing::debug!(%error, "could not write the committed index");
-        }
+        self.flush_committed();
         if let Err(error) = self.shared.wal.close() {
             tracing::error!(%error, "the log of the metadata store did not close cleanly");
         }
@@ -225,6 +234,8 @@ impl SharedRaftLog {
         let written = written.and_then(|value| {
             batch.trim(self.stream, Seq(id.index + 1));
             batch.set(PURGED, &value);
+            let history = encode(&Some(inner.history.committed()));
+            batch.set(HISTORY, &history.map_err(|error| error.to_string())?);
             self.wal.append(batch).map_err(|error| error.to_string())
         });
         match written {
@@ -288,7 +299,9 @@ impl RaftLogStorage<Group> for RaftLogStore {
         // If a crash lost the vote, the node could vote twice in one term.
         let durable = ticket.await;
         durable.map_err(|error| RaftStorageIoError::write_vote(&error))?;
-        self.shared.inner().vote = Some(*vote);
+        let mut inner = self.shared.inner();
+        inner.vote = Some(*vote);
+        inner.history.set_vote(*vote);
         Ok(())
     }
 
@@ -311,6 +324,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
     ) -> Result<(), StorageError<u64>> {
         let mut inner = self.shared.inner();
         inner.committed = committed;
+        inner.history.commit(committed);
         inner.committed_pending = true;
         Ok(())
     }
@@ -383,6 +397,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         let mut inner = self.shared.inner();
         inner.last = last.or(inner.purged);
         inner.truncate_tail_from(id.index);
+        inner.history.truncate(id.index);
         Ok(())
     }
 
@@ -393,6 +408,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
             inner.pending_trim = inner.pending_trim.max(Some(id));
             inner.last = inner.last.max(Some(id));
             inner.evict_tail_below(id.index + 1);
+            inner.history.purge(id);
         }
         self.shared.trim();
         Ok(())
@@ -412,6 +428,7 @@ impl RaftLogState {
     fn push(&mut self, encoded: Vec<(RaftLogEntry, Vec<u8>)>) {
         for (entry, bytes) in encoded {
             self.last = Some(entry.log_id);
+            self.history.append(entry.log_id);
             self.appended_bytes += bytes.len() as u64;
             let checkpointed_bytes = self.size_checkpoints.back().map_or(0, |(bytes, _)| *bytes);
             if self.appended_bytes - checkpointed_bytes >= CHECKPOINT_INTERVAL_BYTES {
@@ -480,11 +497,14 @@ fn last_entry(wal: &Log, stream: StreamId) -> Result<Option<RaftLogId>, RaftErro
     let Some(bounds) = wal.bounds(stream).filter(|b| b.first < b.next) else {
         return Ok(None);
     };
+    read_log_id(wal, stream, Seq(bounds.next.0 - 1))
+}
+
+fn read_log_id(wal: &Log, stream: StreamId, from: Seq) -> Result<Option<RaftLogId>, RaftError> {
     let limit = LogReadLimit {
         records: 1,
         bytes: 0,
     };
-    let from = Seq(bounds.next.0 - 1);
     let records = wal.read(stream, from, limit, ReadVisibility::Appended)?;
     let Some(record) = records.first() else {
         return Ok(None);

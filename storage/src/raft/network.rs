@@ -2,9 +2,9 @@
 
 use std::{
     collections::BTreeMap,
-    iter,
+    io, iter,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -19,13 +19,19 @@ use openraft::{
     },
 };
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::time::Instant;
+use tokio::{sync::watch, time::Instant};
 
 use super::{
+    comparison::{HistoryComparison, HistoryComparisons},
+    log::RaftLogStore,
+    probe::{self, ProbeRequest},
     rpc::{RaftAppendResult, RaftInstallResult, RaftRpcClient, RaftVoteResult},
-    type_config::{Group, RaftPeer},
+    type_config::{Group, RaftCoreMetrics, RaftPeer, RaftVote},
 };
-use crate::channel::{RpcChannel, RpcError, RpcTopic};
+use crate::{
+    channel::{RpcChannel, RpcError, RpcTopic},
+    rollback,
+};
 
 /// Backoff before retrying an unreachable member.
 const BACKOFF: Duration = Duration::from_millis(200);
@@ -50,6 +56,24 @@ impl PeerLastSeen {
         self.lock().get(&id).map(Instant::elapsed)
     }
 
+    /// Returns how long ago a quorum was last heard from.
+    pub(crate) fn quorum_age(&self, metrics: &RaftCoreMetrics) -> Duration {
+        let mut oldest = Duration::ZERO;
+        for config in metrics.membership_config.membership().get_joint_config() {
+            let mut ages: Vec<_> = config
+                .iter()
+                .map(|id| match *id {
+                    id if id == metrics.id => Duration::ZERO,
+                    id => self.age(id).unwrap_or(Duration::MAX),
+                })
+                .collect();
+            ages.sort_unstable();
+            let quorum = config.len() / 2;
+            oldest = oldest.max(ages.get(quorum).copied().unwrap_or_default());
+        }
+        oldest
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Instant>> {
         self.times.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -66,6 +90,10 @@ pub(crate) struct RaftNetworkClientFactory {
     pub(crate) last_seen: PeerLastSeen,
     /// A member that has been silent for this long is pinged before it is sent heartbeats.
     pub(crate) ping_after: Duration,
+    pub(crate) log: RaftLogStore,
+    pub(crate) comparisons: HistoryComparisons,
+    /// Set once the core has started.
+    pub(crate) metrics: Arc<OnceLock<watch::Receiver<RaftCoreMetrics>>>,
 }
 
 impl RaftNetworkFactory<Group> for RaftNetworkClientFactory {
@@ -88,6 +116,61 @@ pub(crate) struct RaftPeerClient {
 }
 
 impl RaftPeerClient {
+    fn client(&self) -> RaftRpcClient<'_> {
+        RaftRpcClient {
+            channel: self.network.channel.as_ref(),
+            cluster: self.network.cluster.load(Ordering::Acquire),
+            from: self.network.from,
+        }
+    }
+
+    fn metrics_satisfy(&self, condition: impl FnOnce(&RaftCoreMetrics) -> bool) -> bool {
+        self.network
+            .metrics
+            .get()
+            .is_some_and(|metrics| condition(&metrics.borrow()))
+    }
+
+    /// Fails if the member has committed entries that this leader or candidate would replace (I6).
+    async fn compare_histories(&self, vote: RaftVote) -> Result<(), Unreachable> {
+        let RaftNetworkClientFactory {
+            comparisons,
+            last_seen,
+            log,
+            ping_after,
+            ..
+        } = &self.network;
+        if comparisons.is_consistent(self.target, vote) {
+            return Ok(());
+        }
+
+        let claim = log.claim(vote.committed.then_some(vote));
+        let covers_term = claim.covers_term();
+        let is_established = claim
+            .committed
+            .last()
+            .is_some_and(|id| id.leader_id == vote.leader_id);
+        let request = ProbeRequest {
+            claim: Some(claim),
+            is_leader: is_established
+                && self.metrics_satisfy(|metrics| last_seen.quorum_age(metrics) < *ping_after),
+        };
+        let response = probe::send(&self.client(), self.target, &self.address, &request)
+            .await
+            .map_err(|error| Unreachable::new(&error))?;
+
+        if response.is_some_and(|response| response.conflict.is_some()) {
+            comparisons.record(self.target, vote, HistoryComparison::Conflicting);
+            return Err(Unreachable::new(&io::Error::other(
+                "the member's history conflicts",
+            )));
+        }
+        if covers_term {
+            comparisons.record(self.target, vote, HistoryComparison::Consistent);
+        }
+        Ok(())
+    }
+
     async fn call<Q, A, E>(
         &self,
         topic: RpcTopic,
@@ -100,16 +183,13 @@ impl RaftPeerClient {
         E: std::error::Error,
         Result<A, RaftError<u64, E>>: DeserializeOwned,
     {
-        let client = RaftRpcClient {
-            channel: self.network.channel.as_ref(),
-            cluster: self.network.cluster.load(Ordering::Acquire),
-            from: self.network.from,
-        };
+        let client = self.client();
         let response = client.request(self.target, &self.address, topic, request, timeout);
         match response.await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(error)) => Err(RemoteError::new(self.target, error).into()),
             Err(error @ (RpcError::Unreachable { .. } | RpcError::Refused { .. })) => {
+                self.network.comparisons.expire(self.target);
                 tracing::debug!(target = self.target, %error, "a member cannot be reached");
                 Err(Unreachable::new(&error).into())
             }
@@ -130,8 +210,21 @@ impl RaftNetwork<Group> for RaftPeerClient {
             // one.
             let () = self.call(RpcTopic::Ping, &(), option.hard_ttl()).await?;
         }
+        self.compare_histories(rpc.vote).await?;
+
+        let was_confirmed = self.metrics_satisfy(|metrics| {
+            rollback::has_confirmed(metrics, rpc.vote, self.target, rpc.prev_log_id)
+        });
         let response = self.call(RpcTopic::RaftAppend, &rpc, option.hard_ttl());
         let response: AppendEntriesResponse<u64> = response.await?;
+        if was_confirmed && response.is_conflict() {
+            tracing::warn!(
+                address = self.address,
+                "a member has lost metadata that it had confirmed, so its disk was set back; \
+                 rebuilding it after an election"
+            );
+            return Ok(rollback::step_down(rpc.vote));
+        }
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.network.last_seen.record(self.target);
         }
@@ -146,6 +239,7 @@ impl RaftNetwork<Group> for RaftPeerClient {
         InstallSnapshotResponse<u64>,
         RPCError<u64, RaftPeer, RaftError<u64, InstallSnapshotError>>,
     > {
+        self.compare_histories(rpc.vote).await?;
         let response = self.call(RpcTopic::RaftSnapshot, &rpc, option.hard_ttl());
         let response = response.await?;
         self.network.last_seen.record(self.target);
@@ -157,6 +251,13 @@ impl RaftNetwork<Group> for RaftPeerClient {
         rpc: VoteRequest<u64>,
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, RPCError<u64, RaftPeer, RaftError<u64>>> {
+        if self.network.log.is_rebuilding() {
+            return Err(
+                Unreachable::new(&io::Error::other("this member has not caught up")).into(),
+            );
+        }
+        self.compare_histories(rpc.vote).await?;
+
         let response = self.call(RpcTopic::RaftVote, &rpc, option.hard_ttl());
         let response: VoteResponse<u64> = response.await?;
         if response.vote_granted {

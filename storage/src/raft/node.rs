@@ -18,7 +18,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     RaftError, RaftOptions,
-    clock::LeaderClockState,
+    clock::StoreClock,
+    comparison::HistoryComparisons,
     identity::RaftIdentityFile,
     log::RaftLogStore,
     network::PeerLastSeen,
@@ -50,16 +51,15 @@ pub(crate) struct RaftNode {
     pub(crate) log: RaftLogStore,
     /// When each follower last responded, or each leader last sent a request.
     pub(crate) last_seen: PeerLastSeen,
+    pub(crate) comparisons: HistoryComparisons,
     /// The vote under which this node, as leader, has committed an entry of its own.
     pub(crate) established_vote: watch::Sender<Option<RaftVote>>,
-    /// The highest clock reading so far.
-    pub(crate) latest_ms: AtomicU64,
     pub(crate) queue: ProposalQueue,
     pub(crate) barrier: ReadBarrier,
     /// Whether the proposer is paused for a leadership transfer.
     pub(crate) paused: watch::Sender<bool>,
-    /// State of the clock that entries are timestamped with.
-    pub(crate) clock_state: watch::Sender<LeaderClockState>,
+    /// The clock that entries are timestamped with.
+    pub(crate) clock: StoreClock,
     /// A peer that was started with a different list of founding members.
     pub(crate) peer_list_mismatch: watch::Sender<Option<RaftPeer>>,
     /// The result of forming the group, once known.
@@ -95,12 +95,23 @@ impl RaftNode {
         }
     }
 
-    /// Returns the current time. It never goes backward, even if the system clock does.
-    pub(crate) fn now_ms(&self) -> u64 {
-        let now_ms = (self.options.clock)();
-        self.latest_ms
-            .fetch_max(now_ms, Ordering::AcqRel)
-            .max(now_ms)
+    /// Returns the other members.
+    pub(crate) fn peers(&self) -> Vec<(u64, RaftPeer)> {
+        self.metrics()
+            .membership_config
+            .membership()
+            .nodes()
+            .filter(|(id, _)| **id != self.id)
+            .map(|(id, peer)| (*id, peer.clone()))
+            .collect()
+    }
+
+    pub(crate) fn client(&self) -> RaftRpcClient<'_> {
+        RaftRpcClient {
+            channel: self.options.channel.as_ref(),
+            cluster: self.cluster(),
+            from: self.id,
+        }
     }
 
     pub(crate) fn cluster(&self) -> u64 {
@@ -158,12 +169,9 @@ impl RaftNode {
         request: &Q,
         timeout: Duration,
     ) -> Result<A, RpcError> {
-        let client = RaftRpcClient {
-            channel: self.options.channel.as_ref(),
-            cluster: self.cluster(),
-            from: self.id,
-        };
-        client.request(to, address, topic, request, timeout).await
+        self.client()
+            .request(to, address, topic, request, timeout)
+            .await
     }
 
     /// Waits until all entries before an index are applied locally. Returns `false` on timeout.
@@ -175,20 +183,7 @@ impl RaftNode {
 
     /// Returns how long ago a quorum confirmed this leader.
     pub(crate) fn quorum_age(&self, metrics: &RaftCoreMetrics) -> Duration {
-        let mut oldest = Duration::ZERO;
-        for config in metrics.membership_config.membership().get_joint_config() {
-            let mut ages: Vec<_> = config
-                .iter()
-                .map(|id| match *id {
-                    id if id == self.id => Duration::ZERO,
-                    id => self.last_seen.age(id).unwrap_or(Duration::MAX),
-                })
-                .collect();
-            ages.sort_unstable();
-            let quorum = config.len() / 2;
-            oldest = oldest.max(ages.get(quorum).copied().unwrap_or_default());
-        }
-        oldest
+        self.last_seen.quorum_age(metrics)
     }
 
     /// Returns why this node, as leader, would reject a write.

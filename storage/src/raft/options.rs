@@ -84,8 +84,8 @@ pub struct RaftOptions {
     pub snapshot_bytes: u64,
     /// Bytes of log entries retained before a snapshot for lagging members. Defaults to 16 MiB.
     pub log_bytes: u64,
-    /// Maximum skew of the leader's clock from the median of all members. Defaults to 400 ms, which
-    /// is 1/25 of the lease TTL.
+    /// How far a member's wall clock may be from the median before it is reported as skewed. Leases
+    /// do not depend on it. Defaults to 400 ms.
     pub clock_skew_max: Duration,
     /// Returns the current time in milliseconds since the Unix epoch.
     pub clock: Arc<dyn Fn() -> u64 + Send + Sync>,

@@ -12,7 +12,6 @@ use tokio::{
 };
 
 use super::{
-    clock::LeaderClockReading,
     node::{KnownLeader, PARTITIONED_REASON, RaftNode},
     rpc::RaftSubmitResponse,
     serials,
@@ -327,7 +326,7 @@ fn latest_deadline(jobs: &[ProposalJob]) -> Instant {
 }
 
 /// Proposes an entry. Returns the jobs to retry.
-async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
+async fn propose(node: &RaftNode, mut jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
     if node.stop_reason().is_none() && !node.has_quorum_contact() {
         // Either a quorum confirms this leader shortly, or another node takes over.
         return reject_forwarded(jobs);
@@ -347,10 +346,11 @@ async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
         }
         return Vec::new();
     }
-    let (mut jobs, retry_jobs, now_ms) = assign_timestamp(node, jobs);
-    if jobs.is_empty() {
-        return retry_jobs;
-    }
+
+    let _clock_guard = node.clock.proposals.read().await;
+    let Some(now_ms) = node.entry_timestamp() else {
+        return jobs;
+    };
     let commands = jobs.iter().flat_map(|job| job.commands.iter().cloned());
     let proposal = RaftProposal {
         now_ms,
@@ -366,7 +366,7 @@ async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
         // retry there.
         () = node.partitioned() => {
             jobs.into_iter().for_each(ProposalJob::give_up);
-            return retry_jobs;
+            return Vec::new();
         }
     };
     match written {
@@ -374,8 +374,7 @@ async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
             respond_all(jobs, write_response.log_id.index + 1, write_response.data);
         }
         Ok(Err(CoreError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-            let retry_jobs = retry_jobs.into_iter().chain(jobs);
-            return reject_forwarded(retry_jobs.collect());
+            return reject_forwarded(jobs);
         }
         Ok(Err(CoreError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
             tracing::error!(%error, "a write was treated as a membership change");
@@ -387,54 +386,7 @@ async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
         }
         Err(_) => jobs.into_iter().for_each(ProposalJob::give_up),
     }
-    retry_jobs
-}
-
-/// Returns the jobs to propose, the jobs to defer, and the entry's timestamp. Without a verified
-/// clock, store time does not advance and leases are left alone, because they would expire too
-/// early or too late.
-fn assign_timestamp(
-    node: &RaftNode,
-    jobs: Vec<ProposalJob>,
-) -> (Vec<ProposalJob>, Vec<ProposalJob>, u64) {
-    let reading = node.clock_state.borrow().read(node.metrics().vote);
-    match reading {
-        LeaderClockReading::Ms(now_ms) => (jobs, Vec::new(), now_ms),
-        LeaderClockReading::Skewed => (reject_lease_jobs(jobs), Vec::new(), 0),
-        LeaderClockReading::Pending => {
-            let (lease_jobs, rest) = jobs.into_iter().partition(ProposalJob::has_lease);
-            (rest, lease_jobs, 0)
-        }
-    }
-}
-
-/// Rejects lease grants and renewals because this leader's clock is skewed.
-fn reject_lease_jobs(jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
-    let (lease_jobs, rest): (Vec<_>, _) = jobs.into_iter().partition(ProposalJob::has_lease);
-    for job in lease_jobs {
-        let response = if job.maybe_sent {
-            RaftSubmitResponse::Unknown
-        } else {
-            RaftSubmitResponse::Busy {
-                retry_ms: RETRY_AFTER.as_millis() as u64,
-                reason: "the leader's clock is skewed; leadership is being transferred".into(),
-            }
-        };
-        job.respond(response);
-    }
-    rest
-}
-
-impl ProposalJob {
-    fn has_lease(&self) -> bool {
-        let mut operations = self.commands.iter().flat_map(|command| &command.operations);
-        operations.any(|operation| {
-            matches!(
-                operation,
-                StoreOperation::Acquire { .. } | StoreOperation::Renew { .. }
-            )
-        })
-    }
+    Vec::new()
 }
 
 /// Forwards jobs to the leader. Returns the jobs to retry.

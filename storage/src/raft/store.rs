@@ -110,8 +110,7 @@ impl Store for RaftStore {
     }
 
     fn now_ms(&self) -> u64 {
-        let applied = self.node.machine.data().state.now_ms();
-        applied.max(self.node.now_ms())
+        self.node.now_ms()
     }
 
     fn health(&self) -> StoreHealth {

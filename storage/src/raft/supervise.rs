@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::{node::RaftNode, type_config::RaftCoreMetrics};
+use super::node::RaftNode;
 
 /// Interval between checks of the log's size.
 const COMPACTION_INTERVAL: Duration = Duration::from_millis(500);
@@ -32,14 +32,12 @@ pub(crate) async fn monitor_core(node: Arc<RaftNode>) {
 pub(crate) async fn compact_log(node: Arc<RaftNode>) {
     let mut ticks = interval(COMPACTION_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut term = None;
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
             () = node.cancel.cancelled() => return,
         }
         let metrics = node.metrics();
-        watch_term(&mut term, &metrics);
         let members = metrics.membership_config.membership();
         node.last_seen
             .retain_members(|id| members.get_node(&id).is_some());
@@ -57,21 +55,5 @@ pub(crate) async fn compact_log(node: Arc<RaftNode>) {
             node.fail(&fatal.to_string());
             return;
         }
-    }
-}
-
-/// Warns about rapid term growth. Without pre-vote, a partitioned member keeps incrementing its
-/// term and deposes the leader when it returns.
-fn watch_term(last_term: &mut Option<u64>, metrics: &RaftCoreMetrics) {
-    const TERM_JUMP_WARNING: u64 = 5;
-    let term = metrics.current_term;
-    if let Some(before) = last_term.replace(term)
-        && before + TERM_JUMP_WARNING <= term
-    {
-        tracing::warn!(
-            term,
-            before,
-            "many elections in a short time; members may be unable to reach each other"
-        );
     }
 }

@@ -310,7 +310,11 @@ pub(super) async fn reopen_preserves_all_data(fixture: &mut dyn StoreFixture) {
         return;
     }
     let store = fixture.store();
-    assert_eq!(read_all(&*store).await, before);
+    let mut after = read_all(&*store).await;
+    // A cluster cannot measure how long it was down, so that time may not count toward a lease.
+    assert!(after.1[0].until_ms >= before.1[0].until_ms);
+    after.1[0].until_ms = before.1[0].until_ms;
+    assert_eq!(after, before);
     assert!(store.now_ms() >= now_ms);
     assert!(store.health().revision >= health.revision);
     let next = commit_ok(

@@ -115,6 +115,25 @@ impl TestCluster {
         self.nodes.remove(index)
     }
 
+    /// Stops a node without letting it transfer leadership. It keeps its index.
+    pub(crate) async fn stop(&self, index: usize) {
+        self.network.disconnect(&address(NAMES[index]));
+        self.isolate(index);
+        self.nodes[index].close().await;
+        self.network.heal();
+    }
+
+    /// Opens a stopped node again, without waiting for a leader.
+    pub(crate) async fn reopen(&mut self, index: usize) {
+        self.nodes[index] = open(&self.network, &self.options[index]).await.unwrap();
+    }
+
+    /// Returns the leader, followed by the other nodes.
+    pub(crate) async fn roles(&self) -> [usize; 3] {
+        let leader = self.leader().await;
+        [leader, (leader + 1) % 3, (leader + 2) % 3]
+    }
+
     pub(crate) fn isolate(&self, index: usize) {
         let address = self.options[index].address.as_ref().unwrap();
         self.network.isolate(address);

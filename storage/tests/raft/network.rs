@@ -64,6 +64,12 @@ impl SimulatedNetwork {
         }
     }
 
+    /// Cuts the link between two nodes, in both directions.
+    pub(crate) fn cut(&self, one: &str, other: &str) {
+        let links = [(one.into(), other.into()), (other.into(), one.into())];
+        self.cut_links.lock().unwrap().extend(links);
+    }
+
     pub(crate) fn heal(&self) {
         self.cut_links.lock().unwrap().clear();
         self.dropped_responses.lock().unwrap().clear();

@@ -1,12 +1,6 @@
 //! Guarantees of a three-node cluster.
 
-use std::{
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use hermod_storage::{
     LeaseOwner, ObjectPrecondition, OperationOutcome, ReadConsistency, Store, StoreErrorKind,
@@ -323,54 +317,6 @@ async fn lagging_member_catches_up_from_snapshot() {
     let events = watch.changed().await;
     assert_eq!(events, [hermod_storage::StoreEvent::Lagged]);
     write(&cluster.nodes[lagging], "caught-up").await;
-    cluster.close().await;
-}
-
-#[tokio::test]
-async fn i5_leader_with_skewed_clock_grants_no_lease_and_steps_down() {
-    let skew_ms = Arc::new(AtomicU64::new(0));
-    let skewed_node = Arc::new(Mutex::new(String::new()));
-    let cluster = TestCluster::start_with(|options| {
-        options.clock_skew_max = Duration::from_millis(200);
-        let (skew_ms, skewed_node, name) = (
-            Arc::clone(&skew_ms),
-            Arc::clone(&skewed_node),
-            options.name.clone(),
-        );
-        let clock = Arc::clone(&options.clock);
-        options.clock = Arc::new(move || {
-            let is_skewed = *skewed_node.lock().unwrap() == name;
-            clock()
-                + if is_skewed {
-                    skew_ms.load(Ordering::Relaxed)
-                } else {
-                    0
-                }
-        });
-    })
-    .await;
-    let old = cluster.leader().await;
-    write(&cluster.nodes[old], "before").await;
-    skewed_node
-        .lock()
-        .unwrap()
-        .clone_from(&cluster.options[old].name);
-    skew_ms.store(3_600_000, Ordering::Relaxed);
-
-    let others: Vec<_> = (0..3).filter(|index| *index != old).collect();
-    let new = cluster.leader_among(&others).await;
-    write(&cluster.nodes[old], "after").await;
-    let acquire = StoreOperation::Acquire {
-        lease: "w".into(),
-        owner: LeaseOwner { node: 1, start: 1 },
-        ttl_ms: 60_000,
-    };
-    let responses = cluster.nodes[old].submit(vec![acquire]).await.unwrap();
-    let OperationOutcome::Granted(grant) = &responses[0] else {
-        panic!("not granted: {responses:?}");
-    };
-    // No entry carried the skewed time into the store.
-    assert!(grant.until_ms < cluster.nodes[new].now_ms() + 120_000);
     cluster.close().await;
 }
 

@@ -1,0 +1,186 @@
+//! Applies the [defenses against a disk that was set back](crate::rollback) to a member.
+
+use std::{sync::Arc, time::Duration};
+
+use openraft::{RaftState, raft::AppendEntriesRequest};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::{
+    RaftError, RaftStore, kept_copy,
+    node::{KnownLeader, RaftNode},
+    probe::{self, PROBE_TIMEOUT, ProbeRequest, ProbeResponse},
+    type_config::Group,
+};
+use crate::rollback::{self, HistoryClaim};
+
+/// Interval between writes of the commit position, and between checks of the vote floor.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+const REPLACED_REASON: &str = "the cluster has lost metadata changes that this node had committed, \
+    because another node's disk was set back; start this node again, and it will keep a copy of \
+    them and rejoin";
+
+/// Returns the IDs of the members that lack entries which they may once have confirmed. The
+/// cluster cannot rely on them until they have caught up.
+pub async fn rebuilding_members(store: &RaftStore) -> Vec<u64> {
+    let node = &store.node;
+    probe::all(node, &ProbeRequest::default())
+        .await
+        .into_iter()
+        .filter_map(|(id, response)| response.is_rebuilding.then_some(id))
+        .chain(node.log.is_rebuilding().then_some(node.id))
+        .collect()
+}
+
+/// If this member leads, returns the IDs of those that hold committed entries which it lacks.
+pub fn conflicting_members(store: &RaftStore) -> Vec<u64> {
+    if !store.node.leads_with_quorum() {
+        return Vec::new();
+    }
+    store
+        .node
+        .comparisons
+        .conflicting(store.node.metrics().vote)
+}
+
+impl RaftNode {
+    fn leads_with_quorum(&self) -> bool {
+        self.leader() == KnownLeader::Local
+            && self.quorum_age(&self.metrics()) < self.options.timings.election_max
+    }
+}
+
+pub(super) async fn answer_probe(node: &RaftNode, request: ProbeRequest) -> ProbeResponse {
+    let conflicting = request.claim.filter(|claim| node.log.conflicts_with(claim));
+    if let Some(claim) = &conflicting
+        && request.is_leader
+    {
+        // Everything on this node has seen the replaced state, so it cannot be swapped in place.
+        match give_way(node, claim).await {
+            Ok(true) => node.fail(REPLACED_REASON),
+            Ok(false) => {}
+            Err(error) => node.fail(&error.to_string()),
+        }
+    }
+
+    ProbeResponse {
+        store_ms: node.synchronized_ms(),
+        is_leader: node.leads_with_quorum(),
+        is_rebuilding: node.log.is_rebuilding(),
+        conflict: conflicting.map(|_| node.log.claim(None)),
+    }
+}
+
+/// Compares a starting member's history with the leader's, if there is one. Returns whether the
+/// store must be opened again, which sets its files aside.
+pub(super) async fn is_replaced(node: &RaftNode) -> Result<bool, RaftError> {
+    // The metrics are empty until the core's first iteration.
+    let mut metrics = node.raft.metrics();
+    let reported = metrics.wait_for(|metrics| metrics.last_log_index.is_some());
+    drop(timeout(PROBE_TIMEOUT, reported).await);
+
+    let request = ProbeRequest {
+        claim: Some(node.log.claim(None)),
+        is_leader: false,
+    };
+    let conflict = probe::all(node, &request)
+        .await
+        .into_iter()
+        .find_map(|(_, response)| response.conflict.filter(|_| response.is_leader));
+    match conflict {
+        Some(claim) => give_way(node, &claim).await,
+        None => Ok(false),
+    }
+}
+
+/// Arranges for this member to adopt a leader's history at its next start.
+async fn give_way(node: &RaftNode, leader: &HistoryClaim) -> Result<bool, RaftError> {
+    let Some(floor) = leader.committed.last() else {
+        return Ok(false);
+    };
+    let dir = node.options.dir.clone();
+    let vote = node.metrics().vote;
+
+    tokio::task::spawn_blocking(move || kept_copy::request(&dir, vote, floor))
+        .await
+        .unwrap_or_else(|error| Err(error.into()))
+        .map_err(|source| RaftError::Io {
+            path: node.options.dir.clone(),
+            source,
+        })?;
+    Ok(true)
+}
+
+/// Raises the vote floor if a leader expects committed entries that this member lacks (I1).
+pub(super) async fn check_append(
+    node: &RaftNode,
+    request: &AppendEntriesRequest<Group>,
+) -> Result<(), RaftError> {
+    let last = node.log.last_log_id();
+    if request.prev_log_id > last && request.leader_commit > last.max(node.log.vote_floor()) {
+        let ticket = node.log.raise_vote_floor(request.leader_commit)?;
+        ticket.await.map_err(RaftError::Append)?;
+    }
+    Ok(())
+}
+
+/// Enables elections whenever this member may campaign, and keeps its commit position on disk.
+pub(super) async fn run(node: Arc<RaftNode>, has_restarted_with_peers: bool) {
+    let maintain = async {
+        if has_restarted_with_peers {
+            avoid_used_terms(&node).await;
+        }
+        loop {
+            node.raft.runtime_config().elect(!node.log.is_rebuilding());
+            node.log.flush_committed();
+            sleep(INTERVAL).await;
+        }
+    };
+    node.cancel.run_until_cancelled::<_>(maintain).await;
+}
+
+/// Waits until a leader makes contact. If none does, [skips terms](rollback::skip_terms) and
+/// campaigns.
+async fn avoid_used_terms(node: &RaftNode) {
+    let election_timeout = Duration::from_millis(node.raft.config().election_timeout_min);
+    let mut due = Instant::now() + election_timeout;
+    loop {
+        sleep_until(due).await;
+        let Ok(voted_at) = node
+            .raft
+            .with_raft_state(RaftState::vote_last_modified)
+            .await
+        else {
+            return;
+        };
+        let metrics = node.metrics();
+        if metrics.vote.committed {
+            return;
+        }
+
+        // A candidate that has this member's vote gets time to announce its victory.
+        let is_waiting = voted_at.is_some_and(|voted_at| voted_at.elapsed() < election_timeout);
+        let is_voter = metrics
+            .membership_config
+            .membership()
+            .voter_ids()
+            .any(|id| id == node.id);
+        if is_voter
+            && !is_waiting
+            && !node.log.is_rebuilding()
+            && !has_leader(node).await
+            && node.metrics().vote == metrics.vote
+            && rollback::skip_terms(&node.raft, node.log.last_log_id(), rand::random()).await
+        {
+            // An error means that the core has stopped, which is reported elsewhere.
+            drop(node.raft.trigger().elect().await);
+            return;
+        }
+        due = Instant::now() + INTERVAL;
+    }
+}
+
+async fn has_leader(node: &RaftNode) -> bool {
+    let responses = probe::all(node, &ProbeRequest::default()).await;
+    responses.iter().any(|(_, response)| response.is_leader)
+}

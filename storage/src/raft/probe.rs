@@ -1,0 +1,62 @@
+//! Asks a member about its state. A probe is a ping with a body.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use super::{node::RaftNode, rpc::RaftRpcClient};
+use crate::{
+    channel::{RpcError, RpcTopic},
+    rollback::HistoryClaim,
+};
+
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
+
+/// How versions before 0.3.0 refuse a probe. A refusal carries nothing but its text.
+const UNSUPPORTED: &str = "malformed `Ping`";
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct ProbeRequest {
+    /// The sender's history, for the recipient to compare with its own.
+    pub(crate) claim: Option<HistoryClaim>,
+    /// Whether the sender leads with a quorum.
+    pub(crate) is_leader: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ProbeResponse {
+    /// Store time, if the member knows it.
+    pub(crate) store_ms: Option<u64>,
+    /// Whether the member leads with a quorum.
+    pub(crate) is_leader: bool,
+    /// Whether the member lacks entries that it may once have confirmed.
+    pub(crate) is_rebuilding: bool,
+    /// The member's history, if it conflicts with the sender's.
+    pub(crate) conflict: Option<HistoryClaim>,
+}
+
+/// Probes a member. Returns `None` if its version does not support that.
+pub(crate) async fn send(
+    client: &RaftRpcClient<'_>,
+    to: u64,
+    address: &str,
+    request: &ProbeRequest,
+) -> Result<Option<ProbeResponse>, RpcError> {
+    match client
+        .request(to, address, RpcTopic::Ping, request, PROBE_TIMEOUT)
+        .await
+    {
+        Err(RpcError::Refused { reason, .. }) if reason.contains(UNSUPPORTED) => Ok(None),
+        response => response.map(Some),
+    }
+}
+
+/// Probes all other members, and returns the responses by member ID.
+pub(crate) async fn all(node: &RaftNode, request: &ProbeRequest) -> Vec<(u64, ProbeResponse)> {
+    let probes = node.peers().into_iter().map(|(id, peer)| async move {
+        let response = send(&node.client(), id, &peer.address, request).await;
+        Some((id, response.ok()??))
+    });
+    join_all(probes).await.into_iter().flatten().collect()
+}
