@@ -2,7 +2,7 @@
 
 use std::io;
 
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
 /// Set in every format byte of this crate, and in none of the metadata store's. It tells their RPCs
 /// apart.
@@ -48,4 +48,13 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
         ))),
         None => Err(invalid("the data is empty".to_owned())),
     }
+}
+
+/// Decodes a field that was added to the end of an RPC. Versions before 0.3.0 do not send it, and
+/// ignore it when they receive it.
+#[expect(clippy::unnecessary_wraps, reason = "serde requires this signature")]
+pub(crate) fn trailing<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Ok(T::deserialize(deserializer).unwrap_or_default())
 }

@@ -7,6 +7,7 @@
 use std::{collections::BTreeSet, convert::Infallible, io, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use hermod_storage::internal::{NOBODY, skip_terms};
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -34,9 +35,12 @@ enum PreVote {
 pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
     let trigger = replica.raft.trigger();
     let mut leaderless_since = None;
+    // Whether the stored term may be older than one that this replica has won.
+    let mut may_reuse_term = replica.liveness.leader_silence().is_some();
     loop {
         sleep(HEARTBEAT_INTERVAL).await;
         let metrics = replica.metrics();
+        may_reuse_term &= !metrics.vote.committed;
 
         let membership = metrics.membership_config.membership();
         if metrics.state.is_leader() {
@@ -64,10 +68,23 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
         // A leader or another candidate may have turned up during the pre-vote.
         if should_campaign && is_due(replica, &metrics) && replica.metrics().vote == metrics.vote {
             leaderless_since = None;
+            if may_reuse_term && membership.voter_ids().count() > 1 {
+                if !skip_terms(
+                    &replica.raft,
+                    replica.log.last_log_id().await?,
+                    rand::random(),
+                )
+                .await
+                {
+                    continue;
+                }
+                may_reuse_term = false;
+            }
             trigger.elect().await.map_err(io::Error::other)?;
             let mut updates = replica.raft.metrics();
             // The requests are sent only once this replica's own vote is durable.
-            let saved = updates.wait_for(|new| new.vote > metrics.vote);
+            let saved = updates
+                .wait_for(|new| new.vote > metrics.vote && new.vote.leader_id.node_id != NOBODY);
             drop(tokio::time::timeout(APPEND_TIMEOUT, saved).await);
             let decided = updates.wait_for(|new| new.vote > metrics.vote && new.vote.committed);
             // After a timeout, the next iteration tries again.
@@ -109,7 +126,7 @@ async fn pre_vote(replica: &Replica, membership: &GroupMembership) -> io::Result
     while quorum_value(membership, |voter| leaderless.contains(&voter)) != Some(true) {
         match probes.next().await {
             None => return Ok(PreVote::Rejected),
-            Some((voter, Ok(response))) if !response.has_leader => {
+            Some((voter, Ok(response))) if !response.has_leader && !response.is_conflicting => {
                 leaderless.insert(voter);
                 if rank(response.last_log, voter) > local_rank {
                     result = PreVote::Deferred;

@@ -8,6 +8,7 @@
 
 mod backup;
 mod checkpoint;
+mod commit_marker;
 mod receive;
 mod replace;
 mod reset;
@@ -72,6 +73,7 @@ pub(crate) struct ReplicaFiles {
     checkpoint: watch::Sender<GroupState>,
     /// Held while a checkpoint is written.
     checkpoint_lock: Mutex<()>,
+    commit_marker: Mutex<commit_marker::CommitMarker>,
     bytes_since_checkpoint: AtomicU64,
     pub(crate) damage: DamageReports,
     /// Number of backups in progress. While there are any, no segment is deleted and the Raft log is
@@ -118,6 +120,7 @@ impl ReplicaFiles {
             }),
             checkpoint: watch::Sender::new(state),
             checkpoint_lock: Mutex::new(()),
+            commit_marker: Mutex::default(),
             bytes_since_checkpoint: AtomicU64::new(0),
             damage: DamageReports::default(),
             backups: AtomicUsize::new(0),
@@ -151,6 +154,9 @@ impl ReplicaFiles {
                     self.apply_op(current, op)?;
                 }
                 outcomes.push(outcome);
+            }
+            if let Some(applied) = current.state.applied {
+                self.mark_committed(applied);
             }
             Ok(outcomes)
         })

@@ -1,5 +1,7 @@
 //! This node's replica of a buffer group, restarted whenever it fails.
 
+pub(crate) mod resolution;
+
 use std::{io, path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
@@ -37,6 +39,7 @@ struct GroupShared {
     session: watch::Sender<Option<GroupSession>>,
     resignations: mpsc::Sender<ResignRequest>,
     recovery_requested: Notify,
+    discard_requested: Notify,
 }
 
 impl BufferGroup {
@@ -49,6 +52,7 @@ impl BufferGroup {
             session: watch::Sender::new(None),
             resignations,
             recovery_requested: Notify::new(),
+            discard_requested: Notify::new(),
         });
         tasks.spawn(supervise(Arc::clone(&shared), setup, requests, stop));
         Self(shared)
@@ -185,6 +189,8 @@ impl BufferGroup {
 enum ReplicaExit {
     Stopped,
     RecoveryRequested,
+    /// Its history conflicts with the group's, and an administrator has given it up.
+    DiscardRequested,
     /// It is no longer a member of the group.
     Removed,
     Failed(io::Error),
@@ -212,7 +218,7 @@ async fn supervise(
         match exit {
             ReplicaExit::Stopped => return,
             ReplicaExit::RecoveryRequested => as_sole_voter = true,
-            ReplicaExit::Removed => {}
+            ReplicaExit::Removed | ReplicaExit::DiscardRequested => {}
             ReplicaExit::Failed(error) => {
                 let is_damaged = error.kind() == io::ErrorKind::InvalidData;
                 let reason = describe_failure(&setup.dir, error).to_string();
@@ -253,6 +259,7 @@ async fn run_replica(
         biased;
         () = stop.cancelled() => ReplicaExit::Stopped,
         () = shared.recovery_requested.notified() => ReplicaExit::RecoveryRequested,
+        () = shared.discard_requested.notified() => ReplicaExit::DiscardRequested,
         error = replica.core_stopped() => ReplicaExit::Failed(error),
         Err(error) = election::run(&replica) => ReplicaExit::Failed(error),
         Err(error) = replica.log.overlap.failure() => ReplicaExit::Failed(error),
@@ -268,12 +275,13 @@ async fn run_replica(
             .send_replace(Err("the replica has stopped".to_owned())),
     );
     replica.stop().await;
-    if let ReplicaExit::Removed = exit
-        && let Err(error) = retirement::delete_data(&replica).await
-    {
-        return ReplicaExit::Failed(error);
-    }
-    exit
+
+    let deleted = match exit {
+        ReplicaExit::Removed => retirement::delete_data(&replica).await,
+        ReplicaExit::DiscardRequested => resolution::delete_data(&replica).await,
+        _ => Ok(()),
+    };
+    deleted.map_or_else(ReplicaExit::Failed, |()| exit)
 }
 
 fn describe_failure(dir: &Path, error: io::Error) -> ReplicationError {

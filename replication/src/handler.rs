@@ -16,9 +16,9 @@ use crate::{
     host::ReplicaHost,
     repair,
     replica::Replica,
-    rpc::{AppendResponse, GroupMessage, GroupRequest},
+    rpc::{AppendResponse, GroupMessage, GroupRequest, ProbeResponse},
     survey,
-    sync::blocking,
+    sync::{blocking, lock},
 };
 
 /// Serves the buffer groups' RPCs. They use the same topics as the metadata store's Raft group and
@@ -70,9 +70,27 @@ impl RpcHandler for ReplicationRpcHandler {
         } else {
             let replica = find_replica(&host, &request)?;
             drop(host);
-            respond(&replica, request.message).await
+            let is_conflicting = request
+                .claim
+                .is_some_and(|claim| lock(&replica.log.history).conflicts_with(&claim));
+            if is_conflicting {
+                refuse(&replica, &request.message).await
+            } else {
+                respond(&replica, request.message).await
+            }
         };
         response.map(Bytes::from).map_err(|error| error.to_string())
+    }
+}
+
+/// I6: a replica with a conflicting history gets no vote and no data, and may overwrite nothing.
+async fn refuse(replica: &Replica, message: &GroupMessage) -> io::Result<Vec<u8>> {
+    match message {
+        GroupMessage::Probe => codec::encode(&ProbeResponse {
+            is_conflicting: true,
+            ..replica.probe().await?
+        }),
+        _ => Err(io::Error::other("the replicas' histories conflict")),
     }
 }
 

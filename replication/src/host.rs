@@ -95,6 +95,7 @@ impl ReplicaHostOptions {
             },
             channel: Arc::clone(&self.channel),
             directory: Arc::clone(&self.directory),
+            history: Arc::default(),
         }
     }
 }

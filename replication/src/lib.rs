@@ -16,10 +16,13 @@
 //! - A leader writes within a [`GroupSession`]. The session ends when a quorum has not confirmed the
 //!   leader for a fixed time, and a successor waits for that time to pass (I5).
 //! - Replicas have byte-identical segments, so each repairs its damaged ones from the others (I6).
+//! - A replica whose disk was set back is rebuilt. One that holds committed entries which the group
+//!   has replaced keeps them, and takes no part in the group until they are discarded (I6).
 //!
 //! Consensus and replication are openraft's; its types do not leave this crate.
 
 mod codec;
+mod conflict;
 mod election;
 mod error;
 mod files;
@@ -62,3 +65,9 @@ pub use rpc::{NodeAddress, NodeDirectory};
 pub use session::GroupSession;
 pub use status::{GroupStatus, RepairStats, ReplicaStatus};
 pub use type_config::{GroupId, GroupMember};
+
+/// Items that are public only for Hermod's other crates. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::group::resolution::{ConflictingReplica, conflicting_replicas};
+}

@@ -31,6 +31,7 @@ const MAX_RETAINED_SEGMENTS: u64 = 4;
 pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
     let (mut checkpoint, mut purgeable) = (None, None);
     let (mut checkpointed_at, mut measured_at) = (Instant::now(), Instant::now());
+    let mut marked = None;
     loop {
         sleep(INTERVAL).await;
         let metrics = replica.metrics();
@@ -50,6 +51,10 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
         if is_due && metrics.last_applied > checkpoint {
             let triggered = replica.raft.trigger().snapshot().await;
             triggered.map_err(io::Error::other)?;
+        }
+        if std::mem::replace(&mut marked, metrics.last_applied) != metrics.last_applied {
+            let files = Arc::clone(&replica.files);
+            tokio::task::spawn_blocking(move || files.sync_commit_marker()).await?;
         }
         if is_new_checkpoint || measured_at.elapsed() >= SPACE_INTERVAL {
             measured_at = Instant::now();

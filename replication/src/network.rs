@@ -2,10 +2,11 @@
 
 use std::{
     io, iter,
-    sync::{Arc, atomic::Ordering},
+    sync::{Arc, OnceLock, atomic::Ordering},
     time::Duration,
 };
 
+use hermod_storage::internal::{HistoryClaim, has_confirmed, step_down};
 use openraft::{
     Snapshot,
     error::{
@@ -18,16 +19,21 @@ use openraft::{
         InstallSnapshotResponse, SnapshotResponse, VoteRequest, VoteResponse,
     },
 };
+use tokio::sync::watch;
 
 use crate::{
     codec,
+    conflict::ConflictSuspects,
     files::ReplicaFiles,
     liveness::{FollowerAck, PeerLiveness},
     raft_log::GroupRaftLog,
-    rpc::{AppendResponse, GroupClient, GroupMessage},
-    timing::{HEARTBEAT_INTERVAL, MAX_STALL},
+    rpc::{AppendResponse, GroupClient, GroupMessage, ProbeResponse},
+    sync::lock,
+    timing::{HEARTBEAT_INTERVAL, MAX_STALL, PROBE_TIMEOUT},
     transfer::{self, TransferPacer},
-    type_config::{GroupLogId, GroupMember, GroupTypes, GroupVote, ReplicaNode, next_index},
+    type_config::{
+        GroupLogId, GroupMember, GroupMetrics, GroupTypes, GroupVote, ReplicaNode, next_index,
+    },
 };
 
 /// Backoff before retrying an unreachable replica.
@@ -50,6 +56,9 @@ pub(crate) struct GroupNetwork {
     pub(crate) files: Arc<ReplicaFiles>,
     pub(crate) log: GroupRaftLog,
     pub(crate) pacer: Arc<TransferPacer>,
+    pub(crate) suspects: Arc<ConflictSuspects>,
+    /// Set once the Raft core has started.
+    pub(crate) metrics: Arc<OnceLock<watch::Receiver<GroupMetrics>>>,
 }
 
 impl RaftNetworkFactory<GroupTypes> for GroupNetwork {
@@ -63,6 +72,7 @@ impl RaftNetworkFactory<GroupTypes> for GroupNetwork {
                 node: host.node,
             },
             is_unresponsive: false,
+            is_compared: false,
             accepted: None,
         }
     }
@@ -74,11 +84,72 @@ pub(crate) struct ReplicaClient {
     target: GroupMember,
     /// Whether the last request to append entries got no response.
     is_unresponsive: bool,
+    /// Whether the replica has accepted this leader's history.
+    is_compared: bool,
     /// The last entry of the latest request that succeeded, and when that was sent.
     accepted: Option<(Option<GroupLogId>, Duration)>,
 }
 
 impl ReplicaClient {
+    /// Fails unless the replica responds, and has committed nothing that this leader would replace.
+    async fn compare_histories(&self, vote: GroupVote) -> Result<(), Unreachable> {
+        let GroupNetwork {
+            client, suspects, ..
+        } = &self.network;
+        let claim = lock(&client.history).claim(Some(vote));
+        let response: ProbeResponse = client
+            .call_with_claim(self.target, GroupMessage::Probe, Some(claim), PROBE_TIMEOUT)
+            .await
+            .map_err(|error| Unreachable::new(&error))?;
+
+        if response.is_conflicting {
+            suspects.insert(self.target);
+            return Err(Unreachable::new(&io::Error::other(
+                "the replicas' histories conflict",
+            )));
+        }
+        Ok(())
+    }
+
+    /// Sends entries, along with this leader's history until the replica has accepted that.
+    async fn send_entries(
+        &mut self,
+        request: AppendEntriesRequest<GroupTypes>,
+        timeout: Duration,
+    ) -> Result<AppendResponse, Unreachable> {
+        let GroupNetwork {
+            client, metrics, ..
+        } = &self.network;
+        let vote = request.vote;
+        let claim = (!self.is_compared).then(|| lock(&client.history).claim(Some(vote)));
+        let covers_term = claim.as_ref().is_none_or(HistoryClaim::covers_term);
+        let was_confirmed = metrics.get().is_some_and(|metrics| {
+            has_confirmed(
+                &metrics.borrow(),
+                vote,
+                self.target.replica,
+                request.prev_log_id,
+            )
+        });
+
+        let mut response: AppendResponse = client
+            .call_with_claim(self.target, GroupMessage::Append(request), claim, timeout)
+            .await
+            .map_err(|error| Unreachable::new(&error))?;
+        self.is_compared = covers_term;
+
+        if was_confirmed && response.result.is_conflict() {
+            tracing::warn!(
+                group = %client.group,
+                node = format!("{:016x}", self.target.node),
+                "a replica has lost entries that it had confirmed, so its disk was set back; \
+                 rebuilding it after an election"
+            );
+            response.result = step_down(vote);
+        }
+        Ok(response)
+    }
+
     /// Returns whether a request would only announce a commit. openraft sends one after every
     /// write, and the next write would wait for its response. That write or the next heartbeat
     /// carries the same news.
@@ -126,12 +197,7 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         request: AppendEntriesRequest<GroupTypes>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
-        let GroupNetwork {
-            client,
-            liveness,
-            log,
-            ..
-        } = &self.network;
+        let GroupNetwork { liveness, log, .. } = &self.network;
         let vote = request.vote;
         if !is_consistent(&request) || self.delays_purge(&request) {
             return Err(unreachable(&io::Error::other(
@@ -147,19 +213,15 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
             // electing a new one.
             let synced = log.overlap.synced().await;
             synced.map_err(|error| unreachable(&error))?;
-            let probed = client.probe(self.target).await;
-            probed.map_err(|error| unreachable(&error))?;
+            self.compare_histories(vote).await?;
         }
         let (sent_at, synced) = (liveness.now(), log.overlap.synced());
         let last = request.entries.last().map(|entry| entry.log_id);
         let may_linger = last.filter(|_| entry_bytes(&request) < LINGER_BYTES_MAX);
         let last = last.or(request.prev_log_id);
-        let response = client.call(
-            self.target,
-            GroupMessage::Append(request),
-            option.hard_ttl(),
-        );
-        let response: AppendResponse = response.await.map_err(|error| unreachable(&error))?;
+        let response = self.send_entries(request, option.hard_ttl()).await?;
+
+        let GroupNetwork { liveness, log, .. } = &self.network;
         // I1: the response may commit entries, so the local copy must be durable too.
         synced.await.map_err(|error| unreachable(&error))?;
         self.is_unresponsive = false;
@@ -197,6 +259,8 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<u64>, StreamingError<GroupTypes, Fatal<u64>>> {
+        self.compare_histories(vote).await?;
+
         let data = snapshot.snapshot.into_inner();
         tokio::select! {
             closed = cancel => Err(closed.into()),

@@ -2,6 +2,7 @@
 //! node share.
 
 mod overlap;
+mod rollback;
 
 use std::{
     collections::VecDeque,
@@ -15,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use hermod_storage::internal::ReplicaHistory;
 use hermod_wal::{
     AppendError, AppendTicket, Batch, Log, LogReadError, LogReadLimit, ReadVisibility, Seq,
     StreamId,
@@ -38,6 +40,7 @@ use crate::{
     },
 };
 use overlap::SyncOverlap;
+pub(crate) use rollback::finish_discard;
 
 /// Maximum bytes of entries sent to a follower at once, unless a single entry is larger.
 const MAX_REPLICATION_BYTES: usize = 1 << 20;
@@ -63,6 +66,7 @@ pub(crate) struct GroupRaftLog {
     failed: CancellationToken,
     pub(crate) sync_times: Arc<SyncTimes>,
     pub(crate) overlap: Arc<SyncOverlap>,
+    pub(crate) history: Arc<Mutex<ReplicaHistory>>,
     /// The index after the last entry that has been queued for applying.
     pub(crate) committed: Arc<AtomicU64>,
     /// The index after the last entry that is to be purged, once no request needs it.
@@ -132,6 +136,7 @@ impl GroupRaftLog {
             failed,
             sync_times: Arc::new(SyncTimes::new(clock)),
             overlap: Arc::default(),
+            history: Arc::default(),
             committed: Arc::default(),
             purge_requested: Arc::default(),
         })
@@ -149,26 +154,6 @@ impl GroupRaftLog {
     /// Returns the ID of the last purged entry.
     pub(crate) fn purged(&self) -> io::Result<Option<GroupLogId>> {
         self.register("purged")
-    }
-
-    /// Returns where the log ended when it was last [discarded](Self::discard). This replica votes
-    /// for no candidate with less, including itself, just as if it still had those entries (I1).
-    pub(crate) fn vote_floor(&self) -> io::Result<Option<GroupLogId>> {
-        self.register("discarded")
-    }
-
-    /// Deletes all entries but keeps the vote. The log must then be opened again.
-    pub(crate) async fn discard(&self) -> io::Result<()> {
-        let Some(floor) = self.last_log_id().await?.max(self.vote_floor()?) else {
-            return Ok(());
-        };
-        let floor = codec::encode(&floor)?;
-        let discard = self.write_reserved(|batch| {
-            batch.remove(self.stream);
-            batch.unset(&self.register_name("purged"));
-            batch.set(&self.register_name("discarded"), &floor);
-        });
-        discard.await
     }
 
     /// Advances the stored vote to another replica's, so that earlier leaders are rejected.
@@ -254,6 +239,7 @@ impl GroupRaftLog {
         let ticket = ticket.await?;
         let mut cache = lock(&self.cache);
         for entry in entries {
+            lock(&self.history).append(entry.log_id);
             cache.push(entry);
         }
         Ok(ticket)
@@ -326,7 +312,10 @@ impl GroupRaftLog {
             () = self.failed.cancelled() => return Err(io::Error::other("the state machine failed")),
         }
         let (name, value) = (self.register_name("purged"), codec::encode(&id)?);
+        lock(&self.history).purge(id);
+        let history = codec::encode(lock(&self.history).committed())?;
         let purge = self.write_reserved(|batch| {
+            batch.set(&self.register_name(rollback::HISTORY), &history);
             batch.trim(self.stream, Seq(id.index + 1));
             batch.set(&name, &value);
         });
@@ -394,6 +383,7 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
 
     async fn save_vote(&mut self, vote: &GroupVote) -> Result<(), StorageError> {
         self.overlap.disable();
+        lock(&self.history).set_vote(*vote);
         let name = self.register_name("vote");
         let value = codec::encode(vote).map_err(|error| write_error(&error))?;
         let saved = self.write_reserved(|batch| batch.set(&name, &value)).await;
@@ -412,6 +402,7 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
 
     /// Not stored: a restarted replica learns it from the leader.
     async fn save_committed(&mut self, id: Option<GroupLogId>) -> Result<(), StorageError> {
+        lock(&self.history).commit(id);
         self.committed.store(next_index(id), Ordering::Relaxed);
         Ok(())
     }
@@ -454,6 +445,7 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
 
     async fn truncate(&mut self, id: GroupLogId) -> Result<(), StorageError> {
         *lock(&self.cache) = EntryCache::default();
+        lock(&self.history).truncate(id.index);
         let rewind = self.write_reserved(|batch| batch.rewind(self.stream, Seq(id.index)));
         rewind.await.map_err(|error| write_error(&error))
     }

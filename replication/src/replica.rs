@@ -11,7 +11,10 @@ use std::{
     time::Duration,
 };
 
-use hermod_wal::disk::Disk;
+use hermod_wal::{
+    Log,
+    disk::{Disk, DiskCapacity},
+};
 use openraft::{
     CommittedLeaderId, EntryPayload, SnapshotPolicy,
     raft::{AppendEntriesRequest, AppendEntriesResponse},
@@ -21,15 +24,16 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    conflict::ConflictSuspects,
     files::ReplicaFiles,
     liveness::PeerLiveness,
     network::GroupNetwork,
-    raft_log::GroupRaftLog,
+    raft_log::{GroupRaftLog, finish_discard},
     rpc::{GroupClient, ProbeResponse},
     shared_wal::SharedWal,
     state_machine::SegmentStateMachine,
     status::RepairStats,
-    sync::blocking,
+    sync::{blocking, lock},
     timing::{APPEND_TIMEOUT, VOTER_LEASE},
     transfer::TransferPacer,
     type_config::{
@@ -60,6 +64,18 @@ pub(crate) struct ReplicaSetup {
     pub(crate) repairs: Arc<Mutex<RepairStats>>,
 }
 
+impl ReplicaSetup {
+    /// Returns the shared Raft log, the usable disk space and the replica's files. Blocks.
+    fn open_files(self) -> io::Result<(Log, DiskCapacity, Arc<ReplicaFiles>)> {
+        let wal = self.wal.get()?;
+        let unchecked = ReplicaFiles::without_checkpoint(Arc::clone(&self.disk), self.dir.clone());
+        finish_discard(&wal, self.client.group, &unchecked)?;
+
+        let files = ReplicaFiles::open(self.disk, self.dir)?;
+        Ok((wal, files.usable_space()?, Arc::new(files)))
+    }
+}
+
 /// A running replica.
 pub(crate) struct Replica {
     pub(crate) client: GroupClient,
@@ -75,6 +91,7 @@ pub(crate) struct Replica {
     /// Locked while a segment is verified and repaired.
     pub(crate) repair_lock: tokio::sync::Mutex<()>,
     pub(crate) repairs: Arc<Mutex<RepairStats>>,
+    pub(crate) suspects: Arc<ConflictSuspects>,
     has_unanswered_append: AtomicBool,
     /// Free space on the local disk, less the headroom, as of the last maintenance.
     available_bytes: AtomicU64,
@@ -88,28 +105,32 @@ impl Replica {
     /// # Errors
     /// `InvalidData` if its data is damaged.
     pub(crate) async fn start(setup: &ReplicaSetup, as_sole_voter: bool) -> io::Result<Self> {
-        let (disk, dir) = (Arc::clone(&setup.disk), setup.dir.clone());
-        let wal = Arc::clone(&setup.wal);
-        let opened = blocking(move || {
-            let files = ReplicaFiles::open(disk, dir)?;
-            Ok((wal.get()?, files.usable_space()?, Arc::new(files)))
-        });
-        let (wal, space, files) = opened.await?;
-        let (client, failed) = (setup.client.clone(), CancellationToken::new());
+        let owned_setup = setup.clone();
+        let (wal, space, files) = blocking(move || owned_setup.open_files()).await?;
+        let mut client = setup.client.clone();
+        let failed = CancellationToken::new();
         let checkpoints = files.checkpoints();
         let checkpointed = checkpoints.borrow().applied;
         let mut log =
             GroupRaftLog::open(wal, client.group, checkpoints, failed.clone(), setup.clock)?;
+        log.load_history().await?;
+        client.history = Arc::clone(&log.history);
         align_with_checkpoint(&mut log, checkpointed).await?;
         let is_empty = log.last_log_id().await?.is_none();
         if is_empty && log.vote_floor()?.is_some() {
-            // The replica was removed from the group, and may have crashed while deleting its files.
+            // Any files are left over from an interrupted removal or transfer.
             let files = Arc::clone(&files);
             blocking(move || files.delete_all()).await?;
         } else if is_empty && setup.founders.contains(&client.local) {
             // Every founder starts with the same entry, so any majority of them can elect a leader.
             append_membership(&log, GroupLogId::default(), &setup.founders).await?;
         }
+
+        let marker_files = Arc::clone(&files);
+        let marked = blocking(move || Ok(marker_files.open_commit_marker())).await?;
+        lock(&log.history).commit(checkpointed);
+        lock(&log.history).commit(marked);
+
         if as_sole_voter {
             force_sole_voter(log.clone(), client.local).await?;
         }
@@ -121,14 +142,19 @@ impl Replica {
             files: Arc::clone(&files),
             log: log.clone(),
             pacer: Arc::clone(&setup.pacer),
+            suspects: Arc::default(),
+            metrics: Arc::default(),
         };
         let machine = SegmentStateMachine {
             files: Arc::clone(&files),
             failed: failed.clone(),
         };
         let config = Arc::new(openraft_config());
-        let raft = GroupRaft::new(client.local.replica, config, network, log.clone(), machine);
+        let id = client.local.replica;
+        let raft = GroupRaft::new(id, config, network.clone(), log.clone(), machine);
         let raft = raft.await.map_err(io::Error::other)?;
+        network.metrics.get_or_init(|| raft.metrics());
+
         Ok(Self {
             client,
             raft,
@@ -140,6 +166,7 @@ impl Replica {
             heartbeat_pause: tokio::sync::Mutex::default(),
             repair_lock: tokio::sync::Mutex::default(),
             repairs: Arc::clone(&setup.repairs),
+            suspects: network.suspects,
             has_unanswered_append: AtomicBool::new(false),
             available_bytes: space.available_bytes.into(),
             failed,
@@ -170,6 +197,8 @@ impl Replica {
             has_leader: is_leader || self.liveness.is_bound_to_leader(),
             is_leader,
             last_log: self.log.last_log_id().await?,
+            is_rebuilding: !self.may_campaign().await?,
+            is_conflicting: false,
         })
     }
 
@@ -209,8 +238,14 @@ impl Replica {
             let drained = timeout(APPEND_TIMEOUT, self.raft.with_raft_state(|_| ())).await?;
             drained.map_err(io::Error::other)?;
         }
+        let leader_commit = request.leader_commit;
         let response = self.raft.append_entries(request).await;
         self.has_unanswered_append.store(false, Ordering::Relaxed);
+
+        if let (Ok(AppendEntriesResponse::Conflict), Some(committed)) = (&response, leader_commit) {
+            // I1: this replica cannot tell whether it never had the entries, or has lost them.
+            self.log.raise_vote_floor(committed).await?;
+        }
         response.map_err(io::Error::other)
     }
 
@@ -230,7 +265,7 @@ impl Replica {
         });
     }
 
-    /// Returns whether the log is at least as recent as any that this replica has discarded.
+    /// Returns whether the log is at least as recent as any that this replica may have lost.
     pub(crate) async fn may_campaign(&self) -> io::Result<bool> {
         Ok(self.log.last_log_id().await? >= self.log.vote_floor()?)
     }

@@ -3,11 +3,11 @@
 //! A leader tells a removed replica nothing, so one that hears from no leader asks all nodes. It
 //! keeps its vote and the position at which its log ended, and can be added again like a new one.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, time::Duration};
 
 use tokio::time::sleep;
 
-use crate::{replica::Replica, survey, sync::blocking, type_config::GroupVote};
+use crate::{replica::Replica, survey, type_config::GroupVote};
 
 /// How long a replica goes without a leader before it asks. It far exceeds a leader's lease, so the
 /// answer cannot come from the predecessor of a leader that has added this replica again.
@@ -36,11 +36,21 @@ async fn confirm_removal(replica: &Replica) -> Option<GroupVote> {
     let last_log = replica.log.last_log_id().await.ok()?;
     let reports = survey::own_group(&replica.client).await;
     let leader = reports.into_iter().find(|report| {
-        report.leads_without_caller
-            && report.applied >= last_log
-            && !report.members.contains(&replica.client.local)
-    });
-    leader.map(|leader| leader.vote)
+        report.leads_without_caller && !report.members.contains(&replica.client.local)
+    })?;
+
+    if replica
+        .client
+        .probe(leader.member)
+        .await
+        .ok()?
+        .is_conflicting
+    {
+        // I6: this may be the only copy of acknowledged messages.
+        replica.suspects.insert(leader.member);
+        return None;
+    }
+    (leader.applied >= last_log).then_some(leader.vote)
 }
 
 /// Deletes a stopped replica's entries and segments, if it is still not a member.
@@ -51,10 +61,9 @@ pub(crate) async fn delete_data(replica: &Replica) -> io::Result<()> {
     };
     let mut log = replica.log.clone();
     log.raise_vote(vote).await?;
-    // After a crash in between, the replica restarts from its checkpoint, and is removed again.
-    log.discard().await?;
-    let files = Arc::clone(&replica.files);
-    blocking(move || files.delete_all()).await?;
+    if let Some(floor) = log.last_log_id().await?.max(log.vote_floor()?) {
+        log.discard(floor).await?;
+    }
     tracing::info!(group = %replica.client.group, "this node is no longer a replica of a buffer group; deleted its copy");
     Ok(())
 }

@@ -1,8 +1,12 @@
 //! The messages that replicas send each other, and the client that sends them.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use hermod_storage::channel::{RpcChannel, RpcError, RpcRequest, RpcTopic};
+use hermod_storage::internal::{HistoryClaim, ReplicaHistory};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -10,6 +14,7 @@ use crate::{
     codec,
     files::SegmentChunk,
     state::GroupState,
+    sync::lock,
     timing::PROBE_TIMEOUT,
     type_config::{GroupId, GroupLogId, GroupMember, GroupTypes, GroupVote},
 };
@@ -41,6 +46,9 @@ pub(crate) struct GroupRequest {
     pub(crate) group: GroupId,
     pub(crate) replica: u64,
     pub(crate) message: GroupMessage,
+    /// The sender's history. A replica whose own conflicts with it answers nothing but a probe.
+    #[serde(deserialize_with = "codec::trailing")]
+    pub(crate) claim: Option<HistoryClaim>,
 }
 
 /// Variants are encoded by index, so their order must not change.
@@ -93,12 +101,22 @@ pub(crate) struct AppendResponse {
 
 /// A replica's view of its group.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the wire format can only be extended"
+)]
 pub(crate) struct ProbeResponse {
     /// Whether it leads with a quorum, or has recently heard from a leader.
     pub(crate) has_leader: bool,
     /// Whether it leads with a quorum.
     pub(crate) is_leader: bool,
     pub(crate) last_log: Option<GroupLogId>,
+    /// Whether it lacks entries that it may once have confirmed.
+    #[serde(deserialize_with = "codec::trailing")]
+    pub(crate) is_rebuilding: bool,
+    /// Whether its history conflicts with the sender's.
+    #[serde(deserialize_with = "codec::trailing")]
+    pub(crate) is_conflicting: bool,
 }
 
 /// Sends requests to the replicas of one group.
@@ -108,6 +126,8 @@ pub(crate) struct GroupClient {
     pub(crate) local: GroupMember,
     pub(crate) channel: Arc<dyn RpcChannel>,
     pub(crate) directory: Arc<dyn NodeDirectory>,
+    /// Empty unless the local replica is running.
+    pub(crate) history: Arc<Mutex<ReplicaHistory>>,
 }
 
 impl GroupClient {
@@ -115,6 +135,18 @@ impl GroupClient {
         &self,
         to: GroupMember,
         message: GroupMessage,
+        timeout: Duration,
+    ) -> Result<T, RpcError> {
+        let claim = lock(&self.history).claim(None);
+        self.call_with_claim(to, message, Some(claim), timeout)
+            .await
+    }
+
+    pub(crate) async fn call_with_claim<T: DeserializeOwned>(
+        &self,
+        to: GroupMember,
+        message: GroupMessage,
+        claim: Option<HistoryClaim>,
         timeout: Duration,
     ) -> Result<T, RpcError> {
         let Some(NodeAddress { cluster, address }) = self.directory.address(to.node) else {
@@ -136,6 +168,7 @@ impl GroupClient {
             group: self.group,
             replica: to.replica,
             message,
+            claim,
         });
         let request = RpcRequest {
             cluster,

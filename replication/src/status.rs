@@ -43,7 +43,8 @@ pub struct RepairStats {
 pub struct ReplicaStatus {
     /// The replica and its node.
     pub member: GroupMember,
-    /// Whether it counts toward the quorum. A new replica does not until it has caught up.
+    /// Whether it counts toward the quorum. A replica that is new, or whose disk may have been set
+    /// back, does not until it has caught up.
     pub is_voter: bool,
     /// Whether it leads the group and has a quorum.
     pub is_leader: bool,
@@ -61,7 +62,7 @@ pub(crate) async fn gather(replica: &Replica) -> GroupStatus {
         } else {
             replica.client.probe(member).await.ok()
         };
-        (member, response)
+        (member, response.filter(|response| !response.is_conflicting))
     });
     let responses = join_all(probes).await;
     let last_logs = responses
@@ -72,7 +73,8 @@ pub(crate) async fn gather(replica: &Replica) -> GroupStatus {
         .into_iter()
         .map(|(member, response)| ReplicaStatus {
             member,
-            is_voter: is_voter(membership, member.replica),
+            is_voter: is_voter(membership, member.replica)
+                && !response.is_some_and(|response| response.is_rebuilding),
             is_leader: response.is_some_and(|response| response.is_leader),
             lag: response.map(|response| end.saturating_sub(next_index(response.last_log))),
         })

@@ -7,6 +7,7 @@ mod durability;
 mod healing;
 mod membership;
 mod repair;
+mod restored_disks;
 mod sessions;
 mod sim;
 mod sweep;

@@ -183,6 +183,10 @@ fn run(seed: u64) {
     cluster.network.set_quality(links);
     cluster.heal();
     cluster.assert_converges();
+    // No disk was set back, so a conflict would be a false alarm.
+    for node in cluster.all() {
+        assert_eq!(crate::restored_disks::conflicts(&mut cluster, node), []);
+    }
     let model = &cluster.models[0];
     let summary = format!(
         "at {:.2?}: {} batches in {} sessions, {} chunks transferred",

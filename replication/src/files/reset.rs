@@ -8,7 +8,7 @@ use std::{
 
 use hermod_wal::disk::Disk;
 
-use super::{QUARANTINE_PREFIX, ReplicaFiles, checkpoint};
+use super::{QUARANTINE_PREFIX, ReplicaFiles, checkpoint, commit_marker};
 use crate::state::GroupState;
 
 impl ReplicaFiles {
@@ -38,6 +38,7 @@ impl ReplicaFiles {
 
     /// Deletes the checkpoint and all segments. Quarantined files are kept.
     pub(crate) fn delete_all(&self) -> io::Result<()> {
+        self.remove_if_present(&self.dir.join(commit_marker::FILE))?;
         self.remove_if_present(&self.dir.join(checkpoint::FILE))?;
         self.disk.sync_dir(&self.dir)?;
         self.delete_segments(&(0..u64::MAX))

@@ -202,6 +202,12 @@ impl Cluster {
         self.start(node);
     }
 
+    /// Starts a stopped node from an earlier copy of its disk.
+    pub(crate) fn start_from(&mut self, node: usize, copy: SimDisk) {
+        self.nodes[node].disk = NodeDisk::new(copy);
+        self.start(node);
+    }
+
     /// Freezes or thaws a node, as SIGSTOP and SIGCONT do.
     pub(crate) fn set_paused(&mut self, node: usize, is_paused: bool) {
         if let Some(process) = &mut self.nodes[node].process {

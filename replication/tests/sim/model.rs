@@ -79,6 +79,13 @@ impl GroupModel {
         }
     }
 
+    /// Accepts that the group continues from an earlier state.
+    pub(crate) fn forget(&mut self) {
+        self.durable.clear();
+        self.pending.clear();
+        self.session = None;
+    }
+
     /// Returns the sequence number after the last durable record.
     pub(crate) fn end(&self) -> u64 {
         self.durable.last_key_value().map_or(0, |(seq, _)| seq + 1)
