@@ -5,8 +5,8 @@ use hermod_engine::{BreakerState, OnOutage, SinkFlow};
 use hermod_sdk::ErrorKind;
 
 use crate::kit::{
-    MemorySink, MemorySource, engine, numbered_messages, open_log, plan, pull_source, sink_plan,
-    wait_until,
+    MemorySink, MemorySource, WriteAction, engine, numbered_messages, open_log, plan, pull_source,
+    sink_plan, wait_until,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,4 +98,27 @@ async fn rejected_batch_reduces_size_of_following_batches() {
     assert_eq!(sink.ids(), expected);
     let batches = sink.state.batches.lock().unwrap().clone();
     assert!(batches[..3].iter().all(|size| *size <= 55), "{batches:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_trial_neither_closes_nor_reopens_the_circuit_breaker() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let source = MemorySource::new(numbered_messages(1));
+    let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
+    sink.set_down(true);
+    let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    let breaker = || workflow.flows()[0].breaker;
+    wait_until("the breaker opens", || breaker() != BreakerState::Closed).await;
+
+    sink.set_down(false);
+    wait_until("the trial is settled", || workflow.status().buffered == 0).await;
+    assert_eq!(breaker(), BreakerState::HalfOpen);
+
+    sink.set_responder(|_| WriteAction::Write);
+    source.add(numbered_messages(1));
+    drop(source.finite());
+    workflow.ended().await;
+    assert_eq!(breaker(), BreakerState::Closed);
 }

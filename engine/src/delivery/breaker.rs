@@ -46,7 +46,7 @@ struct BreakerHistory {
     consecutive_failures: u32,
     /// End time of each recent write, and whether it failed with an outage.
     recent: VecDeque<(Instant, bool)>,
-    /// The pause after the latest failure. Cleared when the sink responds again.
+    /// The pause after the latest failure. Cleared when a write succeeds.
     pause: Option<BreakerPause>,
     backoff: Backoff,
     /// Whether a writer is currently probing the sink.
@@ -118,9 +118,18 @@ impl CircuitBreaker {
         }
     }
 
-    /// Records that the sink responded to a write started at the given time, whether or not it
-    /// accepted the messages.
-    pub(super) fn record_response(&self, started: Instant) {
+    /// Records that the sink rejected messages for their content. That neither closes nor reopens
+    /// the breaker: a gateway can reject a request while the service behind it is down.
+    pub(super) fn record_data_error(&self) {
+        let mut history = self.lock();
+        if history.pause.is_none() {
+            history.record(false);
+            history.consecutive_failures = 0;
+        }
+    }
+
+    /// Records that the sink accepted messages in a write started at the given time.
+    pub(super) fn record_success(&self, started: Instant) {
         let mut history = self.lock();
         history.record(false);
         history.consecutive_failures = 0;
@@ -216,7 +225,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn opens_after_consecutive_failures_and_closes_on_first_response() {
+    async fn opens_after_consecutive_failures_and_closes_on_first_success() {
         let breaker = CircuitBreaker::new(Duration::from_hours(1));
         for _ in 1..CONSECUTIVE_FAILURES_MAX {
             assert!(!fail(&breaker));
@@ -238,7 +247,7 @@ mod tests {
             );
             max_pause = (max_pause * 2).min(PAUSE_MAX);
         }
-        breaker.record_response(Instant::now());
+        breaker.record_success(Instant::now());
         assert_eq!(breaker.state(), BreakerState::Closed);
         assert!(!fail(&breaker));
     }
@@ -248,7 +257,7 @@ mod tests {
         let breaker = CircuitBreaker::new(Duration::from_hours(1));
         let write = |n: usize, step: Duration| {
             if n.is_multiple_of(2) {
-                breaker.record_response(Instant::now());
+                breaker.record_success(Instant::now());
                 return (false, step);
             }
             (fail(&breaker), step)
@@ -280,9 +289,9 @@ mod tests {
         let waited = tokio::time::timeout(Duration::from_mins(10), &mut other).await;
         assert!(waited.is_err());
         // A response to a write from before the outage does not close the breaker.
-        breaker.record_response(started - WAIT);
+        breaker.record_success(started - WAIT);
         assert_eq!(breaker.state(), BreakerState::HalfOpen);
-        breaker.record_response(Instant::now());
+        breaker.record_success(Instant::now());
         drop(probe);
         assert!(other.await.is_none());
     }

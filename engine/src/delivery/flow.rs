@@ -87,12 +87,17 @@ impl FlowControl {
     /// Records that the sink accepted messages in a write started at the given time.
     pub(super) fn record_success(&self, messages: usize, started: Instant) {
         self.batch_size.record_latency(messages, started.elapsed());
-        self.breaker.record_response(started);
+        self.breaker.record_success(started);
     }
 
-    /// Records that the sink responded without accepting anything.
-    pub(super) fn record_response(&self, started: Instant) {
-        self.breaker.record_response(started);
+    /// Records that the sink accepted some messages, and asked to wait before the rest.
+    pub(super) fn record_throttling(&self, started: Instant) {
+        self.breaker.record_success(started);
+    }
+
+    /// Records that the sink rejected messages and accepted none.
+    pub(super) fn record_data_error(&self) {
+        self.breaker.record_data_error();
     }
 
     /// Records that the sink rejected a whole batch.

@@ -28,9 +28,13 @@ pub(super) enum BatchWriteEnd {
 
 /// The outcome of one write attempt.
 enum AttemptOutcome {
-    /// Some messages were written or settled; reset the backoff.
+    /// Some messages were written; reset the backoff.
     Progress,
-    /// No progress; wait at least this long.
+    /// Some messages were written; wait at least this long before the rest.
+    Throttled(Duration),
+    /// Nothing was written, but rejected messages were dead-lettered; reset the backoff.
+    DeadLettered,
+    /// Nothing was written because of a rejection; wait at least this long.
     Wait(Duration),
     /// The sink is unreachable; wait at least this long.
     Unreachable(Duration),
@@ -117,7 +121,7 @@ impl SinkDelivery {
                 }
                 Err(error) => match error.kind().policy() {
                     ErrorPolicy::DeadLetter if batch.is_divisible() => {
-                        self.flow.record_response(started);
+                        self.flow.record_data_error();
                         return Ok(BatchWriteEnd::Rejected(batch));
                     }
                     ErrorPolicy::DeadLetter => self.handle_rejection(&mut batch, &error).await?,
@@ -215,8 +219,18 @@ impl SinkDelivery {
                 self.flow.back_off(started, Duration::ZERO).await;
                 attempts.backoff.reset();
             }
+            AttemptOutcome::DeadLettered => {
+                self.flow.record_data_error();
+                attempts.backoff.reset();
+            }
+            AttemptOutcome::Throttled(min_wait) => {
+                self.flow.record_throttling(started);
+                if !rest.is_empty() {
+                    tokio::time::sleep(min_wait.max(attempts.backoff.next_delay())).await;
+                }
+            }
             AttemptOutcome::Wait(min_wait) => {
-                self.flow.record_response(started);
+                self.flow.record_data_error();
                 if !rest.is_empty() {
                     tokio::time::sleep(min_wait.max(attempts.backoff.next_delay())).await;
                 }
@@ -380,8 +394,12 @@ impl SinkDelivery {
         self.dead_letter(dead_letters).await?;
         Ok(if give_up && written == 0 && !rejected {
             AttemptOutcome::GaveUp
-        } else if made_progress && wait.is_zero() {
+        } else if written > 0 && wait.is_zero() {
             AttemptOutcome::Progress
+        } else if written > 0 {
+            AttemptOutcome::Throttled(wait)
+        } else if made_progress && wait.is_zero() {
+            AttemptOutcome::DeadLettered
         } else if is_outage && !made_progress {
             AttemptOutcome::Unreachable(wait)
         } else {
