@@ -9,6 +9,7 @@ mod lookups;
 mod matcher;
 mod numeral;
 pub(crate) mod operator;
+mod operator_inputs;
 mod passthrough;
 mod predicate;
 mod schema_gate;
@@ -18,6 +19,7 @@ mod sink_set;
 mod step;
 mod timestamp;
 mod topology;
+mod value;
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -46,7 +48,7 @@ pub(crate) use step::{
     DECODE, ENCODE, GO_FUNCTIONS, LookupStep, UNFINISHED, lookup_query, stateful_kind,
 };
 pub use step::{StepTypeInfo, node_types};
-pub(crate) use timestamp::parse_timestamp;
+pub(crate) use timestamp::{read_timestamp, timestamp_at};
 
 /// A step's identity, for metrics and display.
 #[derive(Clone, Debug)]
@@ -187,6 +189,7 @@ impl CompiledGraph {
                 kind: self.step_infos[index].kind,
                 logic: stateful.operator.clone(),
                 output_labels: branches.collect(),
+                inputs: self.operator_inputs(index, stateful.distinguishes_inputs),
             };
             Some((stateful.sink?, operator))
         });

@@ -4,6 +4,7 @@
 //! [`ingress`] accepts pushed messages, and drops repeated requests ([`idempotency`]). Both
 //! acknowledge a message only once the workflow's acknowledgment level holds (I1).
 
+pub(crate) mod alignment;
 pub(crate) mod idempotency;
 pub(crate) mod ingress;
 pub(crate) mod merged_source;

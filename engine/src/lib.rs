@@ -64,6 +64,7 @@ pub use ingest::ingress::{Ingress, SubmitError};
 pub use observe::counters::{EdgeCount, GraphCounts, LastError, StepCount};
 pub use observe::flow::{BreakerState, SinkFlow};
 pub use observe::metrics::EngineMetrics;
+pub use observe::operators::OperatorStatus;
 pub use observe::preview::MessagePreview;
 pub use observe::spans::{MessageSpan, SpanKind, SpanRecorder};
 pub use observe::status::{

@@ -4,6 +4,7 @@
 pub(crate) mod counters;
 pub(crate) mod flow;
 pub(crate) mod metrics;
+pub(crate) mod operators;
 pub(crate) mod preview;
 pub(crate) mod spans;
 pub(crate) mod status;

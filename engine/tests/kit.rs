@@ -1,5 +1,6 @@
 //! Scriptable in-memory sources and sinks, and builders for workflow plans that use them.
 
+mod operator;
 mod sink;
 mod source;
 
@@ -17,6 +18,7 @@ use hermod_sdk::{
 use hermod_wal::{Log, LogOptions};
 use serde_json::{Value, json};
 
+pub(crate) use operator::operator_plan;
 pub(crate) use sink::{MemorySink, WriteAction};
 pub(crate) use source::{IndexPosition, MemorySource};
 

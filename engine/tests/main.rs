@@ -29,5 +29,7 @@ mod replays;
 mod restart;
 mod schemas;
 mod shutdown;
+mod sql_equivalence;
 mod stateful_operators;
 mod trace;
+mod watermarks;

@@ -167,10 +167,7 @@ async fn i3_message_rejected_by_operator_is_dead_lettered_and_replayable() {
     wait_until("two are written", || sink.count() == 2).await;
     let dlq = workflow.dead_letters().unwrap();
     let dead_letter = dlq.list(0, 10).unwrap().remove(0);
-    assert_eq!(
-        dead_letter.reason,
-        "`n` is not a number of at most 38 digits"
-    );
+    assert_eq!(dead_letter.reason, "`n` is not a number");
     workflow
         .replay_as(dead_letter.seq, r#"{"n":3}"#.into())
         .await

@@ -25,6 +25,10 @@ pub struct SourceCapabilities {
     /// Whether the messages up to the next one with a position form a transaction. If so, a sink
     /// receives them in one batch, up to [`TRANSACTION_BYTES_MAX`].
     pub transactions: bool,
+    /// Whether each part of the source's position is a partition with its own order, and thus its
+    /// own watermark. Such a source should announce its partitions in a batch without messages, and
+    /// name only a message's own partition in the message's position.
+    pub partitions: bool,
 }
 
 /// Maximum size of a transaction that is written as one batch, in bytes. Larger transactions are
@@ -41,6 +45,7 @@ impl SourceCapabilities {
                 ResumeMode::Never
             },
             transactions: false,
+            partitions: false,
         }
     }
 
@@ -50,7 +55,15 @@ impl SourceCapabilities {
         Self {
             resumes: ResumeMode::Anywhere,
             transactions: false,
+            partitions: false,
         }
+    }
+
+    /// Treats the parts of the source's position as partitions.
+    #[must_use]
+    pub const fn with_partitions(mut self) -> Self {
+        self.partitions = true;
+        self
     }
 
     /// Sets how the source resumes after an interruption.

@@ -85,6 +85,29 @@ impl<'a> Decimal<'a> {
         })
     }
 
+    /// Returns the one spelling that all equal numbers share: no exponent, plus sign or redundant
+    /// zero. Returns `None` if it would have more than [`Decimal::DIGITS_MAX`] digits before the
+    /// point, or as many zeros after it.
+    pub fn canonical(&self) -> Option<String> {
+        let digits: String = self.digits().map(char::from).collect();
+        let digits = digits.trim_end_matches('0');
+        if digits.is_empty() {
+            return Some("0".to_owned());
+        }
+
+        let sign = if self.negative { "-" } else { "" };
+        let shift = usize::try_from(self.point.unsigned_abs())
+            .ok()
+            .filter(|shift| *shift <= Self::DIGITS_MAX)?;
+        Some(if self.point <= 0 {
+            format!("{sign}0.{}{digits}", "0".repeat(shift))
+        } else if shift >= digits.len() {
+            format!("{sign}{digits:0<shift$}")
+        } else {
+            format!("{sign}{}.{}", &digits[..shift], &digits[shift..])
+        })
+    }
+
     /// Compares by value.
     pub fn compare(&self, other: &Self) -> Ordering {
         let sign = |number: &Self| match (number.is_zero(), number.negative) {

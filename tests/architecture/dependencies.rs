@@ -141,6 +141,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-language",
             "hermod-schemas",
             "hermod-sdk",
+            "hermod-testkit",
             "hermod-wal",
         ],
     },

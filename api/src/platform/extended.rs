@@ -9,7 +9,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use hermod_engine::TableSummary;
+use hermod_engine::{OperatorStatus, TableSummary};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -168,10 +168,13 @@ pub struct SinkStateExtension {
     /// retained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
-    /// Number of messages that a `wait` or `collect` step holds, in addition to its backlog. Absent
-    /// if there are none.
+    /// Number of messages, open windows or unmatched rows that a stateful step holds, in addition
+    /// to its backlog. Absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<u64>,
+    /// The watermark, late events and state size of a stateful step. Absent for other sinks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operator: Option<OperatorStatus>,
     /// Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
     /// unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]

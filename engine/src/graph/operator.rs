@@ -6,6 +6,7 @@
 mod codec;
 mod context;
 mod decimal;
+mod input;
 mod simulator;
 mod store;
 mod watermark;
@@ -18,8 +19,9 @@ use hermod_sdk::{Message, Text, TransformError};
 use crate::storage::envelope::{self, RowSchemaEncoding};
 
 pub(crate) use codec::{StateDecoder, StateEncoder};
-pub(crate) use context::{OperatorContext, OperatorTiming};
+pub(crate) use context::{LATE, OperatorContext, OperatorTiming};
 pub(crate) use decimal::ExactDecimal;
+pub(crate) use input::{OperatorInput, label_side};
 pub(crate) use simulator::OperatorSimulator;
 pub(crate) use store::{OperatorStateStore, StateDelta};
 pub(crate) use watermark::EventTimeClock;
@@ -48,6 +50,11 @@ pub(crate) trait StatefulOperator: Send + Sync {
         message: Message,
         desk: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError>;
+
+    /// Returns the operator's clock, if it works in event time.
+    fn clock(&self) -> Option<&EventTimeClock> {
+        None
+    }
 
     /// Advances the watermark to just before an upcoming message, which may close windows.
     fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {
@@ -83,7 +90,7 @@ pub(crate) trait StatefulOperator: Send + Sync {
         false
     }
 
-    /// Returns the number of input messages that are stored to be emitted later.
+    /// Returns the number of messages or open windows that are stored to be emitted later.
     fn held_messages(&self, store: &OperatorStateStore) -> u64 {
         let _ = store;
         0
@@ -98,4 +105,5 @@ pub(crate) struct StatefulStep {
     pub(crate) logic: Arc<dyn StatefulOperator>,
     /// Labels of the outgoing edges.
     pub(crate) output_labels: Vec<Text>,
+    pub(crate) inputs: Vec<OperatorInput>,
 }

@@ -1,18 +1,217 @@
-//! Parses timestamps in messages.
+//! Reads timestamps in messages.
+//!
+//! A spelling is accepted only if it has one meaning, which rules out `01/02/2026`.
 
-use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use hermod_sdk::{Decimal, Message, TransformError, get_path};
+use jiff::{
+    Timestamp, ZonedDateTime,
+    civil::DateTime,
+    fmt::{rfc2822, strtime},
+    tz::TimeZone,
+};
+use serde_json::Value;
 
-/// Parses an RFC 3339 timestamp, a Unix timestamp in seconds or milliseconds, or a local time in
-/// `zone`.
-pub(crate) fn parse_timestamp(text: &str, zone: &TimeZone) -> Option<Timestamp> {
-    if let Ok(number) = text.parse::<i64>() {
-        // Eleven digits of seconds reach the year 5138.
-        return if number.unsigned_abs() < 100_000_000_000 {
-            Timestamp::from_second(number).ok()
-        } else {
-            Timestamp::from_millisecond(number).ok()
-        };
+/// The units of a Unix timestamp: the magnitude below which each applies, and its number of decimal
+/// places down to a nanosecond. Seconds reach the year 5138, and the others the year 9999.
+const UNIX_UNITS: [(u128, usize); 4] = [
+    (100_000_000_000, 9),
+    (253_402_300_800_000, 6),
+    (253_402_300_800_000_000, 3),
+    (u128::MAX, 0),
+];
+
+/// Spellings besides ISO 8601 and RFC 2822.
+const FORMATS: [&str; 9] = [
+    "%Y/%m/%d %H:%M:%S%.f",
+    "%Y/%m/%d %H:%M",
+    "%Y/%m/%d",
+    "%d.%m.%Y %H:%M:%S%.f",
+    "%d.%m.%Y %H:%M",
+    "%d.%m.%Y",
+    // Web server logs.
+    "%d/%b/%Y:%H:%M:%S %z",
+    // C's `asctime`, and the same with an offset.
+    "%a %b %e %H:%M:%S %Y",
+    "%a %b %e %H:%M:%S %z %Y",
+];
+
+/// Reads the timestamp at a path in a message's payload.
+///
+/// # Errors
+/// Fails if the field is missing or is not a timestamp.
+pub(crate) fn timestamp_at(
+    message: &mut Message,
+    path: &str,
+    zone: &TimeZone,
+) -> Result<Timestamp, TransformError> {
+    let root = message
+        .payload
+        .value()
+        .map_err(|error| TransformError::new(error.to_string()))?;
+    let value = get_path(root, path)
+        .filter(|value| !value.is_null())
+        .ok_or_else(|| TransformError::new(format!("`{path}` is missing")))?;
+
+    read_timestamp(value, zone).ok_or_else(|| {
+        TransformError::new(format!(
+            "`{path}` is not a timestamp; use a `convert` step with a `format` to read it"
+        ))
+    })
+}
+
+/// Reads a timestamp. One without an offset is a local time in `zone`.
+pub(crate) fn read_timestamp(value: &Value, zone: &TimeZone) -> Option<Timestamp> {
+    match value {
+        Value::Number(number) => parse_unix(number.as_str()),
+        Value::String(text) => parse_text(text.trim(), zone),
+        // MongoDB's Extended JSON.
+        Value::Object(fields) => {
+            let date = fields.get("$date")?;
+            match date.get("$numberLong") {
+                Some(ms) => Timestamp::from_millisecond(ms.as_str()?.parse().ok()?).ok(),
+                None => read_timestamp(date, zone),
+            }
+        }
+        _ => None,
     }
-    let zoned = text.parse::<Timestamp>().ok();
-    zoned.or_else(|| zone.to_timestamp(text.parse::<DateTime>().ok()?).ok())
+}
+
+fn parse_text(text: &str, zone: &TimeZone) -> Option<Timestamp> {
+    parse_compact(text, zone)
+        .or_else(|| parse_unix(text))
+        .or_else(|| parse_iso(text, zone))
+        .or_else(|| rfc2822::DateTimeParser::new().parse_timestamp(text).ok())
+        .or_else(|| parse_formatted(text, zone))
+        .or_else(|| parse_with_separate_zone(text))
+}
+
+/// Parses `20260105` and `20260105100000`. As Unix timestamps, they would be in 1970 and 2612.
+fn parse_compact(text: &str, zone: &TimeZone) -> Option<Timestamp> {
+    let has_century = text.starts_with("19") || text.starts_with("20");
+    if !has_century || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    match text.len() {
+        8 => parse_iso(text, zone),
+        14 => parse_iso(&format!("{}T{}", &text[..8], &text[8..]), zone),
+        _ => None,
+    }
+}
+
+fn parse_unix(text: &str) -> Option<Timestamp> {
+    let places_of = |whole: i128| {
+        UNIX_UNITS
+            .into_iter()
+            .find_map(|(limit, places)| (whole.unsigned_abs() < limit).then_some(places))
+    };
+    let nanoseconds = if let Ok(whole) = text.parse::<i128>() {
+        whole * 10_i128.pow(places_of(whole)? as u32)
+    } else {
+        let number = Decimal::parse(text)?.canonical()?;
+        let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
+        let places = places_of(whole.parse().ok()?)?;
+        format!("{whole}{fraction:0<places$.places$}")
+            .parse()
+            .ok()?
+    };
+
+    let seconds = i64::try_from(nanoseconds / 1_000_000_000).ok()?;
+    Timestamp::new(seconds, (nanoseconds % 1_000_000_000) as i32).ok()
+}
+
+fn parse_iso(text: &str, zone: &TimeZone) -> Option<Timestamp> {
+    if let Ok(time) = text.parse() {
+        return Some(time);
+    }
+    if text.ends_with(']') {
+        return Some(text.parse::<ZonedDateTime>().ok()?.timestamp());
+    }
+    zone.to_timestamp(text.parse().ok()?).ok()
+}
+
+fn parse_formatted(text: &str, zone: &TimeZone) -> Option<Timestamp> {
+    let parsed = FORMATS
+        .iter()
+        .find_map(|format| strtime::parse(format, text).ok())
+        // With a two-digit year, the order of the fields is unknown.
+        .filter(|parsed| parsed.year().is_some_and(|year| year >= 1000))?;
+    if parsed.offset().is_some() {
+        return parsed.to_timestamp().ok();
+    }
+    zone.to_timestamp(parsed.to_datetime().ok()?).ok()
+}
+
+/// Parses a local time followed by ` +0100`, ` +0100 CET`, ` UTC` or ` Europe/Berlin`.
+fn parse_with_separate_zone(text: &str) -> Option<Timestamp> {
+    if let Some(index) = text.find(" +").or_else(|| text.find(" -")) {
+        let offset = text[index..].split_whitespace().next()?;
+        return format!("{}{offset}", &text[..index]).parse().ok();
+    }
+
+    let (local, name) = text.rsplit_once(' ')?;
+    let zone = match name {
+        "UTC" | "GMT" | "Z" => TimeZone::UTC,
+        // Other abbreviations stand for several zones.
+        _ if name.contains('/') => TimeZone::get(name).ok()?,
+        _ => return None,
+    };
+    match local.parse::<DateTime>() {
+        Ok(_) => parse_iso(local, &zone),
+        Err(_) => parse_formatted(local, &zone),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(value: &Value) -> Option<String> {
+        let berlin = TimeZone::get("Europe/Berlin").unwrap();
+        read_timestamp(value, &berlin).map(|time| time.to_string())
+    }
+
+    #[test]
+    fn reads_the_usual_spellings() {
+        let spellings = json!([
+            1_767_607_200, 1_767_607_200.0, "1767607200000", "1767607200000000",
+            "1767607200000000000", "1.7676072e9", "2026-01-05T10:00:00Z", "2026-01-05 11:00",
+            "2026-01-05 12:00:00+02", "2026-01-05 05:00:00.000 -05:00", "2026-01-05 10:00:00 UTC",
+            "2026-01-05 11:00:00 +0100 CET", "2026-01-05 19:00:00 Asia/Tokyo",
+            "2026-01-05T19:00:00[Asia/Tokyo]", "20260105T100000Z", "20260105110000",
+            "Mon, 05 Jan 2026 10:00:00 GMT", "05/Jan/2026:10:00:00 +0000", "2026/01/05 11:00:00",
+            "05.01.2026 11:00", "Mon Jan  5 11:00:00 2026", "Mon Jan 05 10:00:00 +0000 2026",
+            {"$date": "2026-01-05T10:00:00Z"}, {"$date": {"$numberLong": "1767607200000"}}
+        ]);
+        for value in spellings.as_array().unwrap() {
+            assert_eq!(
+                read(value).as_deref(),
+                Some("2026-01-05T10:00:00Z"),
+                "{value}"
+            );
+        }
+        for day in ["2026-01-05", "20260105", "2026/01/05", "5.1.2026"] {
+            assert_eq!(
+                read(&day.into()).as_deref(),
+                Some("2026-01-04T23:00:00Z"),
+                "{day}"
+            );
+        }
+        assert_eq!(read(&json!(-0.25)).unwrap(), "1969-12-31T23:59:59.75Z");
+    }
+
+    #[test]
+    fn i12_rejects_ambiguous_spellings() {
+        for text in [
+            "01/02/2026",
+            "01/02/03",
+            "1.2.3",
+            "2026-01-05 10:00 CST",
+            "1e30",
+            "",
+        ] {
+            assert_eq!(read(&text.into()), None, "{text}");
+        }
+    }
 }

@@ -21,6 +21,7 @@ use hermod_sdk::{
     TableNotice, TableReport, Text,
 };
 
+use super::alignment::SourceAlignment;
 use crate::primitives::{backoff::Backoff, retry_log::RetryLog};
 
 /// Backoff before a member is reopened.
@@ -43,6 +44,8 @@ pub(crate) struct MergedSourceFactory {
     members: Arc<[MergedSourceMember]>,
     /// Push sources, each with its step ID.
     pushed: Vec<(Text, SourceOpener)>,
+    /// Set if the workflow has event-time operators.
+    alignment: Option<Arc<SourceAlignment>>,
 }
 
 impl MergedSourceFactory {
@@ -50,7 +53,27 @@ impl MergedSourceFactory {
         Self {
             members: members.into(),
             pushed,
+            alignment: None,
         }
+    }
+
+    /// Connects the members to event-time operators, starting with the partitions in the stored
+    /// position.
+    pub(crate) fn aligned(
+        mut self,
+        alignment: Arc<SourceAlignment>,
+        position: Option<&Position>,
+    ) -> Self {
+        for (index, member) in self.members.iter().enumerate() {
+            if member.factory.terms().partitions {
+                let stored = position
+                    .and_then(|combined| self.position_of(index, combined))
+                    .map(|own| own.under(&member.id));
+                alignment.add_partitions(&member.source_step, stored.as_ref());
+            }
+        }
+        self.alignment = Some(alignment);
+        self
     }
 
     /// Returns a member's position. The first member's may date from when it was the only source.
@@ -108,8 +131,12 @@ impl SourceFactory for MergedSourceFactory {
                     source: member.id.clone(),
                     ..cx.clone()
                 };
+                if let Some(alignment) = &self.alignment {
+                    alignment.set_ended(&member.source_step, false);
+                }
                 MergedMemberReader {
                     label_key,
+                    alignment: self.alignment.clone(),
                     ..MergedMemberReader::new(member.clone(), position, context)
                 }
             });
@@ -209,6 +236,7 @@ struct MergedMemberReader {
     /// The metadata key under which its messages carry its ID, so that sinks can tell its tables from
     /// another member's (I12).
     label_key: Option<&'static str>,
+    alignment: Option<Arc<SourceAlignment>>,
     /// Position to resume from.
     position: Option<Position>,
     state: MemberReaderState,
@@ -228,6 +256,7 @@ impl MergedMemberReader {
             member,
             context,
             label_key: None,
+            alignment: None,
             position,
             state: MemberReaderState::Ended,
             backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
@@ -283,7 +312,16 @@ impl MergedMemberReader {
     async fn poll_member(
         &mut self,
         limit: ReadLimit,
+        is_in_transaction: bool,
     ) -> Result<Option<ReadOutcome>, ConnectorError> {
+        if let Some(alignment) = &self.alignment
+            && !is_in_transaction
+        {
+            alignment
+                .wait_until_readable(&self.member.source_step)
+                .await;
+        }
+
         let read = match &mut self.state {
             MemberReaderState::Open(source) => source.read(limit).await,
             MemberReaderState::Opening(opening) => match opening.await {
@@ -300,6 +338,9 @@ impl MergedMemberReader {
         };
         match read {
             Ok(ReadOutcome::End) => {
+                if let Some(alignment) = &self.alignment {
+                    alignment.set_ended(&self.member.source_step, true);
+                }
                 self.keep_table_status();
                 if let MemberReaderState::Open(mut source) =
                     std::mem::replace(&mut self.state, MemberReaderState::Ended)
@@ -318,6 +359,13 @@ impl MergedMemberReader {
         }
     }
 
+    /// Returns where to report the member's partitions, if it has any and an operator needs them.
+    fn partition_observer(&self) -> Option<&SourceAlignment> {
+        self.alignment
+            .as_deref()
+            .filter(|_| self.member.factory.terms().partitions)
+    }
+
     /// Tags a batch and its positions with this member.
     fn tag_batch(&mut self, batch: SourceBatch) -> SourceBatch {
         let SourceBatch {
@@ -334,6 +382,9 @@ impl MergedMemberReader {
             last.position.get_or_insert_with(|| position.clone());
         }
         let id = &self.member.id;
+        if let Some(alignment) = self.partition_observer() {
+            alignment.add_partitions(&self.member.source_step, Some(&end_position.under(id)));
+        }
         for message in &mut messages {
             message.position = message.position.as_ref().map(|position| position.under(id));
             message.set_resume_point(Some(StepOutput::new(self.member.source_step.clone(), "")));
@@ -395,7 +446,8 @@ impl Source for MergedSource {
             });
             let mut reads: Vec<_> = members
                 .map(|(index, member)| {
-                    let next: MemberReadFuture<'_, _> = Box::pin(member.poll_member(limit));
+                    let next: MemberReadFuture<'_, _> =
+                        Box::pin(member.poll_member(limit, in_transaction.is_some()));
                     (index, next)
                 })
                 .collect();
@@ -426,6 +478,7 @@ impl Source for MergedSource {
 
     fn mark_each(&mut self, enabled: bool) {
         for member in &mut self.members {
+            let enabled = enabled || member.partition_observer().is_some();
             member.marks_each = Some(enabled);
             if let MemberReaderState::Open(source) = &mut member.state {
                 source.mark_each(enabled);

@@ -14,6 +14,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    alignment::SourceAlignment,
     oversized::{ExcessSize, OversizedMessageHandler},
     position_tracker::IngestPositionTracker,
     source_mailbox::{SourceCommandRequest, SourceMailbox},
@@ -114,6 +115,9 @@ pub(crate) struct SourceReader {
     pub(crate) is_in_transaction: bool,
     /// Tracks the source position that matches the buffer's contents.
     pub(crate) position_tracker: Arc<IngestPositionTracker>,
+    /// Where to report partitions, and under which step, if event-time operators need them. They
+    /// also need a position on every message, which names its partition.
+    pub(crate) partition_observer: Option<(Arc<SourceAlignment>, Text)>,
 }
 
 /// Outcome of reading, with the source still open for its final acknowledgment.
@@ -201,7 +205,7 @@ impl SourceReader {
             };
             match opened {
                 Ok(mut source) => {
-                    source.mark_each(self.marks_each);
+                    source.mark_each(self.marks_each || self.partition_observer.is_some());
                     self.status.set_source_error(None);
                     self.status.set_reason(None);
                     return Ok(Some(source));
@@ -336,6 +340,9 @@ impl SourceReader {
             position,
         } = batch;
         let position = source_position::after_read(&messages, position);
+        if let Some((alignment, step)) = &self.partition_observer {
+            alignment.add_partitions(step, Some(&position));
+        }
         // Give the last message the batch's position, unless it may belong to a transaction that
         // continues in the next read.
         if let Some(last) = messages.last_mut().filter(|_| !self.transactions) {

@@ -1,5 +1,6 @@
 //! Assembles and starts the components of a running workflow.
 
+mod alignment;
 mod auto_replay;
 mod inputs;
 mod outcome;
@@ -52,11 +53,12 @@ use crate::{
         probes::StartupProbes,
     },
     ingest::{
-        idempotency::IdempotencyStore, ingress::Ingress, position_tracker::IngestPositionTracker,
-        source_mailbox::SourceMailbox, source_reader,
+        alignment::SourceAlignment, idempotency::IdempotencyStore, ingress::Ingress,
+        position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox, source_reader,
     },
     observe::{
         metrics::EngineMetrics,
+        operators::OperatorStatuses,
         status::{WorkflowRunState, WorkflowStatusReporter},
         tap::TapRegistry,
     },
@@ -88,6 +90,8 @@ pub(crate) struct PipelineShared {
     /// Entry points for pushed messages.
     pub(crate) ingresses: Vec<Ingress>,
     pub(crate) source_mailbox: Arc<SourceMailbox>,
+    pub(crate) alignment: Arc<SourceAlignment>,
+    pub(crate) operator_statuses: Arc<OperatorStatuses>,
     pub(crate) tables: Arc<TableStore>,
     pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     /// Flow control state of each sink.
@@ -215,6 +219,8 @@ impl Pipeline {
             dead_letters,
             ingresses,
             source_mailbox: Arc::new(SourceMailbox::new()),
+            alignment: Arc::default(),
+            operator_statuses: Arc::default(),
             tables,
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
@@ -324,6 +330,7 @@ impl Pipeline {
     }
 
     fn start_components(&self) -> PipelineComponents {
+        let source = self.aligned_source();
         let (failure_tx, failures) = mpsc::channel(16);
         let tasks = TaskGroup::new();
         let delivery_tasks = TaskGroup::new();
@@ -369,10 +376,8 @@ impl Pipeline {
                 Ok(())
             });
         }
-        let source_reader = self
-            .source
-            .clone()
-            .map(|factory| self.start_source_reader(&tasks, &failure_tx, probes, factory));
+        let source_reader =
+            source.map(|factory| self.start_source_reader(&tasks, &failure_tx, probes, factory));
         if source_reader.is_none() {
             // There is no source reader, so no command would ever be answered.
             drop(self.shared.source_mailbox.take_receiver());
@@ -661,6 +666,8 @@ fn operator_runners(
     let operators = steps.into_iter().map(|(index, step)| {
         let operator = OperatorRunner::new(state::OperatorSetup {
             operator: step,
+            alignment: shared.alignment.clone(),
+            statuses: shared.operator_statuses.clone(),
             index,
             workflow: shared.plan.id.clone(),
             scope: shared.scope.clone(),

@@ -1,5 +1,6 @@
 //! Runs a stateful operator as a sink of its workflow.
 
+mod inputs;
 mod sink;
 
 use std::{
@@ -16,10 +17,15 @@ use crate::{
     buffer::{FileBuffer, progress::DeliveryProgress},
     dead_letter::{self, DeadLetterOrigin, DeadLetterQueue},
     graph::operator::{
-        OperatorContext, OperatorStateStore, OperatorTiming, StateDecoder, StateDelta,
-        StateEncoder, StatefulStep,
+        EventTimeClock, OperatorContext, OperatorStateStore, OperatorTiming, StateDecoder,
+        StateDelta, StateEncoder, StatefulStep,
     },
-    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    ingest::alignment::SourceAlignment,
+    observe::{
+        metrics::EngineMetrics,
+        operators::{OperatorStatus, OperatorStatuses},
+        status::WorkflowStatusReporter,
+    },
     primitives::{
         clock,
         panics::{self, CaughtPanic},
@@ -32,6 +38,7 @@ use crate::{
         wire::WireError,
     },
 };
+use inputs::{InputTracker, alignment_request};
 
 /// Key of the state entry that stores the operator's progress.
 const PROGRESS_KEY: u8 = 0;
@@ -62,6 +69,8 @@ pub(crate) struct OperatorSetup {
     pub(crate) progress: Arc<DeliveryProgress>,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) metrics: EngineMetrics,
+    pub(crate) alignment: Arc<SourceAlignment>,
+    pub(crate) statuses: Arc<OperatorStatuses>,
 }
 
 /// A stateful operator in a running workflow.
@@ -96,6 +105,10 @@ struct OperatorRuntimeState {
     opened_ms: i64,
     /// When input last arrived.
     last_input_ms: i64,
+    /// The latest ingest time of the processed messages.
+    ingested_ms: i64,
+    input_tracker: InputTracker,
+    late_events: u64,
 }
 
 /// One atomic write.
@@ -134,6 +147,11 @@ impl OperatorRunner {
     /// Returns the operator's index among the sinks.
     pub(crate) fn index(&self) -> usize {
         self.0.setup.index
+    }
+
+    /// Returns whether the operator has a watermark.
+    pub(crate) fn uses_event_time(&self) -> bool {
+        self.0.setup.operator.logic.clock().is_some()
     }
 
     /// Returns the stream that holds the operator's state.
@@ -281,6 +299,7 @@ impl OperatorRunnerInner {
             now_ms,
             opened_at: state.opened_ms,
             idle_ms: is_quiet.then(|| now_ms - state.last_input_ms),
+            ingested_at: state.ingested_ms,
         }
     }
 
@@ -305,6 +324,8 @@ impl OperatorRunnerInner {
             output_labels: &operator.output_labels,
             write_bytes_max: self.write_bytes_max(),
             timing,
+            inputs: &state.input_tracker.inputs,
+            late_events: &mut state.late_events,
         });
         state.pending_bytes += estimated_bytes(&state.output[output_start..]);
         result
@@ -317,6 +338,7 @@ impl OperatorRunnerInner {
     ) -> Result<(), ConnectorError> {
         // Flush anything left over from an earlier call.
         self.write(state).await?;
+        self.refresh_inputs(state);
         if state.store.bytes() > STATE_BYTES_MAX {
             self.reclaim_state(state, batch).await?;
         }
@@ -335,6 +357,7 @@ impl OperatorRunnerInner {
                 continue;
             }
             self.process_record(state, record, timing, budget);
+            state.ingested_ms = state.ingested_ms.max(record.message.ingest_time_ms);
             // Messages with the same sequence number are committed together.
             let is_last = records.peek().is_none_or(|next| next.seq != record.seq);
             if !is_last {
@@ -440,7 +463,40 @@ impl OperatorRunnerInner {
 
     async fn advance_time(&self, state: &mut OperatorRuntimeState) -> Result<(), ConnectorError> {
         let logic = self.setup.operator.logic.clone();
+        self.refresh_inputs(state);
         self.drain(state, |cx| logic.advance_time(cx)).await
+    }
+
+    /// Returns the sequence number before which the operator has processed every message.
+    fn cursor(&self) -> u64 {
+        self.setup.progress.mark_of(self.setup.index).next
+    }
+
+    fn refresh_inputs(&self, state: &mut OperatorRuntimeState) {
+        let setup = &self.setup;
+        state
+            .input_tracker
+            .refresh(&setup.alignment, self.cursor(), || setup.buffer.bounds().1);
+    }
+
+    /// Publishes the operator's request for backpressure, and its status.
+    fn publish(&self, state: &mut OperatorRuntimeState, timing: OperatorTiming) {
+        let setup = &self.setup;
+        if let Some(clock) = setup.operator.logic.clock() {
+            let backlog = setup.buffer.bounds().1.saturating_sub(self.cursor());
+            let request = self.with_context(state, timing, |cx| {
+                alignment_request(clock, &setup.alignment, backlog, cx)
+            });
+            setup.alignment.request(setup.index, request);
+        }
+
+        let watermark = EventTimeClock::watermark(&state.store);
+        let status = OperatorStatus {
+            watermark_ms: (watermark > i64::MIN).then_some(watermark),
+            late_events: state.late_events,
+            state_bytes: state.store.bytes() as u64,
+        };
+        setup.statuses.set(setup.index, status);
     }
 
     /// Calls the operator repeatedly until it has no more work, writing the output in chunks.
@@ -458,6 +514,7 @@ impl OperatorRunnerInner {
             }
             self.write(state).await?;
             if !has_more {
+                self.publish(state, timing);
                 return Ok(());
             }
         }

@@ -14,8 +14,7 @@ impl ExactDecimal {
     pub(super) fn parse(value: Option<&ModelJson>) -> Result<Option<Self>, ()> {
         let text = match value {
             None | Some(ModelJson::Null) => return Ok(None),
-            Some(ModelJson::Number(text)) => text,
-            Some(ModelJson::Text(text)) if text != "007" => text,
+            Some(ModelJson::Number(text) | ModelJson::Text(text)) => text,
             Some(_) => return Err(()),
         };
         let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));

@@ -26,12 +26,18 @@ pub(super) fn join(
             None => rejected.push(message),
         }
     }
-    let latest = rows.iter().flatten().map(|((time, _), _, _)| *time).max();
+    // A row without a key is not stored, so the end of input does not close its window.
+    let latest = rows
+        .iter()
+        .flatten()
+        .filter(|((_, group), _, _)| group != "null")
+        .map(|((time, _), _, _)| *time)
+        .max();
     *watermark = latest.unwrap_or(i64::MIN).max(*watermark);
     let [mut lefts, mut rights] = rows;
     for ((time, group), left_row, left_matched) in &mut lefts {
         for ((right_time, right_group), right_row, right_matched) in &mut rights {
-            if group == right_group && (*time - *right_time).abs() <= within {
+            if group != "null" && group == right_group && (*time - *right_time).abs() <= within {
                 (*left_matched, *right_matched) = (true, true);
                 let id = format!("{}/{}", left_row.id, right_row.id);
                 let json = right_row.json.clone().unwrap_or(ModelJson::Null);

@@ -64,7 +64,14 @@ pub(super) fn run(
                 } else {
                     message.id.clone()
                 };
-                Some((if seen.insert(key) { "" } else { "duplicate" }, message))
+                Some((
+                    if key == "null" || seen.insert(key) {
+                        ""
+                    } else {
+                        "duplicate"
+                    },
+                    message,
+                ))
             })
         }
         ModelStepKind::Collect { merges } => collect(*merges, &inputs),
@@ -164,14 +171,18 @@ pub(super) fn group_key(message: &ModelMessage, is_grouped: bool) -> Option<Stri
     if !is_grouped {
         return Some(String::new());
     }
-    Some(
-        message
-            .json
-            .as_ref()?
-            .get("k")
-            .unwrap_or(&ModelJson::Null)
-            .to_string(),
-    )
+    let key = message.json.as_ref()?.get("k").unwrap_or(&ModelJson::Null);
+    Some(match key {
+        ModelJson::Number(number) if number == "1.10" => "1.1".to_owned(),
+        ModelJson::Number(number) if number == "1e+3" => "1000".to_owned(),
+        // The other generated numbers are in their canonical spelling.
+        ModelJson::Text(text)
+            if text.parse::<f64>().is_ok() && !["007", "1.10", "1e+3"].contains(&text.as_str()) =>
+        {
+            text.clone()
+        }
+        _ => key.to_string(),
+    })
 }
 
 pub(super) fn event_time(message: &ModelMessage, path: &str) -> Option<i64> {

@@ -29,7 +29,8 @@ impl WindowRow {
             key,
             ModelJson::Null | ModelJson::Number(_) | ModelJson::Text(_)
         );
-        is_comparable.then_some(())?;
+        let is_ambiguous = key == ModelJson::text("1,234");
+        (is_comparable && !is_ambiguous).then_some(())?;
         Some(Self {
             time_ms: event_time(message, path)?,
             group: group_key(message, is_grouped)?,
@@ -98,14 +99,7 @@ pub(super) fn aggregate(
     }
     let latest_end = windows.keys().map(|((_, end), _)| *end).max();
     *watermark = latest_end.unwrap_or(i64::MIN).max(*watermark);
-    let outputs = windows.into_iter().map(|(((start, end), group), rows)| {
-        let time = |ms| {
-            ModelJson::text(
-                Timestamp::from_millisecond(ms)
-                    .expect("the timestamp is in range")
-                    .to_string(),
-            )
-        };
+    let outputs = windows.into_iter().map(|(((start, end), _), rows)| {
         let sums = rows.iter().filter_map(|row| row.sum);
         let sum = sums
             .reduce(ExactDecimal::plus)
@@ -113,11 +107,12 @@ pub(super) fn aggregate(
         let max = rows.iter().filter_map(|row| row.max.clone());
         let max = max.reduce(|left, right| if is_less(&left, &right) { right } else { left });
         let mut json = ModelJson::Object(Vec::new());
+        let (key, group) = spelled_group(&rows, is_grouped);
         if is_grouped {
-            json.set("k", rows[0].key.clone());
+            json.set("k", key);
         }
-        json.set("window_start", time(start));
-        json.set("window_end", time(end));
+        json.set("window_start", timestamp(start));
+        json.set("window_end", timestamp(end));
         json.set("count", ModelJson::number(rows.len()));
         json.set("sum", sum);
         json.set("of.max", max.unwrap_or(ModelJson::Null));
@@ -128,7 +123,7 @@ pub(super) fn aggregate(
         };
         let message = ModelMessage {
             id: format!("w/{step_id}/{name}/{start}"),
-            key: group.to_owned(),
+            key: group,
             text: String::new(),
             json: Some(json),
             is_changed: true,
@@ -139,14 +134,31 @@ pub(super) fn aggregate(
     (late.into_iter().chain(outputs).collect(), rejected)
 }
 
-/// Orders numbers by value, and before strings.
+/// Returns the spelling of a window's key that its result uses, and that as text.
+fn spelled_group(rows: &[&WindowRow], is_grouped: bool) -> (ModelJson, String) {
+    rows.iter()
+        .filter(|_| is_grouped)
+        .max_by_key(|row| format!("{}}}", row.key))
+        .map_or((ModelJson::Null, String::new()), |row| {
+            (row.key.clone(), row.key.to_string())
+        })
+}
+
+/// Orders what reads as a number by value and then by spelling, and before other strings.
 fn is_less(left: &ModelJson, right: &ModelJson) -> bool {
-    match (left, right) {
-        (ModelJson::Number(left), ModelJson::Number(right)) => {
-            let numeric_value = |text: &str| text.parse::<f64>().expect("the number is valid");
-            numeric_value(left) < numeric_value(right)
-        }
-        (ModelJson::Text(left), ModelJson::Text(right)) => left < right,
-        (left, _) => matches!(left, ModelJson::Number(_)),
-    }
+    let rank = |value: &ModelJson| {
+        let (ModelJson::Number(text) | ModelJson::Text(text)) = value else {
+            unreachable!("other values are rejected");
+        };
+        (
+            text.parse().unwrap_or(f64::INFINITY),
+            matches!(value, ModelJson::Text(_)),
+            text.clone(),
+        )
+    };
+    rank(left) < rank(right)
+}
+
+fn timestamp(ms: i64) -> ModelJson {
+    ModelJson::text(Timestamp::from_millisecond(ms).unwrap().to_string())
 }

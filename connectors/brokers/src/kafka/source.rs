@@ -22,7 +22,8 @@ use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, SourceReport, Text,
+    SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector, SourceContext,
+    SourceReport, Text,
 };
 use krafka::consumer::Consumer;
 use tokio::{
@@ -117,7 +118,7 @@ impl KafkaSource {
             return Ok(None);
         };
         if let Some(last) = messages.last_mut() {
-            last.position = Some(position.clone());
+            last.position.get_or_insert_with(|| position.clone());
         }
         Ok(Some(SourceBatch { messages, position }))
     }
@@ -233,6 +234,10 @@ impl SourceConnector for KafkaSource {
             describe(&kafka, topic).await?;
         }
         Ok(())
+    }
+
+    fn terms(_: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).with_partitions()
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

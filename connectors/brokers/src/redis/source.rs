@@ -329,7 +329,7 @@ impl SourceConnector for RedisStreamSource {
     }
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
-        let capabilities = SourceCapabilities::of(&Self::SPEC);
+        let capabilities = SourceCapabilities::of(&Self::SPEC).with_partitions();
         match config.group {
             Some(_) => capabilities.resumes(ResumeMode::Redelivers),
             None => capabilities,

@@ -10,6 +10,7 @@ use crate::graph::{
     CompiledGraph, SinkSet,
     branch::ERROR,
     lineage::forward_event,
+    operator::label_side,
     step::{MISS, StepAction, StepErrorPolicy, StepProgress},
     topology::CompiledEdge,
 };
@@ -266,7 +267,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
                 self.observer.on_input(step, &message);
                 if stateful.distinguishes_inputs {
                     let from = self.graph.step_infos[from].id.clone();
-                    message.set_resume_point(Some(StepOutput::new(from, "")));
+                    label_side(&mut message, from);
                 }
                 self.send_to_operator(step, message);
             }

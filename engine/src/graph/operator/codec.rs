@@ -1,13 +1,20 @@
 //! Encoding of operator state keys and values. Numbers in keys use an order-preserving encoding.
 
 /// Encodes a state key or value.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct StateEncoder(Vec<u8>);
+
+impl Default for StateEncoder {
+    fn default() -> Self {
+        // Enough for most keys and values, which are encoded for every message.
+        Self(Vec::with_capacity(128))
+    }
+}
 
 impl StateEncoder {
     /// Starts a key with the prefix `kind`.
     pub(crate) fn key(kind: u8) -> Self {
-        Self(vec![kind])
+        Self::default().byte(kind)
     }
 
     pub(crate) fn byte(mut self, byte: u8) -> Self {

@@ -1,8 +1,12 @@
 //! Execution context of a stateful operator: its state, the current time, and its outputs.
 
-use hermod_sdk::{Message, StepOutput, Text};
+use hermod_sdk::{Message, StepOutput, Text, TransformError};
+use jiff::Timestamp;
 
-use super::OperatorStateStore;
+use super::{OperatorInput, OperatorStateStore};
+
+/// The optional branch for late events, whose windows have already closed.
+pub(crate) const LATE: &str = "late";
 
 /// Timing information for one invocation of an operator.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +17,19 @@ pub(crate) struct OperatorTiming {
     pub(crate) opened_at: i64,
     /// Milliseconds without input, provided that there is no backlog and the source is healthy.
     pub(crate) idle_ms: Option<i64>,
+    /// The latest ingest time of the messages processed since the operator was opened.
+    pub(crate) ingested_at: i64,
+}
+
+impl OperatorTiming {
+    /// Returns the wall-clock time up to which the operator has seen its input. An input whose
+    /// messages wait in a backlog does not become idle by this clock.
+    pub(super) fn input_time_ms(&self) -> i64 {
+        match self.idle_ms {
+            Some(_) => self.now_ms,
+            None => self.ingested_at,
+        }
+    }
 }
 
 /// State, time and outputs available to a running operator.
@@ -27,6 +44,8 @@ pub(crate) struct OperatorContext<'a> {
     /// Maximum number of bytes that processing one message can write.
     pub(crate) write_bytes_max: usize,
     pub(crate) timing: OperatorTiming,
+    pub(crate) inputs: &'a [OperatorInput],
+    pub(crate) late_events: &'a mut u64,
 }
 
 impl OperatorContext<'_> {
@@ -60,10 +79,6 @@ impl OperatorContext<'_> {
         self.timing.now_ms
     }
 
-    pub(crate) fn opened_ms(&self) -> i64 {
-        self.timing.opened_at
-    }
-
     pub(crate) fn idle_ms(&self) -> Option<i64> {
         self.timing.idle_ms
     }
@@ -81,6 +96,29 @@ impl OperatorContext<'_> {
     /// Returns whether `branch` has an outgoing edge.
     pub(crate) fn has_output(&self, branch: &str) -> bool {
         self.output_labels.iter().any(|label| **label == *branch)
+    }
+
+    /// Counts a late message, and emits it on the `late` branch.
+    ///
+    /// # Errors
+    /// Fails if that branch is not connected, so that the message becomes a dead letter (I3).
+    pub(crate) fn reject_late(
+        &mut self,
+        message: Message,
+        time_ms: i64,
+    ) -> Result<(), TransformError> {
+        *self.late_events += 1;
+        if self.has_output(LATE) {
+            self.emit(LATE, message);
+            return Ok(());
+        }
+
+        let time = Timestamp::from_millisecond(time_ms)
+            .map_or_else(|_| time_ms.to_string(), |time| time.to_string());
+        Err(TransformError::new(format!(
+            "the event time {time} is in a window that has already closed; increase `wait` or \
+             connect the `late` branch"
+        )))
     }
 
     /// Emits a message on a branch.

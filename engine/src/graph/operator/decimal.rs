@@ -1,117 +1,111 @@
 //! Exact decimal arithmetic for aggregations.
 
-use std::cmp::Ordering;
+use hermod_sdk::Decimal;
+use num_bigint::{BigInt, Sign};
 
-/// A decimal number of up to 38 digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ExactDecimal {
-    units: i128,
-    /// Number of fractional digits.
-    scale: u8,
-}
+use super::{StateDecoder, StateEncoder};
 
 /// Extra fractional digits for an average that does not terminate sooner.
-const AVERAGE_DIGITS: u8 = 10;
+const AVERAGE_DIGITS: u32 = 10;
+
+/// Stored in place of the scale of a number that does not fit into 128 bits. The number follows.
+const WIDE: u8 = u8::MAX;
+
+/// A decimal number of any size, so that a sum cannot overflow.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ExactDecimal {
+    units: BigInt,
+    /// Number of fractional digits.
+    scale: u32,
+}
 
 impl ExactDecimal {
-    pub(crate) const ZERO: Self = Self { units: 0, scale: 0 };
-
-    pub(crate) fn new(units: i128, scale: u8) -> Self {
-        Self { units, scale }
+    pub(crate) fn one() -> Self {
+        Self {
+            units: BigInt::from(1),
+            scale: 0,
+        }
     }
 
-    pub(crate) fn parts(self) -> (i128, u8) {
-        (self.units, self.scale)
-    }
-
-    /// Parses a JSON number. Returns `None` if it has too many digits.
+    /// Parses a number. Returns `None` if it has more than [`Decimal::DIGITS_MAX`] digits (I9).
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (number, exponent) = match text.split_once(['e', 'E']) {
             Some((number, exponent)) => (number, exponent.parse::<i32>().ok()?),
             None => (text, 0),
         };
-        let (integer, decimals) = number.split_once('.').unwrap_or((number, ""));
-        let is_negative = integer.starts_with('-');
-        let digits = integer.trim_start_matches(['-', '+']).bytes();
-        let mut units = 0_i128;
-        for digit in digits.chain(decimals.bytes()) {
-            let digit = i128::from(digit.checked_sub(b'0').filter(|digit| *digit < 10)?);
-            units = units.checked_mul(10)?.checked_add(digit)?;
-        }
-        if is_negative {
-            units = -units;
-        }
-        let scale = i32::try_from(decimals.len()).ok()?.checked_sub(exponent)?;
-        let Ok(scale) = u32::try_from(scale) else {
-            let units = units.checked_mul(power_of_ten(scale.unsigned_abs())?)?;
-            return Some(Self { units, scale: 0 });
-        };
-        let scale = u8::try_from(scale).ok().filter(|scale| *scale <= 38)?;
+        let decimals = number
+            .split_once('.')
+            .map_or(0, |(_, decimals)| decimals.len());
+        let scale = u32::try_from((decimals as i64 - i64::from(exponent)).max(0))
+            .ok()
+            .filter(|scale| *scale as usize <= Decimal::DIGITS_MAX)?;
+
+        let units = Decimal::parse(text)?.unscaled(scale)?.parse().ok()?;
         Some(Self { units, scale })
     }
 
-    /// Rescales both numbers to the same number of fractional digits.
-    fn align(self, other: Self) -> Option<(i128, i128, u8)> {
-        let scale = self.scale.max(other.scale);
-        let units = |decimal: Self| {
-            decimal
-                .units
-                .checked_mul(power_of_ten(u32::from(scale - decimal.scale))?)
-        };
-        Some((units(self)?, units(other)?, scale))
-    }
-
-    /// Returns the sum, or `None` if it has too many digits.
-    pub(crate) fn checked_add(self, right: Self) -> Option<Self> {
-        let (left, right, scale) = self.align(right)?;
-        let units = left.checked_add(right)?;
-        Some(Self { units, scale })
-    }
-
-    /// Compares two numbers, falling back to floating point if they cannot be rescaled to a common
-    /// scale.
-    pub(crate) fn compare(self, other: Self) -> Ordering {
-        if let Some((left, other, _)) = self.align(other) {
-            return left.cmp(&other);
+    pub(crate) fn read(reader: &mut StateDecoder<'_>) -> Self {
+        let units = reader.amount();
+        match reader.byte() {
+            WIDE => Self {
+                units: BigInt::from_signed_bytes_be(reader.text()),
+                scale: reader.time() as u32,
+            },
+            scale => Self {
+                units: units.into(),
+                scale: scale.into(),
+            },
         }
-        let approximate = |left: Self| left.units as f64 / 10_f64.powi(i32::from(left.scale));
-        approximate(self).total_cmp(&approximate(other))
+    }
+
+    pub(crate) fn write(&self, writer: StateEncoder) -> StateEncoder {
+        match i128::try_from(&self.units) {
+            Ok(units) if self.scale < u32::from(WIDE) => {
+                writer.amount(units).byte(self.scale as u8)
+            }
+            _ => writer
+                .amount(0)
+                .byte(WIDE)
+                .text(&self.units.to_signed_bytes_be())
+                .time(self.scale.into()),
+        }
+    }
+
+    /// Adds a number. The sum has as many fractional digits as the longer of the two.
+    pub(crate) fn add(&mut self, other: &Self) {
+        if self.scale < other.scale {
+            self.units *= power_of_ten(other.scale - self.scale);
+            self.scale = other.scale;
+        }
+        match self.scale - other.scale {
+            0 => self.units += &other.units,
+            shift => self.units += &other.units * power_of_ten(shift),
+        }
     }
 
     /// Divides by `count`, rounding half up after ten additional fractional digits.
-    pub(crate) fn divide(self, count: u64) -> Self {
-        let count = i128::from(count.max(1));
-        let mut extra_digits = AVERAGE_DIGITS;
-        loop {
-            let units = power_of_ten(u32::from(extra_digits))
-                .and_then(|power| self.units.checked_mul(power));
-            let Some(units) = units else {
-                extra_digits -= 1;
-                continue;
-            };
-            let half = if units < 0 { -count / 2 } else { count / 2 };
-            let quotient = Self {
-                units: units.checked_add(half).unwrap_or(units) / count,
-                scale: self.scale.saturating_add(extra_digits),
-            };
-            return quotient.trim_zeros(self.scale);
-        }
-    }
+    pub(crate) fn divide(&self, count: u64) -> Self {
+        let count = count.max(1);
+        let half = BigInt::from_biguint(self.units.sign(), (count / 2).into());
+        let mut units = (&self.units * power_of_ten(AVERAGE_DIGITS) + half) / count;
+        let mut scale = self.scale + AVERAGE_DIGITS;
 
-    /// Removes trailing zeros, keeping at least the given number of fractional digits.
-    fn trim_zeros(mut self, min_scale: u8) -> Self {
-        while self.scale > min_scale && self.units % 10 == 0 {
-            self.units /= 10;
-            self.scale -= 1;
+        while scale > self.scale && (&units % 10_u32).sign() == Sign::NoSign {
+            units /= 10_u32;
+            scale -= 1;
         }
-        self
+        Self { units, scale }
     }
 
     /// Formats the number as JSON.
-    pub(crate) fn to_text(self) -> String {
-        let digits = self.units.unsigned_abs().to_string();
-        let sign = if self.units < 0 { "-" } else { "" };
-        let scale = usize::from(self.scale);
+    pub(crate) fn to_text(&self) -> String {
+        let digits = self.units.magnitude().to_string();
+        let sign = if self.units.sign() == Sign::Minus {
+            "-"
+        } else {
+            ""
+        };
+        let scale = self.scale as usize;
         if scale == 0 {
             return format!("{sign}{digits}");
         }
@@ -121,8 +115,8 @@ impl ExactDecimal {
     }
 }
 
-fn power_of_ten(exponent: u32) -> Option<i128> {
-    10_i128.checked_pow(exponent)
+fn power_of_ten(exponent: u32) -> BigInt {
+    BigInt::from(10).pow(exponent)
 }
 
 #[cfg(test)]
@@ -130,12 +124,13 @@ mod tests {
     use super::*;
 
     fn sum(texts: &[&str]) -> String {
-        let amounts = texts.iter().map(|text| ExactDecimal::parse(text).unwrap());
-        amounts
-            .fold(ExactDecimal::ZERO, |sum, value| {
-                sum.checked_add(value).unwrap()
-            })
-            .to_text()
+        let mut sum = ExactDecimal::default();
+        for text in texts {
+            sum.add(&ExactDecimal::parse(text).unwrap());
+            let stored = sum.write(StateEncoder::default()).into_bytes();
+            sum = ExactDecimal::read(&mut StateDecoder::new(&stored));
+        }
+        sum.to_text()
     }
 
     #[test]
@@ -145,12 +140,7 @@ mod tests {
         assert_eq!(sum(&["9007199254740993", "0.01"]), "9007199254740993.01");
         assert_eq!(sum(&["1e3", "2.5E-3", "-1"]), "999.0025");
         assert_eq!(sum(&["-0.05"]), "-0.05");
-        for invalid in [
-            "1e40",
-            "1e-39",
-            "x",
-            "1234567890123456789012345678901234567890",
-        ] {
+        for invalid in ["1e1001", "1e-1001", "x"] {
             assert_eq!(ExactDecimal::parse(invalid), None, "{invalid}");
         }
     }
@@ -166,10 +156,8 @@ mod tests {
     }
 
     #[test]
-    fn compares_across_magnitudes() {
-        let value = |text| ExactDecimal::parse(text).unwrap();
-        assert_eq!(value("1.0").compare(value("1")), Ordering::Equal);
-        assert_eq!(value("1e37").compare(value("1e-30")), Ordering::Greater);
-        assert_eq!(value("-2").compare(value("-1.99")), Ordering::Less);
+    fn sum_accepts_a_value_regardless_of_earlier_ones() {
+        let expected = format!("5.{}1", "0".repeat(299));
+        assert_eq!(sum(&["1e-300", "1e300", "5", "-1e300"]), expected);
     }
 }

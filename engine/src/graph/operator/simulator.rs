@@ -25,6 +25,7 @@ impl<'a> OperatorSimulator<'a> {
                 now_ms,
                 opened_at: now_ms,
                 idle_ms: None,
+                ingested_at: now_ms,
             },
         }
     }
@@ -38,6 +39,8 @@ impl<'a> OperatorSimulator<'a> {
             output_labels: &self.operator.output_labels,
             write_bytes_max: usize::MAX,
             timing: self.timing,
+            inputs: &self.operator.inputs,
+            late_events: &mut 0,
         })
     }
 
@@ -45,6 +48,12 @@ impl<'a> OperatorSimulator<'a> {
     #[cfg(test)]
     pub(crate) fn entries(&self) -> usize {
         self.store.len()
+    }
+
+    /// Stores a state entry, as an earlier version would have.
+    #[cfg(test)]
+    pub(crate) fn put(&mut self, key: super::StateEncoder, value: super::StateEncoder) {
+        self.store.put(&key.into_bytes(), &value.into_bytes());
     }
 
     /// Swaps in a differently configured operator, keeping the state.

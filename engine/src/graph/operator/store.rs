@@ -15,6 +15,7 @@ use std::{
 
 use bytes::Bytes;
 
+use super::StateEncoder;
 use crate::storage::{
     envelope,
     wire::{WireError, WireFieldReader, put_bytes},
@@ -153,6 +154,20 @@ impl OperatorStateStore {
         let entries = self.entries.range::<[u8], _>(from);
         let entries = entries.take_while(move |(key, _)| key.starts_with(prefix));
         entries.map(|(key, slot)| (&**key, &*slot.value))
+    }
+
+    /// Returns the entries whose keys start with `prefix`, followed by `time_ms` or a later time.
+    pub(crate) fn since<'a>(
+        &'a self,
+        prefix: &'a [u8],
+        time_ms: i64,
+    ) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        let time = StateEncoder::default().time(time_ms).into_bytes();
+        let first = [prefix, &time[..]].concat();
+        self.entries
+            .range::<[u8], _>((Bound::Included(&first[..]), Bound::Unbounded))
+            .take_while(move |(key, _)| key.starts_with(prefix))
+            .map(|(key, slot)| (&**key, &*slot.value))
     }
 
     /// Starts a transaction, which ends with [`commit`](Self::commit) or

@@ -1,27 +1,24 @@
 //! Event-time watermark of a stateful operator.
 //!
-//! The watermark follows the slowest source partition, so partitions can be read at different
-//! speeds. An idle partition is ignored after a timeout, and once all input is idle the wall clock
-//! takes over, so that the last window also closes. Events with timestamps far in the future do not
-//! advance the watermark. Emitted results are never retracted: a message for a closed window is
-//! late.
+//! Each partition of each input is a *channel*. The watermark follows the slowest channel, including
+//! one that has sent nothing yet, so channels can be read in any order. An idle channel is ignored,
+//! and once all input is idle the wall clock takes over, so that the last window also closes.
+//!
+//! Whether a message is late is judged against the earlier messages of its own channel. The verdict
+//! then depends neither on how channels are interleaved nor on where batches end.
 
-use hermod_sdk::{Message, TransformError, get_path};
+use hermod_sdk::{Message, TransformError};
 use jiff::tz::TimeZone;
-use serde_json::Value;
 
-use super::{OperatorContext, StateDecoder, StateEncoder};
-use crate::graph::parse_timestamp;
+use super::{OperatorContext, OperatorInput, OperatorStateStore, StateDecoder, StateEncoder};
+use crate::graph::timestamp_at;
 
-/// Key prefixes of the watermark's state entries.
+/// Key prefixes of the watermark's state entries. Versions before 0.3.0 used 2 for their channels.
 const WATERMARK: u8 = 1;
-const PARTITION: u8 = 2;
+const CHANNEL: u8 = 3;
 
 /// How far ahead of the wall clock an event can be and still advance the watermark.
 const CLOCK_SKEW_MAX_MS: i64 = 300_000;
-
-/// Resolution with which a partition's last activity is stored.
-const ACTIVITY_RESOLUTION_MS: i64 = 1000;
 
 /// Event-time settings of a stateful operator.
 #[derive(Clone, Debug)]
@@ -29,9 +26,39 @@ pub(crate) struct EventTimeClock {
     /// Path of the timestamp in the payload. If unset, the message's event time is used, or else
     /// its ingest time.
     pub(crate) time_path: Option<String>,
-    /// How long a partition can be idle before it stops holding back the watermark. 0 waits
-    /// forever.
+    /// The time zone of timestamps without an offset.
+    pub(crate) zone: TimeZone,
+    /// How long a channel can be idle before it stops holding back the watermark. 0 waits forever.
     pub(crate) idle_ms: i64,
+    /// The length of the operator's windows.
+    pub(crate) window_ms: i64,
+    pub(crate) allowed_lateness_ms: i64,
+}
+
+/// The stored progress of a channel.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ChannelProgress {
+    /// The latest event time.
+    newest_ms: i64,
+    /// When the last message was processed.
+    seen_at_ms: i64,
+}
+
+impl ChannelProgress {
+    const SILENT: Self = Self {
+        newest_ms: i64::MIN,
+        seen_at_ms: i64::MIN,
+    };
+
+    fn load(key: &[u8], cx: &OperatorContext<'_>) -> Self {
+        cx.get(key).map_or(Self::SILENT, |value| {
+            let mut reader = StateDecoder::new(value);
+            Self {
+                newest_ms: reader.time(),
+                seen_at_ms: reader.time(),
+            }
+        })
+    }
 }
 
 impl EventTimeClock {
@@ -40,43 +67,52 @@ impl EventTimeClock {
     /// # Errors
     /// Fails if the field is missing or is not a timestamp.
     pub(crate) fn event_time(&self, message: &mut Message) -> Result<i64, TransformError> {
-        let Some(path) = &self.time_path else {
-            return Ok(message.event_time_ms.unwrap_or(message.ingest_time_ms));
-        };
-        let root = message.payload.value();
-        let root = root.map_err(|error| TransformError::new(error.to_string()))?;
-        let text = match get_path(root, path) {
-            Some(Value::String(text)) => text.trim(),
-            Some(Value::Number(number)) => number.as_str(),
-            _ => return Err(TransformError::new(format!("`{path}` is missing"))),
-        };
-        let time = parse_timestamp(text, &TimeZone::UTC);
-        time.map(jiff::Timestamp::as_millisecond)
-            .ok_or_else(|| TransformError::new(format!("`{path}` is not a timestamp: `{text}`")))
+        match &self.time_path {
+            Some(path) => Ok(timestamp_at(message, path, &self.zone)?.as_millisecond()),
+            None => Ok(message.event_time_ms.unwrap_or(message.ingest_time_ms)),
+        }
     }
 
-    /// Records an event time for the message's partition.
-    pub(crate) fn observe(message: &Message, time_ms: i64, cx: &mut OperatorContext<'_>) {
-        let position = message
-            .position
-            .as_ref()
-            .filter(|candidate| !candidate.is_unpartitioned());
-        let partition = position.and_then(|candidate| candidate.parts().next());
-        let source_step = message.resume_point().map_or("", |output| &output.node);
-        let key = StateEncoder::key(PARTITION)
-            .text(source_step.as_bytes())
-            .text(partition.map_or(&[][..], |partition| partition.as_bytes()))
-            .into_bytes();
-        let now = cx.now_ms();
-        let (newest, last_seen) = cx.get(&key).map_or((i64::MIN, i64::MIN), decode_partition);
-        let time_ms = if time_ms > now + CLOCK_SKEW_MAX_MS {
-            newest
-        } else {
-            time_ms.max(newest)
+    /// Returns the watermark at which a window that ends at `end_ms` closes.
+    pub(crate) fn deadline(&self, end_ms: i64) -> i64 {
+        end_ms.saturating_add(self.allowed_lateness_ms)
+    }
+
+    /// Returns for how much event time a window is open.
+    pub(crate) fn span_ms(&self) -> i64 {
+        self.window_ms + self.allowed_lateness_ms
+    }
+
+    /// Records a message's event time, and returns the watermark that decides whether it is late.
+    pub(crate) fn observe(message: &Message, time_ms: i64, cx: &mut OperatorContext<'_>) -> i64 {
+        let watermark = Self::watermark(cx.store);
+        let inputs = cx.inputs;
+        let Some(input) = inputs.iter().find(|input| input.carries(message)) else {
+            // The message was buffered under an earlier version of the graph.
+            return watermark;
         };
-        if time_ms > newest || now > last_seen.saturating_add(ACTIVITY_RESOLUTION_MS) {
-            let value = StateEncoder::default().time(time_ms).time(now).into_bytes();
-            cx.put(&key, &value);
+
+        let partition = input.partition_of(message);
+        let key = channel_key(input, partition.unwrap_or_default());
+        let before = ChannelProgress::load(&key, cx);
+        let after = ChannelProgress {
+            newest_ms: before.newest_ms.max(time_ms),
+            seen_at_ms: cx.now_ms(),
+        };
+        if after != before && time_ms <= cx.now_ms() + CLOCK_SKEW_MAX_MS {
+            let value = StateEncoder::default()
+                .time(after.newest_ms)
+                .time(after.seen_at_ms);
+            cx.put(&key, &value.into_bytes());
+        }
+
+        // Any other channel may interleave several partitions, so its order means nothing.
+        let has_source_order =
+            input.is_direct() && (input.partitions.is_none() || partition.is_some());
+        if has_source_order {
+            watermark.max(before.newest_ms)
+        } else {
+            watermark
         }
     }
 
@@ -88,46 +124,72 @@ impl EventTimeClock {
         }
     }
 
-    /// Returns the current watermark.
-    pub(crate) fn watermark(cx: &OperatorContext<'_>) -> i64 {
-        let watermark = cx.get(&[WATERMARK]);
-        watermark.map_or(i64::MIN, |bytes| StateDecoder::new(bytes).time())
+    /// Returns the current watermark, or `i64::MIN` if there is none yet.
+    pub(crate) fn watermark(store: &OperatorStateStore) -> i64 {
+        store
+            .get(&[WATERMARK])
+            .map_or(i64::MIN, |bytes| StateDecoder::new(bytes).time())
+    }
+
+    /// Returns the event time of an input's slowest channel, or `None` if it is idle or finished.
+    pub(crate) fn input_watermark(
+        &self,
+        input: &OperatorInput,
+        cx: &OperatorContext<'_>,
+    ) -> Option<i64> {
+        if input.is_finished {
+            return None;
+        }
+        let partitions = input.partitions.as_deref().unwrap_or_default();
+        // Next to partitions, this channel has only strays such as replays. Nothing waits for it to
+        // start, or waits for it forever.
+        let unpartitioned = ChannelProgress::load(&channel_key(input, ""), cx);
+        let counts =
+            partitions.is_empty() || (unpartitioned != ChannelProgress::SILENT && self.idle_ms > 0);
+
+        let readable_since_ms = cx.timing.opened_at.max(input.paused_at_ms);
+        partitions
+            .iter()
+            .map(|partition| ChannelProgress::load(&channel_key(input, partition), cx))
+            .chain(counts.then_some(unpartitioned))
+            .filter(|channel| {
+                let silent_since_ms = channel.seen_at_ms.max(readable_since_ms);
+                self.idle_ms == 0 || cx.timing.input_time_ms() - silent_since_ms < self.idle_ms
+            })
+            .map(|channel| channel.newest_ms)
+            .min()
     }
 
     /// Advances the watermark and returns it.
     pub(crate) fn advance(&self, cx: &mut OperatorContext<'_>) -> i64 {
-        let (now, opened) = (cx.now_ms(), cx.opened_ms());
-        let is_active = |seen: i64| self.idle_ms == 0 || now - seen.max(opened) < self.idle_ms;
-        let partitions = cx
-            .with_prefix(&[PARTITION])
-            .map(|(_, value)| decode_partition(value));
-        let seen = partitions.filter(|(newest, seen)| *newest > i64::MIN && is_active(*seen));
-        let by_events = seen.map(|(newest, _)| newest).min();
-        let idle_ms = cx.idle_ms().filter(|idle_ms| *idle_ms >= self.idle_ms);
-        let by_clock = idle_ms
-            .filter(|_| self.idle_ms > 0)
-            .map(|_| now - self.idle_ms);
-        let previous = Self::watermark(cx);
-        let watermark = previous.max(by_events.max(by_clock).unwrap_or(i64::MIN));
-        Self::set(watermark, previous, cx);
-        watermark
+        let by_events = cx
+            .inputs
+            .iter()
+            .filter_map(|input| self.input_watermark(input, cx))
+            .min();
+        let is_quiet =
+            self.idle_ms > 0 && cx.idle_ms().is_some_and(|idle_ms| idle_ms >= self.idle_ms);
+        let by_clock = is_quiet.then(|| cx.now_ms() - self.idle_ms);
+
+        if let Some(time_ms) = by_events.or(by_clock) {
+            Self::close_until(time_ms, cx);
+        }
+        Self::watermark(cx.store)
     }
 
     /// Raises the watermark to `time_ms`, closing everything before it.
     pub(crate) fn close_until(time_ms: i64, cx: &mut OperatorContext<'_>) {
-        let previous = Self::watermark(cx);
-        Self::set(previous.max(time_ms), previous, cx);
-    }
-
-    fn set(watermark: i64, previous: i64, cx: &mut OperatorContext<'_>) {
-        if watermark > previous {
-            let value = StateEncoder::default().time(watermark).into_bytes();
+        if time_ms > Self::watermark(cx.store) {
+            let value = StateEncoder::default().time(time_ms).into_bytes();
             cx.put(&[WATERMARK], &value);
         }
     }
 }
 
-fn decode_partition(value: &[u8]) -> (i64, i64) {
-    let mut reader = StateDecoder::new(value);
-    (reader.time(), reader.time())
+fn channel_key(input: &OperatorInput, partition: &str) -> Vec<u8> {
+    StateEncoder::key(CHANNEL)
+        .text(input.side.as_deref().unwrap_or_default().as_bytes())
+        .text(input.origin.as_bytes())
+        .text(partition.as_bytes())
+        .into_bytes()
 }

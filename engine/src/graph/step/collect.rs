@@ -282,7 +282,7 @@ impl StatefulOperator for CollectOperator {
         images::expose_deleted_row(&mut message);
         message.before = None;
         let group = match self.batching {
-            Some(_) => self.grouping.key_for(&mut message)?.0,
+            Some(_) => self.grouping.key_for(&mut message)?.as_spelled().0.clone(),
             None => ONE_MESSAGE.to_vec(),
         };
         let value = self.extract_value(&mut message)?.to_string();

@@ -13,8 +13,9 @@ use super::{StepAction, typed::TypedStep};
 use crate::graph::{
     images,
     lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
-    numeral::{DecimalMark, NumericText},
-    parse_timestamp,
+    numeral::DecimalMark,
+    read_timestamp,
+    value::read_number,
 };
 
 /// The target type.
@@ -61,8 +62,8 @@ pub(super) struct ConvertConfig {
     fields: Vec<String>,
     /// The target type.
     to: ConversionTarget,
-    /// For `time`: the input format, such as `%d.%m.%Y %H:%M`. If unset, RFC 3339 and Unix
-    /// timestamps in seconds or milliseconds are accepted.
+    /// For `time`: the input format, such as `%d.%m.%Y %H:%M`. If unset, ISO 8601, RFC 2822,
+    /// SQL and Unix timestamps are accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     format: Option<String>,
     /// For `time`: the time zone of values that do not specify one, such as `Europe/Berlin`.
@@ -214,7 +215,7 @@ impl ConvertStep {
         let text = match value {
             Value::String(text) => text.trim(),
             Value::Number(number) => number.as_str(),
-            _ => return None,
+            _ => return read_timestamp(value, &self.zone),
         };
         if let Some(format) = &self.format {
             let parsed = strtime::parse(format, text).ok()?;
@@ -232,7 +233,7 @@ impl ConvertStep {
             let local = parsed.to_datetime().ok().or_else(midnight)?;
             return self.local_to_timestamp(local);
         }
-        parse_timestamp(text, &self.zone)
+        read_timestamp(value, &self.zone)
     }
 
     fn local_to_timestamp(&self, local: DateTime) -> Option<Timestamp> {
@@ -244,12 +245,7 @@ fn number(value: &Value, decimal_mark: Option<DecimalMark>) -> Option<Value> {
     let text = match value {
         Value::Number(_) => return Some(value.clone()),
         Value::Bool(flag) => return Some(Value::from(u8::from(*flag))),
-        Value::String(text) => text,
-        _ => return None,
-    };
-    let NumericText::Unambiguous(text) = NumericText::parse(text, decimal_mark)? else {
-        // The string is ambiguous.
-        return None;
+        _ => read_number(value, decimal_mark).ok()?,
     };
     // JSON allows neither a bare decimal point nor leading zeros.
     let decimal = text.trim_end_matches('.').trim_start_matches('+');

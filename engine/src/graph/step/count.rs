@@ -10,7 +10,9 @@ use crate::graph::{
     branch::OutputBranches,
     images,
     lineage::DerivedSchemas,
-    operator::{ExactDecimal, OperatorContext, StateEncoder, StatefulOperator},
+    numeral::DecimalMark,
+    operator::{ExactDecimal, OperatorContext, StatefulOperator},
+    value::read_summand,
 };
 
 /// Configuration for the `count` step.
@@ -88,21 +90,14 @@ impl TypedOperator for CountOperator {
 impl CountOperator {
     fn increment(&self, message: &mut Message) -> Result<ExactDecimal, TransformError> {
         let Some(path) = &self.field else {
-            return Ok(ExactDecimal::new(1, 0));
+            return Ok(ExactDecimal::one());
         };
+        let mark = DecimalMark::from_message(message);
         let root = message.payload.value();
         let root = root.map_err(|error| TransformError::new(error.to_string()))?;
-        let amount = match get_path(root, path) {
-            None | Some(Value::Null) => Some(ExactDecimal::ZERO),
-            Some(Value::Number(number)) => ExactDecimal::parse(number.as_str()),
-            Some(Value::String(text)) => {
-                parse_number(text.trim()).and_then(|number| ExactDecimal::parse(number.as_str()))
-            }
-            Some(_) => None,
-        };
-        amount.ok_or_else(|| {
-            TransformError::new(format!("`{path}` is not a number of at most 38 digits"))
-        })
+        read_summand(get_path(root, path).unwrap_or(&Value::Null), mark)
+            .map(Option::unwrap_or_default)
+            .map_err(|error| error.at(path))
     }
 }
 
@@ -115,15 +110,22 @@ impl StatefulOperator for CountOperator {
         let mut view = message.clone();
         images::expose_deleted_row(&mut view);
         let group = self.grouping.key_for(&mut view)?;
-        let increment = self.increment(&mut view)?;
-        let stored = expiry::get(&group.0, cx)
-            .map(|(expires_at, mut sum)| (expires_at, ExactDecimal::new(sum.amount(), sum.byte())));
         let now = message.ingest_time_ms;
-        let unexpired = stored.filter(|(expires_at, _)| now < *expires_at);
-        let sum = unexpired
-            .map_or(ExactDecimal::ZERO, |(_, sum)| sum)
-            .checked_add(increment);
-        let sum = sum.ok_or_else(|| TransformError::new("the sum would exceed 38 digits"))?;
+
+        let mut sum = self.increment(&mut view)?;
+        let mut expires_at = i64::MIN;
+        for key in group.stored_keys() {
+            if let Some((stored_expiry, mut entry)) = expiry::get(&key.0, cx)
+                && now < stored_expiry
+            {
+                sum.add(&ExactDecimal::read(&mut entry));
+                expires_at = expires_at.max(stored_expiry);
+            }
+        }
+        if let Some(spelling) = &group.spelling {
+            expiry::remove(&spelling.0, cx);
+        }
+
         if !message.payload.is_empty() {
             let root = images::parse_mut(&mut message.payload, "payload")?;
             let value = parse_number(&sum.to_text()).map_or(Value::Null, Value::Number);
@@ -132,13 +134,10 @@ impl StatefulOperator for CountOperator {
         }
         self.schemas.retype(&self.to, &mut message);
         // Extend the expiry in coarse increments, so that not every message has to move it.
-        let expires_at = match stored {
-            Some((expires_at, _)) if expires_at > now + self.forget_after => expires_at,
-            _ => now + self.forget_after + self.forget_after / 8,
-        };
-        let (units, scale) = sum.parts();
-        let sum = |entry: StateEncoder| entry.amount(units).byte(scale);
-        expiry::put(&group.0, now, expires_at, sum, cx);
+        if expires_at <= now + self.forget_after {
+            expires_at = now + self.forget_after + self.forget_after / 8;
+        }
+        expiry::put(&group.key.0, now, expires_at, |entry| sum.write(entry), cx);
         cx.emit("", message);
         Ok(())
     }
@@ -156,6 +155,7 @@ impl StatefulOperator for CountOperator {
 mod tests {
     use super::super::testing::{OperatorFixture, message};
     use super::*;
+    use crate::graph::operator::StateEncoder;
 
     #[test]
     fn counts_per_group_and_sums_exactly() {
@@ -176,6 +176,27 @@ mod tests {
         simulator.process(message("1", r#"{"v":0.1}"#)).unwrap();
         let out = simulator.process(message("2", r#"{"v":"0.2"}"#)).unwrap();
         assert_eq!(&*out[0].payload.bytes(), br#"{"v":"0.2","sum":0.3}"#);
+    }
+
+    #[test]
+    fn groups_spellings_of_a_key_and_continues_the_counts_of_earlier_versions() {
+        let fixture = OperatorFixture::new("count", &json!({"by": ["c"], "to": "n"}), &[]);
+        let mut simulator = fixture.start(0);
+        simulator.put(
+            StateEncoder::key(16).text(br#"{"c":"7"}"#),
+            StateEncoder::default().time(1000).amount(4).byte(0),
+        );
+
+        for (payload, count) in [
+            (r#"{"c":"7"}"#, 5),
+            (r#"{"c":7.0}"#, 6),
+            (r#"{"c":"007"}"#, 1),
+            (r#"{"c":null}"#, 1),
+            ("{}", 2),
+        ] {
+            let mut out = simulator.process(message("m", payload)).unwrap();
+            assert_eq!(out[0].payload.value().unwrap()["n"], count, "{payload}");
+        }
     }
 
     #[test]

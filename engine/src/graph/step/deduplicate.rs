@@ -83,27 +83,31 @@ impl StatefulOperator for DeduplicateOperator {
         message: Message,
         cx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
-        let key = if self.grouping.is_empty() {
-            message.id.as_bytes().to_vec()
+        let keys = if self.grouping.is_empty() {
+            vec![state_key(message.id.as_bytes())]
         } else {
             let mut view = message.clone();
             images::expose_deleted_row(&mut view);
-            self.grouping.key_for(&mut view)?.0
+            let group = self.grouping.key_for(&mut view)?;
+            if group.has_null {
+                cx.emit("", message);
+                return Ok(());
+            }
+            group.stored_keys().map(|key| state_key(&key.0)).collect()
         };
-        let key = if key.len() > KEY_BYTES_MAX {
-            digest(&key).into_bytes()
-        } else {
-            key
-        };
+
         let time_ms = message.ingest_time_ms;
-        let expires_at = expiry::get(&key, cx).map(|(expires_at, _)| expires_at);
-        if expires_at.is_some_and(|expires_at| time_ms < expires_at) {
+        let is_duplicate = keys
+            .iter()
+            .filter_map(|key| expiry::get(key, cx))
+            .any(|(expires_at, _)| time_ms < expires_at);
+        if is_duplicate {
             if cx.has_output(DUPLICATE) {
                 cx.emit(DUPLICATE, message);
             }
             return Ok(());
         }
-        expiry::put(&key, time_ms, time_ms + self.within, |entry| entry, cx);
+        expiry::put(&keys[0], time_ms, time_ms + self.within, |entry| entry, cx);
         cx.emit("", message);
         Ok(())
     }
@@ -114,6 +118,14 @@ impl StatefulOperator for DeduplicateOperator {
 
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
         expiry::remove_expired(cx)
+    }
+}
+
+fn state_key(key: &[u8]) -> Vec<u8> {
+    if key.len() > KEY_BYTES_MAX {
+        digest(key).into_bytes()
+    } else {
+        key.to_vec()
     }
 }
 

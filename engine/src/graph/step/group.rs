@@ -1,8 +1,10 @@
 //! Groups messages by the values of selected fields.
 
 use hermod_sdk::{FieldPath, Message, TransformError, get_path, parse_stored_json};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+
+use crate::graph::value::canonical_key;
 
 /// Maximum length of a group's values in an ID, in bytes. Longer values are hashed.
 const ID_BYTES: usize = 100;
@@ -14,6 +16,36 @@ pub(super) struct GroupByFields(Vec<String>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MessageGroupKey(pub(super) Vec<u8>);
 
+/// The group that a message belongs to.
+pub(super) struct MessageGroup {
+    /// The key that all spellings of the group's values share.
+    pub(super) key: MessageGroupKey,
+    /// The key as the message spells it, if that differs. Versions before 0.3.0 stored state under
+    /// this key, so operators look there too.
+    pub(super) spelling: Option<MessageGroupKey>,
+    /// Whether a value is missing or `null`. As in SQL, such a key forms a group but equals nothing.
+    pub(super) has_null: bool,
+}
+
+impl MessageGroup {
+    /// Returns the keys under which the group may have state.
+    pub(super) fn stored_keys(&self) -> impl Iterator<Item = &MessageGroupKey> {
+        std::iter::once(&self.key).chain(&self.spelling)
+    }
+
+    /// Returns the key as the message spells it.
+    pub(super) fn as_spelled(&self) -> &MessageGroupKey {
+        self.spelling.as_ref().unwrap_or(&self.key)
+    }
+}
+
+/// Whether a key is an array of values or an object with their paths.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum KeyLayout {
+    Values,
+    ByPath,
+}
+
 impl GroupByFields {
     pub(super) fn new(paths: Vec<String>) -> Self {
         Self(paths)
@@ -23,36 +55,80 @@ impl GroupByFields {
         self.0.is_empty()
     }
 
-    /// Returns a message's grouping values. A missing field is `null`.
-    fn values<'a>(&self, message: &'a mut Message) -> Result<Vec<&'a Value>, TransformError> {
-        let root = message.payload.value();
-        let root = root.map_err(|error| TransformError::new(error.to_string()))?;
-        let values = self.0.iter().map(|path| get_path(root, path));
-        Ok(values.map(|value| value.unwrap_or(&Value::Null)).collect())
+    /// Returns a key made of the values alone, so that different fields can produce the same key.
+    pub(super) fn value_key(&self, message: &mut Message) -> Result<MessageGroup, TransformError> {
+        self.group(message, KeyLayout::Values)
     }
 
-    /// Returns a key made of the values alone, so that different fields can produce the same key.
-    pub(super) fn value_key(
+    /// Returns a message's group. Its key includes the paths, so that existing state is not reused
+    /// if the grouping fields change.
+    pub(super) fn key_for(&self, message: &mut Message) -> Result<MessageGroup, TransformError> {
+        self.group(message, KeyLayout::ByPath)
+    }
+
+    fn group(
         &self,
         message: &mut Message,
-    ) -> Result<MessageGroupKey, TransformError> {
-        let values = self.values(message)?;
-        let text = serde_json::to_vec(&values);
-        text.map(MessageGroupKey)
-            .map_err(|error| TransformError::new(error.to_string()))
+        layout: KeyLayout,
+    ) -> Result<MessageGroup, TransformError> {
+        if self.is_empty() {
+            return Ok(MessageGroup {
+                key: MessageGroupKey(Vec::new()),
+                spelling: None,
+                has_null: false,
+            });
+        }
+        let root = message
+            .payload
+            .value()
+            .map_err(|error| TransformError::new(error.to_string()))?;
+        let values: Vec<_> = self
+            .0
+            .iter()
+            .map(|path| get_path(root, path).unwrap_or(&Value::Null))
+            .collect();
+        let canonical: Vec<_> = values.iter().copied().map(canonical_key).collect();
+
+        Ok(MessageGroup {
+            key: self.encode(&values, &canonical, layout),
+            spelling: canonical
+                .iter()
+                .any(Option::is_some)
+                .then(|| self.encode(&values, &[], layout)),
+            has_null: values.iter().copied().any(Value::is_null),
+        })
     }
 
-    /// Returns a message's group key. It includes the paths, so that existing state is not reused
-    /// if the grouping fields change.
-    pub(super) fn key_for(&self, message: &mut Message) -> Result<MessageGroupKey, TransformError> {
-        if self.is_empty() {
-            return Ok(MessageGroupKey(Vec::new()));
+    /// Writes values as JSON, using the replacement text for those that have one.
+    fn encode(
+        &self,
+        values: &[&Value],
+        replacements: &[Option<String>],
+        layout: KeyLayout,
+    ) -> MessageGroupKey {
+        const INFALLIBLE: &str = "JSON values can be written to memory";
+
+        let has_paths = layout == KeyLayout::ByPath;
+        let mut key = Vec::with_capacity(64);
+        key.push(if has_paths { b'{' } else { b'[' });
+        for (index, (path, value)) in self.0.iter().zip(values).enumerate() {
+            if has_paths && self.0[..index].contains(path) {
+                continue;
+            }
+            if index > 0 {
+                key.push(b',');
+            }
+            if has_paths {
+                serde_json::to_writer(&mut key, path).expect(INFALLIBLE);
+                key.push(b':');
+            }
+            match replacements.get(index) {
+                Some(Some(text)) => key.extend_from_slice(text.as_bytes()),
+                _ => serde_json::to_writer(&mut key, value).expect(INFALLIBLE),
+            }
         }
-        let values = self.values(message)?.into_iter().cloned();
-        let by_path: Map<String, Value> = self.0.iter().cloned().zip(values).collect();
-        Ok(MessageGroupKey(
-            Value::Object(by_path).to_string().into_bytes(),
-        ))
+        key.push(if has_paths { b'}' } else { b']' });
+        MessageGroupKey(key)
     }
 }
 

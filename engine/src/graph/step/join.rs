@@ -1,13 +1,19 @@
 //! The `join` step: joins messages from two inputs by key within a time window.
+//!
+//! An unmatched row is due when its window closes. Every row is then retained for one more window,
+//! because a message that is not late yet can still match it.
+
+mod config;
+#[cfg(test)]
+mod tests;
 
 use bytes::Bytes;
-use hermod_sdk::{ConnectorConfig, FieldPath, Message, Operation, Payload, TransformError};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use hermod_sdk::{FieldPath, Message, Operation, Payload, TransformError};
+use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
 
 use super::{
-    group::{GroupByFields, MessageGroupKey, digest},
+    group::{GroupByFields, MessageGroup, MessageGroupKey, digest},
     typed::TypedOperator,
 };
 use crate::graph::{
@@ -15,109 +21,23 @@ use crate::graph::{
     images,
     lineage::DerivedSchemas,
     operator::{
-        EventTimeClock, OperatorContext, StateDecoder, StateEncoder, StatefulOperator,
-        decode_message, encode_message,
+        EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StateEncoder,
+        StatefulOperator, decode_message, encode_message,
     },
 };
+use config::{JoinConfig, JoinKind};
 
-/// The optional branch for late events.
-const LATE: &str = "late";
-
-/// State key prefixes: messages by side and key, and the index by expiry time.
+/// State key prefixes: rows by side, key and time; unmatched rows by the end of their window; and
+/// all other rows by the same.
 const ROW: u8 = 16;
 const DUE: u8 = 17;
+const RETAINED: u8 = 18;
 
 /// Maximum number of matches for one message (I9).
 const MATCHES_MAX: usize = 10_000;
 
 /// Number of messages expired before yielding to other work.
 const EXPIRE_BATCH: usize = 256;
-
-/// The join type, which determines what happens to unmatched messages.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-#[schemars(rename = "Kind")]
-enum JoinKind {
-    /// Drop unmatched messages.
-    #[default]
-    Inner,
-    /// Emit unmatched messages from the left side.
-    Left,
-    /// Emit unmatched messages from both sides.
-    Outer,
-}
-
-/// Configuration for the `join` step.
-#[derive(Clone, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "Config")]
-pub(super) struct JoinConfig {
-    /// ID of the upstream step that provides the left side.
-    #[schemars(length(min = 1))]
-    left: String,
-    /// ID of the upstream step that provides the right side.
-    #[schemars(length(min = 1))]
-    right: String,
-    /// Paths of the fields to join on.
-    #[schemars(length(min = 1))]
-    on: Vec<String>,
-    /// Paths of the join fields on the right side, in the same order, if they differ from `on`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    right_on: Vec<String>,
-    /// Path in the left payload at which the right payload is inserted.
-    #[schemars(length(min = 1))]
-    to: String,
-    /// The maximum difference in event time between two joined messages.
-    #[schemars(range(min = 1, max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
-    within: u64,
-    /// The join type. `inner` drops unmatched messages, `left` emits those from the left side, and
-    /// `outer` emits those from both sides.
-    #[serde(default)]
-    kind: JoinKind,
-    /// Path of the field that holds the event time. If unset, the event time from the source is
-    /// used, or else the ingest time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    time: Option<String>,
-    /// Allowed lateness: how much longer to wait for matches that arrive out of order.
-    #[serde(default = "default_wait")]
-    #[schemars(range(max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
-    wait: u64,
-    /// How long the input may be idle before time advances with the system clock. A side that is
-    /// idle for this long no longer holds back the join.
-    #[serde(default = "default_idle")]
-    #[schemars(range(max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
-    idle: u64,
-}
-
-fn default_wait() -> u64 {
-    10_000
-}
-
-fn default_idle() -> u64 {
-    30_000
-}
-
-impl ConnectorConfig for JoinConfig {
-    fn check(&self, problems: &mut hermod_sdk::ConfigProblems) {
-        if self.left == self.right {
-            problems.add("/right", "must differ from `left`");
-        }
-        if !self.right_on.is_empty() && self.right_on.len() != self.on.len() {
-            let message = format!(
-                "has {} paths, but `on` has {}",
-                self.right_on.len(),
-                self.on.len()
-            );
-            problems.add("/right_on", message);
-        }
-    }
-
-    fn example() -> Value {
-        json!({
-            "left": "orders", "right": "payments",
-            "on": ["order_id"], "to": "payment", "within": "1h", "kind": "left"
-        })
-    }
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum JoinSide {
@@ -140,7 +60,6 @@ pub(super) struct JoinOperator {
     to: FieldPath,
     schemas: DerivedSchemas,
     within: i64,
-    allowed_lateness_ms: i64,
     kind: JoinKind,
     clock: EventTimeClock,
     /// Distinguishes the state from that of other join fields.
@@ -151,12 +70,20 @@ pub(super) struct JoinOperator {
 struct JoinRow {
     message: Message,
     time_ms: i64,
-    is_matched: bool,
+    state: JoinRowState,
+}
+
+/// What has become of a row. The discriminants are stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum JoinRowState {
+    Unmatched = 0,
+    Matched = 1,
+    EmittedAlone = 2,
 }
 
 impl JoinRow {
     fn write(&self) -> Vec<u8> {
-        let writer = StateEncoder::default().byte(u8::from(self.is_matched));
+        let writer = StateEncoder::default().byte(self.state as u8);
         writer
             .time(self.time_ms)
             .text(&encode_message(&self.message))
@@ -165,12 +92,17 @@ impl JoinRow {
 
     fn read(entry: &[u8]) -> Option<Self> {
         let mut reader = StateDecoder::new(entry);
-        let (is_matched, time_ms) = (reader.byte() != 0, reader.time());
+        let state = match reader.byte() {
+            0 => JoinRowState::Unmatched,
+            1 => JoinRowState::Matched,
+            _ => JoinRowState::EmittedAlone,
+        };
+        let time_ms = reader.time();
         let message = decode_message(&Bytes::copy_from_slice(reader.text()))?;
         Some(Self {
             message,
             time_ms,
-            is_matched,
+            state,
         })
     }
 }
@@ -201,11 +133,13 @@ impl TypedOperator for JoinOperator {
             to: FieldPath::new(&config.to),
             schemas: DerivedSchemas::default(),
             within: config.within as i64,
-            allowed_lateness_ms: config.wait as i64,
             kind: config.kind,
             clock: EventTimeClock {
                 time_path: config.time,
+                zone: TimeZone::UTC,
                 idle_ms: config.idle as i64,
+                window_ms: config.within as i64,
+                allowed_lateness_ms: config.wait as i64,
             },
         }
     }
@@ -281,28 +215,128 @@ impl JoinOperator {
         }
     }
 
-    fn expire(&self, key: &[u8], cx: &mut OperatorContext<'_>) {
-        let mut reader = StateDecoder::for_key(key);
-        reader.time();
-        let row = reader.text().to_vec();
-        let side = if row.get(1) == Some(&(JoinSide::Left as u8)) {
+    /// Returns the rows of a side that match a key and a time, with their state keys.
+    fn find_matches(
+        &self,
+        side: JoinSide,
+        group: &MessageGroup,
+        time_ms: i64,
+        cx: &OperatorContext<'_>,
+    ) -> Result<Vec<(Vec<u8>, JoinRow)>, TransformError> {
+        let mut matches = Vec::new();
+        for group_key in group.stored_keys() {
+            let prefix = self.row_prefix(side, group_key).into_bytes();
+            for (key, entry) in cx.store.since(&prefix, time_ms.saturating_sub(self.within)) {
+                if StateDecoder::new(&key[prefix.len()..]).time() > self.window_end(time_ms) {
+                    break;
+                }
+                if matches.len() == MATCHES_MAX {
+                    let message = format!("the message has more than {MATCHES_MAX} matches");
+                    return Err(TransformError::new(message));
+                }
+                matches.extend(JoinRow::read(entry).map(|row| (key.to_vec(), row)));
+            }
+        }
+        Ok(matches)
+    }
+
+    fn window_end(&self, time_ms: i64) -> i64 {
+        time_ms.saturating_add(self.within)
+    }
+
+    fn insert(
+        &self,
+        side: JoinSide,
+        group: &MessageGroupKey,
+        row: &JoinRow,
+        cx: &mut OperatorContext<'_>,
+    ) {
+        let mut key = self
+            .row_prefix(side, group)
+            .time(row.time_ms)
+            .text(row.message.id.as_bytes())
+            .into_bytes();
+        while cx.get(&key).is_some() {
+            key.push(0);
+        }
+        cx.put(&key, &row.write());
+
+        let index = if row.state == JoinRowState::Unmatched {
+            DUE
+        } else {
+            RETAINED
+        };
+        cx.put(&index_key(index, self.window_end(row.time_ms), &key), &[]);
+    }
+
+    /// Closes the window of a row, and emits the row if it is unmatched and the join type says so.
+    fn close(&self, end: i64, key: &[u8], cx: &mut OperatorContext<'_>) {
+        retain(end, key, cx);
+
+        let side = if key.get(1) == Some(&(JoinSide::Left as u8)) {
             JoinSide::Left
         } else {
             JoinSide::Right
         };
-        let stored = cx.get(&row).and_then(JoinRow::read);
-        cx.remove(&row);
-        cx.remove(key);
-        let unmatched = stored.filter(|row| !row.is_matched);
-        if let Some(message) = unmatched.and_then(|row| self.unmatched_output(side, row.message)) {
+        if let Some(mut row) = cx.get(key).and_then(JoinRow::read)
+            && row.state == JoinRowState::Unmatched
+            && let Some(message) = self.unmatched_output(side, row.message.clone())
+        {
+            row.state = JoinRowState::EmittedAlone;
+            cx.put(key, &row.write());
             cx.emit("", message);
         }
     }
+
+    /// Closes and removes a batch of the rows that a watermark has passed. Returns whether more may
+    /// remain.
+    fn expire(&self, watermark: i64, cx: &mut OperatorContext<'_>) -> bool {
+        // The bounds are exclusive, because an event exactly at the end of a window still matches.
+        let closed = watermark.saturating_sub(self.clock.allowed_lateness_ms);
+        let unreachable = closed.saturating_sub(self.within);
+        for _ in 0..EXPIRE_BATCH {
+            if let Some((end, key)) = first_before(DUE, closed, cx) {
+                self.close(end, &key, cx);
+            } else if let Some((end, key)) = first_before(RETAINED, unreachable, cx) {
+                // At the end of input, rows expire ahead of the stored watermark.
+                EventTimeClock::close_until(self.clock.deadline(end), cx);
+                cx.remove(&index_key(RETAINED, end, &key));
+                cx.remove(&key);
+            } else {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+fn index_key(index: u8, end: i64, row_key: &[u8]) -> Vec<u8> {
+    StateEncoder::key(index)
+        .time(end)
+        .text(row_key)
+        .into_bytes()
+}
+
+/// Moves a row from the due rows to the retained ones.
+fn retain(end: i64, row_key: &[u8], cx: &mut OperatorContext<'_>) {
+    cx.remove(&index_key(DUE, end, row_key));
+    cx.put(&index_key(RETAINED, end, row_key), &[]);
+}
+
+/// Returns the window end and the key of the first row in an index, if it ends before `time_ms`.
+fn first_before(index: u8, time_ms: i64, cx: &OperatorContext<'_>) -> Option<(i64, Vec<u8>)> {
+    let mut reader = StateDecoder::for_key(cx.first_of(index)?.0);
+    let end = reader.time();
+    (end < time_ms).then(|| (end, reader.text().to_vec()))
 }
 
 impl StatefulOperator for JoinOperator {
     fn emits_table_rows(&self) -> bool {
         false
+    }
+
+    fn clock(&self) -> Option<&EventTimeClock> {
+        Some(&self.clock)
     }
 
     fn process(
@@ -314,60 +348,53 @@ impl StatefulOperator for JoinOperator {
         images::expose_deleted_row(&mut message);
         let time_ms = self.clock.event_time(&mut message)?;
         let group = self.groupings[side as usize].value_key(&mut message)?;
-        let end = time_ms.saturating_add(self.within);
-        if end.saturating_add(self.allowed_lateness_ms) <= EventTimeClock::watermark(cx) {
-            if cx.has_output(LATE) {
-                cx.emit(LATE, message);
-                return Ok(());
-            }
-            let reason = "the message arrived after its join window had closed; increase `wait` or connect the `late` branch";
-            return Err(TransformError::new(reason));
+
+        let watermark = EventTimeClock::observe(&message, time_ms, cx);
+        if self.clock.deadline(self.window_end(time_ms)) <= watermark {
+            return cx.reject_late(message, time_ms);
         }
-        let prefix = self.row_prefix(side.other(), &group).into_bytes();
-        let mut matches = Vec::new();
-        for (key, entry) in cx.with_prefix(&prefix) {
-            let mut reader = StateDecoder::new(entry);
-            reader.byte();
-            if (reader.time() - time_ms).abs() > self.within {
-                continue;
+        if group.has_null {
+            if let Some(message) = self.unmatched_output(side, message) {
+                cx.emit("", message);
             }
-            if matches.len() == MATCHES_MAX {
-                let message = format!("the message has more than {MATCHES_MAX} matches");
-                return Err(TransformError::new(message));
-            }
-            matches.extend(JoinRow::read(entry).map(|row| (key.to_vec(), row)));
+            return Ok(());
         }
-        let pairs = matches.iter().map(|(_, matched)| match side {
-            JoinSide::Left => self.pair(&message, &matched.message),
-            JoinSide::Right => self.pair(&matched.message, &message),
-        });
-        let pairs = pairs.collect::<Result<Vec<_>, _>>()?;
-        EventTimeClock::observe(&message, time_ms, cx);
-        for (key, mut matched) in matches {
-            if !std::mem::replace(&mut matched.is_matched, true) {
-                cx.put(&key, &matched.write());
-            }
+
+        let matches = self.find_matches(side.other(), &group, time_ms, cx)?;
+        // I12: a pair would contradict a result that has been emitted.
+        if matches
+            .iter()
+            .any(|(_, row)| row.state == JoinRowState::EmittedAlone)
+        {
+            return cx.reject_late(message, time_ms);
         }
-        let row = JoinRow {
-            time_ms,
-            is_matched: !pairs.is_empty(),
-            message,
-        };
-        for pair in pairs {
+
+        let mut state = JoinRowState::Unmatched;
+        for (key, mut other) in matches {
+            let pair = match side {
+                JoinSide::Left => self.pair(&message, &other.message)?,
+                JoinSide::Right => self.pair(&other.message, &message)?,
+            };
             cx.emit("", pair);
+            state = JoinRowState::Matched;
+            if other.state == JoinRowState::Unmatched {
+                other.state = JoinRowState::Matched;
+                cx.put(&key, &other.write());
+                retain(self.window_end(other.time_ms), &key, cx);
+            }
         }
-        let id = row.message.id.clone();
-        let mut key = self
-            .row_prefix(side, &group)
-            .time(time_ms)
-            .text(id.as_bytes())
-            .into_bytes();
-        while cx.get(&key).is_some() {
-            key.push(0);
-        }
-        cx.put(&key, &row.write());
-        let due = StateEncoder::key(DUE).time(end).text(&key).into_bytes();
-        cx.put(&due, &[]);
+
+        message.position = None;
+        self.insert(
+            side,
+            &group.key,
+            &JoinRow {
+                message,
+                time_ms,
+                state,
+            },
+            cx,
+        );
         Ok(())
     }
 
@@ -377,122 +404,14 @@ impl StatefulOperator for JoinOperator {
 
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
         let watermark = self.clock.advance(cx);
-        for _ in 0..EXPIRE_BATCH {
-            let first = cx.first_of(DUE).map(|(key, _)| key.to_vec());
-            let is_due = |key: &Vec<u8>| {
-                StateDecoder::for_key(key)
-                    .time()
-                    .saturating_add(self.allowed_lateness_ms)
-                    <= watermark
-            };
-            let Some(key) = first.filter(is_due) else {
-                return false;
-            };
-            self.expire(&key, cx);
-        }
-        true
+        self.expire(watermark, cx)
     }
 
     fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
-        for _ in 0..EXPIRE_BATCH {
-            let first = cx.first_of(DUE).map(|(key, _)| key.to_vec());
-            let Some(key) = first else { return false };
-            EventTimeClock::close_until(
-                StateDecoder::for_key(&key)
-                    .time()
-                    .saturating_add(self.allowed_lateness_ms),
-                cx,
-            );
-            self.expire(&key, cx);
-        }
-        true
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use hermod_sdk::StepOutput;
-
-    use super::super::testing::{OperatorFixture, message};
-    use super::*;
-
-    /// An arbitrary day at noon.
-    const NOON: i64 = 1_767_268_800_000;
-
-    fn config(kind: &str) -> Value {
-        json!({
-            "left": "orders", "right": "payments", "on": ["id"], "to": "payment", "time": "at",
-            "within": "1m", "wait": "10s", "kind": kind
-        })
+        self.expire(i64::MAX, cx)
     }
 
-    fn row(from: &str, id: u32, second: i64) -> Message {
-        let time_ms = NOON + second * 1000;
-        let payload = format!(r#"{{"id":{id},"at":{time_ms}}}"#);
-        let mut message = message(&format!("{from}-{id}"), &payload);
-        message.set_resume_point(Some(StepOutput::new(from, "")));
-        message
-    }
-
-    fn ids(messages: &[Message]) -> Vec<&str> {
-        messages.iter().map(|message| &*message.id).collect()
-    }
-
-    #[test]
-    fn match_within_window_yields_one_row_in_either_order() {
-        for order in [["orders", "payments"], ["payments", "orders"]] {
-            let fixture = OperatorFixture::new("join", &config("outer"), &[]);
-            let mut simulator = fixture.start(NOON);
-            assert!(simulator.process(row(order[0], 1, 0)).unwrap().is_empty());
-            let out = simulator.process(row(order[1], 1, 60)).unwrap();
-            assert_eq!(ids(&out), ["orders-1/payments-1"]);
-            let mut payload = out[0].payload.clone();
-            assert_eq!(payload.value().unwrap()["payment"]["id"], json!(1));
-            assert!(simulator.finish().is_empty(), "no unmatched row is emitted");
-        }
-    }
-
-    #[test]
-    fn emits_unmatched_rows_after_window_closes() {
-        for (kind, unmatched) in [("inner", 0), ("left", 1), ("outer", 2)] {
-            let fixture = OperatorFixture::new("join", &config(kind), &[]);
-            let mut simulator = fixture.start(NOON);
-            let mut out = simulator.process(row("orders", 1, 0)).unwrap();
-            // One is outside the window, and the other has a different key.
-            out.extend(simulator.process(row("payments", 1, 61)).unwrap());
-            out.extend(simulator.process(row("payments", 2, 61)).unwrap());
-            assert!(out.is_empty());
-            out.extend(simulator.process(row("payments", 3, 200)).unwrap());
-            // The orders side holds back the watermark until it advances or goes idle.
-            assert!(out.is_empty());
-            out.extend(simulator.process(row("orders", 4, 140)).unwrap());
-            let expected = ["orders-1", "payments-1", "payments-2"];
-            let expected = match unmatched {
-                0 => &[][..],
-                1 => &expected[..1],
-                _ => &expected[..],
-            };
-            assert_eq!(ids(&out), expected, "{kind}");
-        }
-    }
-
-    #[test]
-    fn emits_unmodifiable_unmatched_row_unchanged() {
-        let fixture = OperatorFixture::new("join", &config("left"), &[]);
-        let mut simulator = fixture.start(NOON);
-        let mut row = row("orders", 1, 0);
-        let text = format!(r#"{{"id":1,"a":1,"a":2,"at":{NOON}}}"#);
-        row.payload = text.clone().into();
-        assert!(simulator.process(row).unwrap().is_empty());
-        let out = simulator.finish();
-        assert_eq!(out.len(), 1);
-        assert_eq!(out[0].payload.bytes(), text);
-    }
-
-    #[test]
-    fn rejects_message_from_unknown_input() {
-        let fixture = OperatorFixture::new("join", &config("inner"), &[]);
-        let error = fixture.start(NOON).process(row("users", 1, 0)).unwrap_err();
-        assert!(error.reason.contains("step `users`"), "{}", error.reason);
+    fn held_messages(&self, store: &OperatorStateStore) -> u64 {
+        store.count_of(DUE)
     }
 }

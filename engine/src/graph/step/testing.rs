@@ -8,7 +8,7 @@ use crate::graph::{
     operator::{OperatorSimulator, StatefulStep},
 };
 
-/// An operator in a graph with one source and one sink.
+/// An operator in a graph with one source per input and one sink.
 pub(super) struct OperatorFixture(StatefulStep);
 
 pub(super) fn message(id: &str, payload: &str) -> Message {
@@ -18,7 +18,14 @@ pub(super) fn message(id: &str, payload: &str) -> Message {
 impl OperatorFixture {
     /// Sets up an operator with the given optional branches connected.
     pub(super) fn new(kind: &str, config: &Value, branches: &[&str]) -> Self {
-        let mut edges = vec![json!({"source_id": "in", "target_id": "node"})];
+        let sources = match kind {
+            "join" => vec![config["left"].clone(), config["right"].clone()],
+            _ => vec![json!("in")],
+        };
+        let mut edges: Vec<_> = sources
+            .iter()
+            .map(|id| json!({"source_id": id, "target_id": "node"}))
+            .collect();
         for branch in branches.iter().chain(&[""]) {
             let mut edge = json!({"source_id": "node", "target_id": format!("out{branch}")});
             if !branch.is_empty() {
@@ -30,11 +37,12 @@ impl OperatorFixture {
             .iter()
             .chain(&[""])
             .map(|branch| json!({"id": format!("out{branch}"), "type": "sink", "ref_id": "out"}));
-        let nodes = [
-            json!({"id": "in", "type": "source", "ref_id": "in"}),
-            json!({"id": "node", "type": kind, "config": config}),
-        ];
-        let nodes: Vec<_> = nodes.into_iter().chain(sinks).collect();
+        let nodes: Vec<_> = sources
+            .iter()
+            .map(|id| json!({"id": id, "type": "source", "ref_id": id}))
+            .chain([json!({"id": "node", "type": kind, "config": config})])
+            .chain(sinks)
+            .collect();
         let document = serde_json::from_value(json!({"nodes": nodes, "edges": edges})).unwrap();
         let names = [Text::from("out")];
         let graph = CompiledGraph::compile(&document, GraphTarget::Sinks(&names));

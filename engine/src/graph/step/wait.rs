@@ -1,7 +1,7 @@
 //! The `wait` step: delays messages.
 
 use bytes::Bytes;
-use hermod_sdk::{ConnectorConfig, Message, TransformError, get_path};
+use hermod_sdk::{ConnectorConfig, Message, TransformError};
 use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use crate::graph::{
         OperatorContext, OperatorStateStore, StateDecoder, StateEncoder, StatefulOperator,
         decode_message, encode_message,
     },
-    parse_timestamp,
+    timestamp_at,
 };
 
 /// State key prefix for messages, ordered by release time.
@@ -84,19 +84,7 @@ impl StatefulOperator for WaitOperator {
     ) -> Result<(), TransformError> {
         let base_ms = match &self.0.until {
             None => message.ingest_time_ms,
-            Some(path) => {
-                let root = message.payload.value();
-                let root = root.map_err(|error| TransformError::new(error.to_string()))?;
-                let text = match get_path(root, path) {
-                    Some(Value::String(text)) => text.trim(),
-                    Some(Value::Number(number)) => number.as_str(),
-                    _ => return Err(TransformError::new(format!("`{path}` is missing"))),
-                };
-                let time = parse_timestamp(text, &TimeZone::UTC).ok_or_else(|| {
-                    TransformError::new(format!("`{path}` is not a valid timestamp: `{text}`"))
-                })?;
-                time.as_millisecond()
-            }
+            Some(path) => timestamp_at(&mut message, path, &TimeZone::UTC)?.as_millisecond(),
         };
         let release_ms = base_ms.saturating_add(self.0.duration.unwrap_or(0) as i64);
         message.position = None;

@@ -61,6 +61,7 @@ impl Pipeline {
             guarantees.any(|guarantee| guarantee == DeliveryGuarantee::Transactional);
         let (id, probe_target) = (plan.source.id.clone(), factory.clone());
         let reader = SourceReader {
+            partition_observer: self.partition_observer(&*factory),
             factory,
             context: SourceContext {
                 workflow: plan.id.clone(),

@@ -26,6 +26,7 @@ use crate::{
     observe::{
         counters::GraphCounts,
         flow::SinkFlow,
+        operators::OperatorStatus,
         status::{SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus},
         tap::{LiveTap, TapError},
     },
@@ -302,8 +303,16 @@ impl Workflow {
         plan.prioritizes_dead_letters() && !plan.has_dead_letter_sink()
     }
 
-    /// Returns the number of messages that each `wait` or `collect` step holds, in status order. It
-    /// is zero for all other sinks.
+    /// Returns the status of each stateful step, in status order. It is `None` for all other sinks,
+    /// and until the step has loaded its state.
+    pub fn operators(&self) -> Vec<Option<OperatorStatus>> {
+        (0..self.shared.plan.sinks.len())
+            .map(|index| self.shared.operator_statuses.get(index))
+            .collect()
+    }
+
+    /// Returns the number of messages, open windows or unmatched rows that each stateful step holds,
+    /// in status order. It is zero for all other sinks.
     pub fn held_messages(&self) -> Vec<u64> {
         let sinks = self.shared.plan.sinks.iter();
         let held = sinks.map(|sink| match &self.shared.buffer {

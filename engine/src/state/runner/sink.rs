@@ -9,7 +9,9 @@ use hermod_sdk::{
 };
 use tokio::sync::Mutex;
 
-use super::{OperatorRunner, OperatorRunnerInner, OperatorRuntimeState, read_progress};
+use super::{
+    InputTracker, OperatorRunner, OperatorRunnerInner, OperatorRuntimeState, read_progress,
+};
 use crate::{
     primitives::{clock, tasks::TaskGroup},
     state::placeholder::{self, OperatorOpenFuture},
@@ -48,6 +50,9 @@ impl SinkFactory for OperatorRunner {
                 is_in_doubt: false,
                 opened_ms: now_ms,
                 last_input_ms: now_ms,
+                ingested_ms: 0,
+                input_tracker: InputTracker::new(self.0.setup.operator.inputs.clone()),
+                late_events: 0,
             }));
             let mut slot = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
             *slot = Some(state.clone());

@@ -279,6 +279,32 @@ fn print_sinks(sinks: &Value) {
         ],
         &rows,
     );
+    print_operators(sinks);
+}
+
+fn print_operators(sinks: &[Value]) {
+    let rows: Vec<_> = sinks
+        .iter()
+        .filter_map(|sink| {
+            let operator = sink.get("operator")?;
+            let watermark = operator["watermark_ms"]
+                .as_i64()
+                .map(hermod_api::rfc3339_ms);
+            Some(
+                [
+                    &sink["id"],
+                    &json!(watermark),
+                    &operator["late_events"],
+                    &operator["state_bytes"],
+                ]
+                .map(full_cell),
+            )
+        })
+        .collect();
+    if !rows.is_empty() {
+        output::line("");
+        output::table(["STEP", "WATERMARK", "LATE EVENTS", "STATE BYTES"], &rows);
+    }
 }
 
 fn error_kind_cell(connector: &Value) -> String {

@@ -59,6 +59,9 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
     for (sink, held) in status.sinks.iter_mut().zip(workflow.held_messages()) {
         sink.more.held = (held > 0).then_some(held);
     }
+    for (sink, operator) in status.sinks.iter_mut().zip(workflow.operators()) {
+        sink.more.operator = operator;
+    }
     status
 }
 

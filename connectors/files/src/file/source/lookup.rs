@@ -15,9 +15,9 @@ use bytes::Bytes;
 use hermod_connectors_kit::disk;
 use hermod_formats::records::RecordFormat;
 use hermod_sdk::{
-    ConfigProblems, ConnectorError, ErrorKind, ErrorPolicy, Lookup, LookupQuery, LookupResult,
-    Payload, ReadLimit, ReadOutcome, Source as _, SourceConnector as _, SourceContext, get_path,
-    parse_json,
+    ConfigProblems, ConnectorError, Decimal, ErrorKind, ErrorPolicy, Lookup, LookupQuery,
+    LookupResult, Payload, ReadLimit, ReadOutcome, Source as _, SourceConnector as _,
+    SourceContext, get_path, parse_json,
 };
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -195,7 +195,10 @@ impl FileLookup {
 fn key_component(value: &Value) -> Option<String> {
     let text = match value {
         Value::String(text) => text.clone(),
-        Value::Number(_) | Value::Bool(_) => value.to_string(),
+        Value::Number(number) => Decimal::parse(number.as_str())
+            .and_then(|decimal| decimal.canonical())
+            .unwrap_or_else(|| number.to_string()),
+        Value::Bool(flag) => flag.to_string(),
         _ => return None,
     };
     Some(format!("{}:{text}", text.len()))

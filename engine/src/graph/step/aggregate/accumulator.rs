@@ -2,13 +2,17 @@
 
 use std::cmp::Ordering;
 
-use hermod_sdk::{TransformError, get_path, parse_number, parse_stored_json};
+use hermod_sdk::{Decimal, TransformError, get_path, parse_number, parse_stored_json};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::super::group::digest;
-use crate::graph::operator::{ExactDecimal, StateDecoder, StateEncoder};
+use crate::graph::{
+    numeral::DecimalMark,
+    operator::{ExactDecimal, StateDecoder, StateEncoder},
+    value::{NumberError, is_blank, read_number, read_summand},
+};
 
 /// An aggregation function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -47,84 +51,105 @@ pub(super) struct AggregationSpec {
 }
 
 /// The intermediate state of one aggregation.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct AggregateAccumulator {
     count: u64,
     sum: ExactDecimal,
-    /// The currently selected value and its event time.
-    value: Option<(i64, Value)>,
+    selected: Option<SelectedValue>,
 }
 
-impl AggregateAccumulator {
-    pub(super) const EMPTY: Self = Self {
-        count: 0,
-        sum: ExactDecimal::ZERO,
-        value: None,
-    };
+/// The value that `min`, `max`, `first` or `last` has chosen so far.
+#[derive(Clone, Debug)]
+struct SelectedValue {
+    time_ms: i64,
+    value: Value,
+    /// The decimal separator of the message that it came from.
+    mark: Option<DecimalMark>,
+}
 
+/// Stored tags: whether a value is selected, and with which decimal separator.
+const NO_VALUE: u8 = 0;
+const VALUE: u8 = 1;
+const VALUE_WITH_COMMA: u8 = 2;
+const VALUE_WITH_POINT: u8 = 3;
+
+impl AggregateAccumulator {
     pub(super) fn read(reader: &mut StateDecoder<'_>) -> Self {
         let count = reader.time() as u64;
-        let sum = ExactDecimal::new(reader.amount(), reader.byte());
-        let has_value = reader.byte() != 0;
-        let value = has_value.then(|| {
-            let time_ms = reader.time();
-            (
-                time_ms,
-                parse_stored_json(reader.text()).unwrap_or_default(),
-            )
+        let sum = ExactDecimal::read(reader);
+        let tag = reader.byte();
+        let selected = (tag != NO_VALUE).then(|| SelectedValue {
+            time_ms: reader.time(),
+            value: parse_stored_json(reader.text()).unwrap_or_default(),
+            mark: match tag {
+                VALUE_WITH_COMMA => Some(DecimalMark::Comma),
+                VALUE_WITH_POINT => Some(DecimalMark::Point),
+                _ => None,
+            },
         });
-        Self { count, sum, value }
+        Self {
+            count,
+            sum,
+            selected,
+        }
     }
 
     pub(super) fn write(&self, writer: StateEncoder) -> StateEncoder {
-        let (units, scale) = self.sum.parts();
-        let writer = writer.time(self.count as i64).amount(units).byte(scale);
-        match &self.value {
-            None => writer.byte(0),
-            Some((time_ms, value)) => {
-                let text = value.to_string();
-                writer.byte(1).time(*time_ms).text(text.as_bytes())
-            }
-        }
+        let writer = self.sum.write(writer.time(self.count as i64));
+        let Some(selected) = &self.selected else {
+            return writer.byte(NO_VALUE);
+        };
+        let tag = match selected.mark {
+            None => VALUE,
+            Some(DecimalMark::Comma) => VALUE_WITH_COMMA,
+            Some(DecimalMark::Point) => VALUE_WITH_POINT,
+        };
+        writer
+            .byte(tag)
+            .time(selected.time_ms)
+            .text(selected.value.to_string().as_bytes())
     }
 
-    /// Merges in another accumulator of the same aggregation.
-    pub(super) fn merge(
-        &mut self,
-        other: Self,
-        aggregation: &AggregationSpec,
-    ) -> Result<(), TransformError> {
+    /// Merges in the accumulator of messages that arrived later.
+    pub(super) fn merge(&mut self, other: &Self, function: AggregateFunction) {
         self.count += other.count;
-        self.sum = self.sum.checked_add(other.sum).ok_or_else(|| {
-            TransformError::new(format!("`{}` would exceed 38 digits", aggregation.to))
-        })?;
-        let Some((time_ms, value)) = other.value else {
-            return Ok(());
+        self.sum.add(&other.sum);
+
+        let Some(candidate) = &other.selected else {
+            return;
         };
-        let replaces = match &self.value {
-            None => true,
-            Some((current_ms, current)) => match aggregation.function {
-                AggregateFunction::Min => compare(&value, current) == Ordering::Less,
-                AggregateFunction::Max => compare(&value, current) == Ordering::Greater,
-                AggregateFunction::First => time_ms < *current_ms,
-                _ => time_ms >= *current_ms,
-            },
-        };
+        let replaces = self.selected.as_ref().is_none_or(|current| match function {
+            AggregateFunction::Min => candidate.compare(current).is_lt(),
+            // An empty cell is text, but must not outrank the numbers in its column.
+            AggregateFunction::Max => is_blank(&current.value)
+                .cmp(&is_blank(&candidate.value))
+                .then_with(|| candidate.compare(current))
+                .is_gt(),
+            AggregateFunction::First => candidate.time_ms < current.time_ms,
+            _ => candidate.time_ms >= current.time_ms,
+        });
         if replaces {
-            self.value = Some((time_ms, value));
+            self.selected = Some(candidate.clone());
         }
-        Ok(())
     }
 }
 
-/// Orders numbers by value, followed by strings in lexicographic order.
-fn compare(a: &Value, b: &Value) -> Ordering {
-    let to_decimal = |value: &Value| ExactDecimal::parse(value.as_number()?.as_str());
-    match (to_decimal(a), to_decimal(b)) {
-        (Some(a), Some(b)) => a.compare(b),
-        (Some(_), None) => Ordering::Less,
-        (None, Some(_)) => Ordering::Greater,
-        (None, None) => a.as_str().cmp(&b.as_str()),
+impl SelectedValue {
+    /// Orders what reads as a number by value, followed by other text in lexicographic order.
+    fn compare(&self, other: &Self) -> Ordering {
+        let own_number = read_number(&self.value, self.mark).ok();
+        let other_number = read_number(&other.value, other.mark).ok();
+        let by_number = match (
+            own_number.as_deref().and_then(Decimal::parse),
+            other_number.as_deref().and_then(Decimal::parse),
+        ) {
+            (Some(own), Some(other)) => own.compare(&other),
+            (own, other) => own.is_none().cmp(&other.is_none()),
+        };
+        // Equal numbers are ordered by spelling, so that the order of arrival does not matter.
+        by_number
+            .then_with(|| self.value.as_str().cmp(&other.value.as_str()))
+            .then_with(|| own_number.cmp(&other_number))
     }
 }
 
@@ -141,36 +166,24 @@ impl AggregationSpec {
         &self,
         root: &Value,
         time_ms: i64,
+        mark: Option<DecimalMark>,
     ) -> Result<AggregateAccumulator, TransformError> {
-        let field_value = self.field.as_deref().map(|path| get_path(root, path));
-        let value = match field_value {
-            None if self.function == AggregateFunction::Count => {
-                return Ok(AggregateAccumulator {
-                    count: 1,
-                    ..AggregateAccumulator::EMPTY
-                });
-            }
-            None | Some(None | Some(Value::Null)) => return Ok(AggregateAccumulator::EMPTY),
-            Some(Some(value)) => value,
+        let mut accumulator = AggregateAccumulator::default();
+        let Some(field) = &self.field else {
+            accumulator.count = 1;
+            return Ok(accumulator);
         };
-        let mut accumulator = AggregateAccumulator {
-            count: 1,
-            ..AggregateAccumulator::EMPTY
+        let Some(value) = get_path(root, field).filter(|value| !value.is_null()) else {
+            return Ok(accumulator);
         };
-        let field = self.field.as_deref().unwrap_or_default();
+
         match self.function {
             AggregateFunction::Count => {}
             AggregateFunction::Sum | AggregateFunction::Average => {
-                let amount = match value {
-                    Value::Number(number) => ExactDecimal::parse(number.as_str()),
-                    // Databases and money types encode decimals as strings.
-                    Value::String(text) => parse_number(text.trim())
-                        .and_then(|number| ExactDecimal::parse(number.as_str())),
-                    _ => None,
-                };
-                accumulator.sum = amount.ok_or_else(|| {
-                    TransformError::new(format!("`{field}` is not a number of at most 38 digits"))
-                })?;
+                match read_summand(value, mark).map_err(|error| error.at(field))? {
+                    Some(summand) => accumulator.sum = summand,
+                    None => return Ok(accumulator),
+                }
             }
             AggregateFunction::Min | AggregateFunction::Max
                 if !value.is_number() && !value.is_string() =>
@@ -178,13 +191,23 @@ impl AggregationSpec {
                 let message = format!("`{field}` is not a number or a string");
                 return Err(TransformError::new(message));
             }
+            AggregateFunction::Min | AggregateFunction::Max
+                if read_number(value, mark) == Err(NumberError::Ambiguous) =>
+            {
+                return Err(NumberError::Ambiguous.at(field));
+            }
             AggregateFunction::Min
             | AggregateFunction::Max
             | AggregateFunction::First
             | AggregateFunction::Last => {
-                accumulator.value = Some((time_ms, value.clone()));
+                accumulator.selected = Some(SelectedValue {
+                    time_ms,
+                    value: value.clone(),
+                    mark,
+                });
             }
         }
+        accumulator.count = 1;
         Ok(accumulator)
     }
 
@@ -198,7 +221,9 @@ impl AggregationSpec {
             AggregateFunction::Average => {
                 number(accumulator.sum.divide(accumulator.count).to_text())
             }
-            _ => accumulator.value.map_or(Value::Null, |(_, value)| value),
+            _ => accumulator
+                .selected
+                .map_or(Value::Null, |selected| selected.value),
         }
     }
 }

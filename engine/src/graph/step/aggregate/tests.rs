@@ -2,7 +2,7 @@ use hermod_sdk::Message;
 use serde_json::{Value, json};
 
 use super::super::testing::{OperatorFixture, message};
-use crate::graph::operator::OperatorSimulator;
+use crate::graph::operator::{OperatorSimulator, StateEncoder};
 
 /// 12:00:00 UTC on 2026-01-01, in Unix milliseconds.
 const NOON: i64 = 1_767_268_800_000;
@@ -196,4 +196,69 @@ fn changed_settings_apply_only_to_new_windows() {
     let noon = NOON.to_string();
     let (country, time) = (["\"DE\"", "null", "1", "null"], ["null", &noon, "1", "7"]);
     assert_eq!(rows, [country, time]);
+}
+
+#[test]
+fn i12_numbers_in_text_are_compared_and_summed_by_value() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
+    let mut step = fixture.start(NOON);
+    for total in ["9", "1.000", "", "11,5"] {
+        let mut order = order(1, 0, "7", &format!("\"{total}\""));
+        order.metadata.set("decimal_comma", "true");
+        step.process(order).unwrap();
+    }
+
+    let mut out = step.finish();
+    assert_eq!(
+        results(&out),
+        ["12:00:00 12:01:00 7 4 1020.5 340.16666666667 1.000 9"]
+    );
+    assert_eq!(out[0].payload.value().unwrap()["country"], "7");
+}
+
+#[test]
+fn event_of_an_emitted_session_is_late() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"gap": "10s"})), &[]);
+    let mut step = fixture.start(NOON);
+    step.process(order(1, 0, "DE", "1")).unwrap();
+    assert_eq!(step.process(order(2, 21, "SE", "1")).unwrap().len(), 1);
+
+    assert!(step.process(order(3, 9, "DE", "1")).is_err());
+}
+
+#[test]
+fn continues_the_windows_of_earlier_versions() {
+    let group = br#"{"country":"7"}"#;
+    let count_name = &super::super::group::digest(br#"["count",null]"#)[..8];
+    for windowing in ["size", "gap"] {
+        let fixture = OperatorFixture::new("aggregate", &config(&json!({windowing: "1m"})), &[]);
+        let mut step = fixture.start(NOON);
+        step.put(
+            StateEncoder::key(16)
+                .time(NOON + 60_000)
+                .time(NOON)
+                .text(group),
+            StateEncoder::default()
+                .text(count_name.as_bytes())
+                .time(4)
+                .amount(0)
+                .byte(0)
+                .byte(0),
+        );
+        if windowing == "gap" {
+            step.put(
+                StateEncoder::key(17).text(group),
+                StateEncoder::default().time(NOON).time(NOON + 60_000),
+            );
+        }
+
+        step.process(order(1, 0, "7", "1")).unwrap();
+
+        assert_eq!(results(&step.finish()), ["12:00:00 12:01:00 7 5 1 1 1 1"]);
+        assert_eq!(
+            step.entries(),
+            2,
+            "only the watermark and the channel remain"
+        );
+    }
 }

@@ -1,0 +1,72 @@
+//! Finds the inputs of a stateful operator in the graph.
+
+use std::collections::BTreeSet;
+
+use super::{CompiledGraph, operator::OperatorInput, step::StepAction};
+
+impl CompiledGraph {
+    /// Returns one input for each origin of an operator's messages and, with `has_sides`, for each
+    /// incoming edge that they arrive on.
+    pub(super) fn operator_inputs(&self, operator: usize, has_sides: bool) -> Vec<OperatorInput> {
+        let mut predecessors = vec![Vec::new(); self.steps.len()];
+        for (step, topology) in self.topology.iter().enumerate() {
+            for edge in &topology.edges {
+                predecessors[edge.to].push(step);
+            }
+        }
+
+        let mut routes = BTreeSet::new();
+        for &side in &predecessors[operator] {
+            let origins = nearest_upstream(&predecessors, side, |step| {
+                matches!(
+                    self.steps[step].action,
+                    StepAction::Source(_) | StepAction::Stateful(_) | StepAction::Approve(_)
+                )
+            });
+            routes.extend(
+                origins
+                    .into_iter()
+                    .map(|origin| (has_sides.then_some(side), origin)),
+            );
+        }
+
+        let id = |step: usize| self.step_infos[step].id.clone();
+        routes
+            .into_iter()
+            .map(|(side, origin)| OperatorInput {
+                side: side.map(id),
+                origin: id(origin),
+                is_default_origin: origin == self.sources[0],
+                sources: nearest_upstream(&predecessors, origin, |step| self.is_source(step))
+                    .into_iter()
+                    .map(id)
+                    .collect(),
+                partitions: None,
+                is_finished: false,
+                paused_at_ms: i64::MIN,
+            })
+            .collect()
+    }
+}
+
+/// Walks upstream from `start`, inclusive, and returns the first matching step on each path.
+fn nearest_upstream(
+    predecessors: &[Vec<usize>],
+    start: usize,
+    is_match: impl Fn(usize) -> bool,
+) -> Vec<usize> {
+    let mut found = Vec::new();
+    let mut visited = BTreeSet::new();
+    let mut pending = vec![start];
+    while let Some(step) = pending.pop() {
+        if !visited.insert(step) {
+            continue;
+        }
+        if is_match(step) {
+            found.push(step);
+        } else {
+            pending.extend(&predecessors[step]);
+        }
+    }
+    found
+}

@@ -1,0 +1,124 @@
+//! How steps read a value as a key or as a number, whatever format it arrived in.
+
+use std::borrow::Cow;
+
+use hermod_sdk::{Decimal, TransformError};
+use serde_json::Value;
+
+use super::{
+    numeral::{DecimalMark, NumericText},
+    operator::ExactDecimal,
+};
+
+/// Why a value cannot be read as a number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum NumberError {
+    #[error("is not a number")]
+    NotNumeric,
+    #[error(
+        "has a comma that may separate decimals or thousands; set `decimal_comma` on the source"
+    )]
+    Ambiguous,
+    #[error("has more than {} digits", Decimal::DIGITS_MAX)]
+    TooLong,
+}
+
+impl NumberError {
+    /// Returns the failure of a message that has the value at `path`.
+    pub(super) fn at(self, path: &str) -> TransformError {
+        TransformError::new(format!("`{path}` {self}"))
+    }
+}
+
+/// Returns the JSON text that stands for a value in a key, or `None` if that is the value's own.
+///
+/// Equal numbers are the same key. Text is the same key as a number or a boolean only in its
+/// canonical spelling, because `007` is more likely an identifier than the number 7.
+pub(super) fn canonical_key(value: &Value) -> Option<String> {
+    match value {
+        Value::Number(number) if number.is_u64() => None,
+        Value::Number(number) => Decimal::parse(number.as_str())?
+            .canonical()
+            .filter(|canonical| canonical != number.as_str()),
+        Value::String(text) if text == "true" || text == "false" => Some(text.clone()),
+        Value::String(text) => Decimal::parse(text)?
+            .canonical()
+            .filter(|canonical| canonical == text),
+        _ => None,
+    }
+}
+
+/// Reads a number, or text that spells one, and returns it in the syntax of [`Decimal::parse`].
+pub(super) fn read_number(
+    value: &Value,
+    mark: Option<DecimalMark>,
+) -> Result<Cow<'_, str>, NumberError> {
+    match value {
+        Value::Number(number) => Ok(Cow::Borrowed(number.as_str())),
+        Value::String(text) => match NumericText::parse(text, mark) {
+            Some(NumericText::Unambiguous(number)) if Decimal::parse(&number).is_some() => {
+                Ok(number)
+            }
+            Some(NumericText::Ambiguous(_)) => Err(NumberError::Ambiguous),
+            _ => Err(NumberError::NotNumeric),
+        },
+        _ => Err(NumberError::NotNumeric),
+    }
+}
+
+/// Reads a term of a sum. Returns `None` for `null` and for an empty cell.
+pub(super) fn read_summand(
+    value: &Value,
+    mark: Option<DecimalMark>,
+) -> Result<Option<ExactDecimal>, NumberError> {
+    if value.is_null() || is_blank(value) {
+        return Ok(None);
+    }
+    ExactDecimal::parse(&read_number(value, mark)?)
+        .map(Some)
+        .ok_or(NumberError::TooLong)
+}
+
+/// Returns whether a value is text without content, which is how CSV writes a missing number.
+pub(super) fn is_blank(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| text.trim().is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::parse_json;
+
+    use super::*;
+
+    #[test]
+    fn text_matches_a_number_only_in_its_canonical_spelling() {
+        for (json, key) in [
+            ("7.0", "7"),
+            ("70e-1", "7"),
+            ("1e3", "1000"),
+            ("-0.0", "0"),
+            ("-0.050", "-0.05"),
+            (r#""7""#, "7"),
+            (r#""-12.5""#, "-12.5"),
+            (r#""true""#, "true"),
+            (r#""007""#, r#""007""#),
+            (r#""7.0""#, r#""7.0""#),
+            (r#"" 7""#, r#"" 7""#),
+            (r#""1e3""#, r#""1e3""#),
+            (r#""null""#, r#""null""#),
+        ] {
+            let value = parse_json(json.as_bytes()).unwrap();
+            assert_eq!(canonical_key(&value).as_deref().unwrap_or(json), key);
+        }
+    }
+
+    #[test]
+    fn i12_text_without_digits_is_not_zero() {
+        for text in ["", ".", "-", "€", "e5"] {
+            assert_eq!(
+                read_number(&text.into(), None),
+                Err(NumberError::NotNumeric)
+            );
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! Tracks the sources of an event-time operator, and decides which of them get backpressure.
+
+use std::collections::BTreeMap;
+
+use hermod_sdk::Text;
+
+use crate::{
+    graph::operator::{EventTimeClock, OperatorContext, OperatorInput},
+    ingest::alignment::{AlignmentRequest, SourceAlignment},
+};
+
+/// State size from which sources are paused. Pausing also delays a source's other sinks, which is
+/// not worth it for less.
+const ALIGNMENT_BYTES_MIN: usize = 32 << 20;
+
+/// How many messages the sources may be read ahead of an operator that aligns them. Without a limit,
+/// a source would have filled the buffer by the time that the operator finds it to be ahead.
+const BACKLOG_MAX: u64 = 32_768;
+
+/// The inputs of an open operator.
+pub(super) struct InputTracker {
+    pub(super) inputs: Vec<OperatorInput>,
+    /// For each source that has ended, a sequence number after its last message.
+    ends: BTreeMap<Text, u64>,
+}
+
+impl InputTracker {
+    pub(super) fn new(inputs: Vec<OperatorInput>) -> Self {
+        Self {
+            inputs,
+            ends: BTreeMap::new(),
+        }
+    }
+
+    /// Updates the inputs of an operator that has processed all messages before `next`.
+    pub(super) fn refresh(
+        &mut self,
+        alignment: &SourceAlignment,
+        next: u64,
+        buffer_end: impl Fn() -> u64,
+    ) {
+        for input in &mut self.inputs {
+            input.paused_at_ms = input
+                .sources
+                .iter()
+                .filter_map(|source| alignment.activity(source).paused_at_ms)
+                .max()
+                .unwrap_or(i64::MIN);
+
+            let origin = alignment.activity(&input.origin);
+            input.partitions = origin.partitions.map(Vec::from_iter);
+            if origin.has_ended {
+                self.ends
+                    .entry(input.origin.clone())
+                    .or_insert_with(&buffer_end);
+            } else {
+                self.ends.remove(&input.origin);
+            }
+            input.is_finished = self.ends.get(&input.origin).is_some_and(|end| next >= *end);
+        }
+    }
+}
+
+/// Asks to pause the sources that are more than a window ahead of the slowest input (I9).
+pub(super) fn alignment_request(
+    clock: &EventTimeClock,
+    alignment: &SourceAlignment,
+    backlog: u64,
+    cx: &OperatorContext<'_>,
+) -> AlignmentRequest {
+    let mut request = AlignmentRequest::default();
+    if cx.store.bytes() < ALIGNMENT_BYTES_MIN || cx.inputs.len() < 2 {
+        return request;
+    }
+
+    // An input whose sources have ended gains nothing from pausing the others.
+    let active: Vec<_> = cx
+        .inputs
+        .iter()
+        .filter(|input| {
+            input
+                .sources
+                .iter()
+                .any(|source| !alignment.activity(source).has_ended)
+        })
+        .filter_map(|input| Some((input, clock.input_watermark(input, cx)?)))
+        .collect();
+    let Some(slowest_ms) = active.iter().map(|(_, time_ms)| *time_ms).min() else {
+        return request;
+    };
+
+    for (input, time_ms) in active {
+        if backlog > BACKLOG_MAX || time_ms > slowest_ms.saturating_add(clock.span_ms()) {
+            request.ahead.extend_from_slice(&input.sources);
+        } else {
+            request.awaited.extend_from_slice(&input.sources);
+        }
+    }
+    request
+}
