@@ -85,11 +85,31 @@ pub(crate) async fn find_in(
     Ok(rows.into_iter().next().and_then(parse_slot))
 }
 
+/// Terminates the sessions of this source's former owner, if it hangs while holding the slot. That
+/// loses nothing, because the slot keeps its confirmed position.
+pub(crate) async fn evict_hung_owner(catalog: &mut PgCatalog, slot: &str) {
+    let Some(mark) = catalog.endpoint().mark else {
+        return;
+    };
+    match catalog.query(&mark.eviction_statement(slot)).await {
+        Ok(sessions) if sessions.is_empty() => {}
+        Ok(sessions) => tracing::warn!(
+            slot,
+            sessions = sessions.len(),
+            "terminated the sessions of a hung former owner that held the replication slot"
+        ),
+        // The caller reports the slot as in use, with the statement for an administrator to run.
+        Err(error) => tracing::debug!(slot, %error, "cannot terminate a former owner's sessions"),
+    }
+}
+
 /// Describes a slot that another session holds.
 pub(crate) fn in_use_message(slot: &str, pid: u32) -> String {
     format!(
         "the slot `{slot}` is in use by PID {pid}; each workflow needs its own slot: if that \
-         session belongs to another workflow or client, change or remove `slot_name`"
+         session belongs to another workflow or client, change or remove `slot_name`; if it \
+         belongs to a hung former owner of this workflow, keep the slot and run \
+         `SELECT pg_terminate_backend({pid})`"
     )
 }
 

@@ -4,6 +4,7 @@ mod contract;
 mod definitions;
 mod gaps;
 mod generated;
+mod hung_owner;
 mod kills;
 mod layout;
 mod locks;

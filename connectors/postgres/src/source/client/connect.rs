@@ -20,6 +20,7 @@ use super::{
     auth::{PgLogin, PgSessionMode},
     connection::PgWireConnection,
     error::PgWireError,
+    session_mark::SessionMark,
     transport::PgTransport,
 };
 use crate::error::hints;
@@ -40,6 +41,8 @@ pub(crate) struct PgCdcEndpoint {
     settings: PgConnectSettings,
     /// The configuration, if it has secret references. They are resolved again for each connection.
     config: Option<Arc<PostgresCdcConfig>>,
+    /// Set if the sessions belong to a running source.
+    pub(crate) mark: Option<SessionMark>,
 }
 
 impl PgCdcEndpoint {
@@ -55,6 +58,7 @@ impl PgCdcEndpoint {
         Ok(Self {
             settings: PgConnectSettings::resolve(&config.connection_fields())?,
             config: may_rotate.then(|| Arc::new(config.clone())),
+            mark: None,
         })
     }
 
@@ -69,11 +73,17 @@ impl PgCdcEndpoint {
         session_mode: PgSessionMode,
     ) -> Result<PgWireConnection, ConnectorError> {
         let current = self.config.as_deref().map(Self::from_config).transpose()?;
-        current
-            .as_ref()
-            .unwrap_or(self)
-            .connect_any(session_mode)
-            .await
+        let endpoint = current.as_ref().unwrap_or(self);
+        let mut connection = endpoint.connect_any(session_mode).await?;
+
+        if let Some(mark) = self.mark {
+            match connection.query(&mark.lock_statement()).await {
+                // If advisory locks are denied, a successor waits for the server's timeout instead.
+                Ok(_) | Err(PgWireError::Server(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(connection)
     }
 
     async fn connect_any(

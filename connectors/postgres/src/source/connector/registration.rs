@@ -16,7 +16,7 @@ use hermod_sdk::{
 use super::PostgresCdcSource;
 use crate::source::{
     PostgresCdcConfig, PostgresCdcPosition,
-    client::{auth::PgSessionMode, connect::PgCdcEndpoint},
+    client::{auth::PgSessionMode, connect::PgCdcEndpoint, session_mark::SessionMark},
     scope::CaptureScope,
     setup, slot,
     stream::replication::PgReplicationTask,
@@ -55,8 +55,11 @@ impl PostgresCdcConfig {
         cx: &SourceContext,
     ) -> Result<PgReplicationTask, ConnectorError> {
         let default_name = || default_object_name(cx);
+        let mut endpoint = PgCdcEndpoint::from_config(self)?;
+        endpoint.mark = Some(SessionMark::new(cx));
+
         Ok(PgReplicationTask {
-            endpoint: PgCdcEndpoint::from_config(self)?,
+            endpoint,
             slot: self.slot_name.clone().unwrap_or_else(default_name),
             publication: self.publication_name.clone().unwrap_or_else(default_name),
             scope: Arc::new(CaptureScope::from_config(self)?),

@@ -7,7 +7,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use hermod_sdk::ConnectorError;
 use tokio::{
     sync::watch::Sender,
-    time::{Instant, sleep},
+    time::{Instant, sleep, sleep_until},
 };
 
 use super::{PublicationSpec, PublicationState};
@@ -19,6 +19,7 @@ use crate::source::{
         identity::{self, IdentityProblem},
         layout::PublicationLayout,
     },
+    client::session_mark::ACTIVITY_INTERVAL,
     publication,
     schema::{
         SchemaTracker,
@@ -105,10 +106,7 @@ impl PublicationGuard {
     pub(crate) async fn run(mut self) {
         let mut interval = CHECK_INTERVAL_MIN;
         loop {
-            tokio::select! {
-                () = sleep(interval) => {}
-                () = self.channel.requested() => sleep(REQUEST_DELAY).await,
-            }
+            self.wait_for_next_check(interval).await;
             let started_at = Instant::now();
             let result = self.check().await;
             interval = (started_at.elapsed() * CHECK_INTERVAL_FACTOR)
@@ -117,6 +115,21 @@ impl PublicationGuard {
                 interval = CHECK_INTERVAL_MIN;
             }
             self.report_failure(result.err());
+        }
+    }
+
+    /// Waits for `interval` or a request, without letting the source look hung to another owner.
+    async fn wait_for_next_check(&mut self, interval: Duration) {
+        let due = Instant::now() + interval;
+        loop {
+            tokio::select! {
+                biased;
+                () = sleep_until(due) => return,
+                () = self.channel.requested() => return sleep(REQUEST_DELAY).await,
+                () = sleep(ACTIVITY_INTERVAL) => {}
+            }
+            // The next check reports a broken connection.
+            drop(self.catalog.query("SELECT 1").await);
         }
     }
 

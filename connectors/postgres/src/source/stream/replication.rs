@@ -139,12 +139,14 @@ impl PgReplicationTask {
         &self,
         connection: &mut PgWireConnection,
     ) -> Result<Option<ReplicationSlot>, ConnectorError> {
+        let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
         let started_at = Instant::now();
         loop {
             let existing = slot::find(connection, &self.slot).await?;
             let Some(pid) = existing.as_ref().and_then(|existing| existing.active_pid) else {
                 return Ok(existing);
             };
+            slot::evict_hung_owner(&mut catalog, &self.slot).await;
             if started_at.elapsed() >= RELEASE_GRACE {
                 let message = slot::in_use_message(&self.slot, pid);
                 return Err(ConnectorError::new(ErrorKind::Unavailable, message));
@@ -307,6 +309,7 @@ impl PgReplicationTask {
                 return Ok(());
             }
             owner = current.active_pid;
+            slot::evict_hung_owner(&mut catalog, &self.slot).await;
             if let Some(pid) = owner.filter(|_| started_at.elapsed() >= RELEASE_GRACE) {
                 let warning = slot::in_use_message(&self.slot, pid);
                 let previous = progress.slot_warning.send_replace(Some(warning.clone()));

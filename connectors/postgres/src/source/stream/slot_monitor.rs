@@ -129,6 +129,7 @@ pub(crate) async fn remove(catalog: &mut PgCatalog, slot: &str) -> Result<(), Co
             return Ok(());
         };
         owner = row.into_iter().flatten().find_map(|pid| pid.parse().ok());
+        slot::evict_hung_owner(catalog, slot).await;
         sleep(DROP_RETRY_DELAY).await;
     }
     let message = match owner {
