@@ -72,3 +72,9 @@ pub use server::worker::{
 };
 pub use server::{ListenerOptions, Server};
 pub use ui::Ui;
+
+/// Items for Hermod's own crates, without a compatibility promise.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::server::probes::is_ready;
+}

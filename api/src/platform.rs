@@ -6,6 +6,7 @@
 mod buffer_group;
 mod buffered;
 mod cluster;
+mod cluster_status;
 mod compat;
 mod connector;
 mod database;
@@ -33,6 +34,7 @@ pub use buffered::{
     ResendMessagesRequest, ResendMessagesResponse,
 };
 pub use cluster::{ClusterMemberInfo, ClusterOverview, DiskSpace, NodeInfo, StreamBacklog};
+pub use cluster_status::ClusterStatus;
 pub use compat::Platform;
 #[doc(hidden)]
 pub use compat::aliases::*;

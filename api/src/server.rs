@@ -4,7 +4,7 @@
 mod connection;
 mod listener;
 mod listener_roles;
-mod probes;
+pub(crate) mod probes;
 mod socket;
 mod state;
 pub(crate) mod worker;

@@ -17,7 +17,7 @@ use hermod_chaos::cluster::{self, ClusterTestOptions, FaultKind, TestServers, Te
 )]
 struct ChaosArgs {
     /// Comma-separated faults: kill, pause, partition, wipe, slow-disk, full-disk, power-loss,
-    /// membership, rolling-restart; `mix` for the first three; `all`
+    /// membership, rolling-restart, cut-link; `mix` for the first three; `all`
     #[arg(long, value_name = "FAULTS", default_value = "kill")]
     nemesis: String,
     /// The buffer of the workflows

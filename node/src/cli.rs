@@ -14,6 +14,7 @@ mod discover;
 mod dlq;
 mod document;
 mod explain;
+mod health;
 mod import;
 mod login;
 mod node;
@@ -118,6 +119,7 @@ enum CliCommand {
     Audit(audit::AuditArgs),
     Wal(wal::WalArgs),
     Setup(setup::SetupArgs),
+    Health(health::HealthArgs),
     Cluster(cluster::ClusterArgs),
     Store(store::StoreArgs),
     Backup(backup::BackupArgs),
@@ -199,6 +201,7 @@ fn command() -> Command {
         })
         .mut_subcommand("verify", |command| key::add_flags(command, DATA))
         .mut_subcommand("setup", |command| key::add_flags(command, DATA))
+        .mut_subcommand("health", |command| key::add_flags(command, DATA))
         .mut_subcommand("cluster", |command| {
             command.mut_subcommands(|sub| key::add_flags(sub, DATA))
         })
@@ -257,6 +260,7 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Wal(arguments)) => wal::run(&load_config()?, &arguments),
         Some(CliCommand::Setup(arguments)) => setup::run(&load_config()?, &arguments),
         Some(CliCommand::Backlog(arguments)) => backlog::run(&load_config()?, &arguments),
+        Some(CliCommand::Health(arguments)) => health::run(&load_config()?, &arguments),
         Some(CliCommand::Cluster(arguments)) => cluster::run(&load_config()?, &arguments),
         Some(CliCommand::Backup(arguments)) => backup::run(&load_config()?, &arguments),
         Some(CliCommand::Restore(arguments)) => backup::restore(&load_config()?, &arguments),

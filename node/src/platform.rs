@@ -49,7 +49,7 @@ use base::{
     identity,
 };
 use cluster::{
-    level_reports,
+    level_reports, link_probes,
     push::{self, PushForwarder},
     remote_metrics,
     subscriptions::{self, StreamProxy},
@@ -259,8 +259,9 @@ impl PlatformNode {
             taps: Arc::default(),
         });
         self.register_peer_handlers(&handler);
+        link_probes::spawn(context);
         let has_ui = frontend.ui.is_built();
-        self.backend.set_starting(!declared.plans().is_empty());
+        self.backend.set_starting(true);
         let endpoints = self.listen(config, handler.clone(), frontend).await?;
         self.spawn_lease_tasks();
         let (paths, stop) = (context.paths.clone(), self.tasks.cancelled().clone());
@@ -485,6 +486,7 @@ impl PlatformNode {
         }
         let control_handler = Arc::new(PlatformControlHandler::new(
             context.clone(),
+            self.backend.clone(),
             self.directory.path(),
         ));
         self.tasks

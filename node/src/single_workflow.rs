@@ -101,6 +101,7 @@ async fn run(
         );
     }
     let control_handler = Arc::new(RunControlHandler {
+        backend: backend.clone(),
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &config.node_name()),
         workflow: workflow.clone(),
     });
@@ -286,6 +287,7 @@ impl SingleWorkflowNode {
 
 /// Handles control socket requests for `hermod run`.
 struct RunControlHandler {
+    backend: Arc<ServerBackend>,
     dead_letters: LocalDeadLetters,
     workflow: Workflow,
 }
@@ -295,6 +297,7 @@ impl ControlHandler for RunControlHandler {
     async fn handle(&self, uid: u32, request: ControlRequest) -> Result<Value, CommandError> {
         let is_own = |workflow: &str| **self.workflow.id() == *workflow;
         let message = match request {
+            ControlRequest::Health { ready } => return Ok(self.backend.health(ready).await),
             ControlRequest::DeadLetters(query) => {
                 let audit_log = LocalAuditLog::for_node(uid, None);
                 return dead_letters::handle_request(&self.dead_letters, false, &audit_log, query)

@@ -65,6 +65,18 @@ fn i1_i4_cluster_buffer_keeps_every_message_once_and_in_order_when_the_owner_is_
 }
 
 #[test]
+fn i1_every_node_serves_across_a_cut_link_and_the_owner_can_still_be_lost() {
+    // Network namespaces require root.
+    if !rustix::process::geteuid().is_root() {
+        return;
+    }
+    let output = prove(&["--cluster", "--faults", "cut-link", "--seed", "7"]);
+    let report = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{report} {stderr}");
+}
+
+#[test]
 fn i4_cluster_checker_detects_that_a_file_buffer_takeover_restores_older_values() {
     let mut options = ClusterTestOptions::new(env!("CARGO_BIN_EXE_hermod"));
     let dir = tempfile::tempdir().expect("failed to create a temp directory");

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use crate::{
     LogLine,
     diagnostic::DocumentDiagnostic,
-    platform::{ClusterOverview, ConnectorDescriptor, StreamBacklog},
+    platform::{ConnectorDescriptor, StreamBacklog},
 };
 
 pub(crate) use document::{
@@ -109,23 +109,6 @@ pub(crate) struct WorkerView {
     pub(crate) details: Map<String, Value>,
     /// Object version, for use in `If-Match`.
     pub(crate) etag: String,
-}
-
-/// The cluster as seen by one node.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Cluster")]
-pub(crate) struct ClusterView {
-    #[serde(flatten)]
-    pub(crate) cluster: ClusterOverview,
-    /// A description of the cluster's fault tolerance.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) outlook: Option<String>,
-    /// A suggestion for improving fault tolerance.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) advice: Option<String>,
-    /// Whether too few voters are reachable to make changes. Omitted by earlier releases.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) quorum_lost: Option<bool>,
 }
 
 /// A request to register a worker.

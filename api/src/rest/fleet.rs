@@ -11,8 +11,7 @@ use serde_json::Value;
 use super::{
     ApiContext,
     dto::{
-        BacklogListResponse, ClusterView, DeclareLostRequest, RegisterWorkerRequest, UnpagedList,
-        WorkerView,
+        BacklogListResponse, DeclareLostRequest, RegisterWorkerRequest, UnpagedList, WorkerView,
     },
     error::precondition_failed,
     request::{ApiRequest, ApiResponse, etag},
@@ -151,13 +150,8 @@ pub(crate) async fn cluster(
     context: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let cluster = context.platform.cluster.overview().await?;
-    Ok(ApiResponse::json(&ClusterView {
-        outlook: Some(cluster.fault_tolerance()),
-        advice: cluster.advice(),
-        quorum_lost: Some(cluster.is_quorum_lost()),
-        cluster,
-    }))
+    let status = context.platform.cluster.cluster_status().await?;
+    Ok(ApiResponse::json(&status))
 }
 
 pub(crate) async fn buffer_groups(

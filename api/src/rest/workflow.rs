@@ -38,6 +38,7 @@ use crate::{
     clock::rfc3339_ms, diagnostic::DocumentDiagnostic, http::problem::HttpProblem,
     platform::extended::ExtendedWorkflowStatus,
 };
+use buffer::BufferPlacement;
 use checks::{
     claim_endpoints, endpoint_conflicts, findings, reject_errors, stored_findings,
     validate_and_claim,
@@ -67,8 +68,8 @@ pub(crate) struct WorkflowViewContext {
     leases: HashMap<String, Lease>,
     node_names: HashMap<String, String>,
     statuses: HashMap<String, ExtendedWorkflowStatus>,
-    /// The buffer group of each workflow that has a status and data in the cluster buffer.
-    buffer_groups: HashMap<String, u32>,
+    /// The placement of each workflow that has a status.
+    placements: HashMap<String, BufferPlacement>,
     now_ms: u64,
 }
 
@@ -116,13 +117,13 @@ impl WorkflowViewContext {
             };
             Some((worker.node?, name))
         });
-        let mut buffer_groups = HashMap::new();
+        let mut placements = HashMap::new();
         for ExtendedWorkflowStatus { workflow, .. } in &statuses {
-            let group = context.platform.workflows.buffer_group(workflow).await;
-            buffer_groups.extend(group.map(|group| (workflow.clone(), group)));
+            let placement = BufferPlacement::read(context, workflow).await;
+            placements.insert(workflow.clone(), placement);
         }
         Ok(Self {
-            buffer_groups,
+            placements,
             leases: by_workflow.collect(),
             node_names: node_names.collect(),
             statuses: statuses
@@ -160,9 +161,13 @@ impl WorkflowViewContext {
             }
         }
         if let Some(status) = self.statuses.get(&*entity.id) {
-            let group = self.buffer_groups.get(&*entity.id).copied();
+            let placement = self
+                .placements
+                .get(&*entity.id)
+                .copied()
+                .unwrap_or_default();
             let status = WorkflowStatusView {
-                buffer: Some(buffer::in_use(&entity.document, status, group)),
+                buffer: Some(buffer::in_use(&entity.document, status, placement)),
                 status: status.clone(),
             };
             document.insert("status".to_owned(), json!(status));
@@ -473,9 +478,9 @@ pub(crate) async fn status(
     let Some(status) = workflows.status(id).await? else {
         return Err(not_found("the workflow has not run yet"));
     };
-    let group = workflows.buffer_group(id).await;
+    let placement = BufferPlacement::read(&context, id).await;
     Ok(ApiResponse::json(&WorkflowStatusView {
-        buffer: Some(buffer::in_use(&entity.document, &status, group)),
+        buffer: Some(buffer::in_use(&entity.document, &status, placement)),
         status: redact_for_caller(&request, status),
     }))
 }

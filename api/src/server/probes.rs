@@ -12,7 +12,7 @@ use prometheus::{HistogramOpts, HistogramVec, IntGaugeVec, Opts};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    ErrorCode, LogState, Node, clock,
+    ErrorCode, LeaseState, LogState, Node, clock,
     http::problem::{HttpProblem, build_response},
 };
 
@@ -121,6 +121,21 @@ async fn readyz<N: Node>(State(state): State<ProbeRouterState<N>>, uri: Uri) -> 
     check_readiness(&state).await
 }
 
+/// Returns whether `/readyz` would succeed.
+pub async fn is_ready<N: Node>(node: &N) -> bool {
+    is_ready_with(node, node.check_leases().await)
+}
+
+/// Readiness depends on the log, the store and, if configured, the leases. A node that is starting
+/// or shutting down is not ready.
+fn is_ready_with<N: Node>(node: &N, leases: Option<LeaseState>) -> bool {
+    !matches!(node.log_state(), LogState::Failed { .. })
+        && node.store_state().is_none_or(|store| store.writable)
+        && leases.is_none_or(|leases| leases.renewed || !leases.required)
+        && !node.is_starting()
+        && !node.is_stopping()
+}
+
 async fn check_readiness<N: Node>(state: &ProbeRouterState<N>) -> Response<Body> {
     let started = Instant::now();
     let (log_ok, mut db_fields) = match state.node.log_state() {
@@ -166,18 +181,15 @@ async fn check_readiness<N: Node>(state: &ProbeRouterState<N>) -> Response<Body>
     );
 
     let mut checks = json!({"db": db, "registry": registry, "workers": workers});
-    let mut leases_ok = true;
     let started = Instant::now();
-    if let Some(leases) = state.node.check_leases().await {
-        leases_ok = leases.renewed || !leases.required;
+    let leases = state.node.check_leases().await;
+    if let Some(leases) = leases {
         let fields = json!({"owned": leases.owned, "required": leases.required});
         checks["leases"] = state
             .metrics
             .entry("leases", leases.renewed, started.elapsed(), fields);
     }
-    // In v1, readiness depends on the log, the store and, if configured, the leases. A node that is
-    // loading its workflows or shutting down is not ready.
-    let ok = db_ok && leases_ok && !is_starting && !is_stopping;
+    let ok = is_ready_with(&*state.node, leases);
     let body = json!({
         "version": "v1",
         "status": if ok { "ok" } else { "error" },

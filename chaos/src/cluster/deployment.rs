@@ -42,7 +42,7 @@ impl ChaosCluster {
     pub(super) fn start(options: &ClusterTestOptions, dir: &Path) -> anyhow::Result<Self> {
         let faults = &options.faults;
         let node_count = NODES + usize::from(faults.contains(&FaultKind::Membership));
-        let network = if faults.contains(&FaultKind::Partition) {
+        let network = if faults.iter().any(|fault| fault.needs_own_networks()) {
             ChaosNetwork::namespaces(node_count)?
         } else {
             ChaosNetwork::Loopback

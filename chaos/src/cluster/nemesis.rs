@@ -29,10 +29,12 @@ pub enum FaultKind {
     Membership,
     /// Stops each node with SIGTERM and restarts it, one at a time.
     RollingRestart,
+    /// Cuts the link between two nodes that both reach the third, and then kills one of the two.
+    CutLink,
 }
 
 impl FaultKind {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Kill,
         Self::Pause,
         Self::Partition,
@@ -42,6 +44,7 @@ impl FaultKind {
         Self::PowerLoss,
         Self::Membership,
         Self::RollingRestart,
+        Self::CutLink,
     ];
 
     /// The faults that do not require root.
@@ -65,6 +68,7 @@ impl FaultKind {
             Self::PowerLoss => "power-loss",
             Self::Membership => "membership",
             Self::RollingRestart => "rolling-restart",
+            Self::CutLink => "cut-link",
         }
     }
 
@@ -88,6 +92,11 @@ impl FaultKind {
 
     pub(super) fn is_tolerated_by(self, buffer: TestedBuffer) -> bool {
         buffer == TestedBuffer::Cluster || !matches!(self, Self::Wipe | Self::Membership)
+    }
+
+    /// Returns whether each node needs its own network namespace.
+    pub(super) fn needs_own_networks(self) -> bool {
+        matches!(self, Self::Partition | Self::CutLink)
     }
 
     /// Returns whether each node needs its own file system.

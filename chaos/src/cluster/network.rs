@@ -18,6 +18,8 @@ pub(super) enum PartitionKind {
     All,
     /// One-way partition: the node's packets reach its peers, but it receives none from them.
     Inbound,
+    /// Isolated from only the peer with this index.
+    Link(usize),
 }
 
 /// The network of a run.
@@ -88,17 +90,22 @@ impl ChaosNetwork {
             bail!("cannot partition a node on the loopback interface");
         };
         let peers: Vec<String> = (0..namespaces.nodes)
-            .filter(|peer| *peer != index)
+            .filter(|peer| match partition {
+                PartitionKind::Link(other) => *peer == other,
+                _ => *peer != index,
+            })
             .map(|peer| namespaces.address(peer as u8 + 1).to_string())
             .collect();
         let peers = peers.join(", ");
         let input_rule = match partition {
             PartitionKind::All => "ip saddr != 127.0.0.0/8 drop".to_owned(),
-            PartitionKind::Peers | PartitionKind::Inbound => format!("ip saddr {{ {peers} }} drop"),
+            PartitionKind::Peers | PartitionKind::Inbound | PartitionKind::Link(_) => {
+                format!("ip saddr {{ {peers} }} drop")
+            }
         };
         let output_rule = match partition {
             PartitionKind::All => "ip daddr != 127.0.0.0/8 drop".to_owned(),
-            PartitionKind::Peers => format!("ip daddr {{ {peers} }} drop"),
+            PartitionKind::Peers | PartitionKind::Link(_) => format!("ip daddr {{ {peers} }} drop"),
             PartitionKind::Inbound => String::new(),
         };
         let rules = format!(

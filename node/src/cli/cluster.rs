@@ -245,11 +245,27 @@ fn print(response: &Value) {
             output::line(line);
         }
     }
-    let has_groups = response["buffer_groups"][0].is_object();
-    if has_groups && response["survives"].as_u64() > Some(1) {
-        output::line(
-            "Each buffer group has three replicas, so it tolerates the failure of only one of them.",
-        );
+    print_warnings(response);
+}
+
+fn print_warnings(response: &Value) {
+    let items = |name: &str| response[name].as_array().into_iter().flatten();
+    for link in items("cut_links") {
+        output::line(format!(
+            "warning: `{}` and `{}` cannot reach each other directly; check the network between them",
+            text(&link[0]),
+            text(&link[1])
+        ));
+    }
+
+    let unreplicated: Vec<_> = items("unreplicated_workflows").map(text).collect();
+    if !unreplicated.is_empty() {
+        output::line(format!(
+            "warning: the acknowledged messages of {} are on only one disk; replicating them takes \
+             the cluster buffer (`hermod workflow migrate ID --buffer cluster`) and more than one \
+             voter that runs workflows",
+            platform::buffer_records::name_workflows(&unreplicated)
+        ));
     }
 }
 

@@ -129,9 +129,15 @@ impl ServerBackend {
         }
     }
 
-    /// Records whether the node is still loading its workflows directory, and so is not ready.
+    /// Records whether the node has yet to pass its startup checks and load its workflows
+    /// directory, and so is not ready.
     pub(crate) fn set_starting(&self, is_starting: bool) {
         self.is_starting.store(is_starting, Ordering::Release);
+    }
+
+    /// Answers a health check on the control socket.
+    pub(crate) async fn health(&self, must_be_ready: bool) -> serde_json::Value {
+        (!must_be_ready || hermod_api::internal::is_ready(self).await).into()
     }
 
     /// Tells load balancers that can drain a server that the node is about to stop.

@@ -3,14 +3,17 @@
 
 pub(crate) mod buffer_groups;
 pub(crate) mod buffer_migration;
+pub(crate) mod dead_letter_holders;
 pub(crate) mod heartbeat;
 pub(crate) mod key_transfer;
 pub(crate) mod level_reports;
+pub(crate) mod link_probes;
 pub(crate) mod members;
 pub(crate) mod peers;
 pub(crate) mod push;
 pub(crate) mod remote_metrics;
 pub(crate) mod removal;
 pub(crate) mod rpc;
+pub(crate) mod status;
 pub(crate) mod subscriptions;
 pub(crate) mod worker_gateway;

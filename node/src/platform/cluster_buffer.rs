@@ -36,7 +36,10 @@ use hermod_storage::{
 };
 use tokio::sync::{Notify, OnceCell, watch};
 
-use super::{base::assignment::WorkerShard, metadata::NodeMetadata};
+use super::{
+    base::assignment::WorkerShard,
+    metadata::{NodeMetadata, links::LinkTable},
+};
 use crate::config::NodeConfig;
 pub(crate) use leadership::{GroupLease, LedGroup};
 pub(crate) use topology::Topology;
@@ -60,6 +63,7 @@ pub(crate) struct ClusterBuffer {
     registry: MetadataRegistry,
     router: Arc<RpcRouter>,
     channel: Arc<dyn RpcChannel>,
+    links: Arc<LinkTable>,
     engine: Engine,
     dir: PathBuf,
     /// Whether the node may host replicas, which it does only if it also runs workflows.
@@ -122,6 +126,7 @@ impl ClusterBuffer {
             registry: metadata.registry.clone(),
             router: metadata.router.clone(),
             channel: metadata.replication_channel.clone(),
+            links: metadata.links.clone(),
             engine,
             dir: data_dir.join(DIRECTORY),
             has_worker,

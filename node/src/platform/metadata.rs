@@ -5,7 +5,9 @@ mod bootstrap;
 mod change;
 mod key;
 pub(crate) mod leases;
+pub(crate) mod links;
 mod loopback;
+pub(crate) mod mesh;
 mod raft;
 mod relay;
 mod remote;
@@ -38,7 +40,9 @@ use crate::{
     data_dir::{DataDir, file_failure, store_dir, write_line},
     error::CommandError,
 };
+use links::LinkTable;
 use loopback::LoopbackChannel;
+use mesh::{MeshChannel, MeshRelay};
 use relay::RelayChannel;
 use remote::RemotePlatform;
 
@@ -67,6 +71,8 @@ pub(super) struct NodeMetadata {
     pub(super) replication_channel: Arc<dyn RpcChannel>,
     /// Connections of the remote workers attached to this node.
     pub(super) relay: Arc<RelayChannel>,
+    /// Which peers this node reaches, directly or through another.
+    pub(super) links: Arc<LinkTable>,
     /// The address advertised to other nodes.
     address: OnceLock<String>,
     /// The port of this node's HTTP server, once it is bound.
@@ -189,7 +195,16 @@ impl NodeMetadata {
             (None, Some(loopback)) => loopback.clone(),
             (None, None) => Arc::new(NoPeersChannel),
         };
-        let replication_channel = dedicated_channel(transport.as_ref());
+        let links = Arc::<LinkTable>::default();
+        let channel = MeshChannel::over(channel, &links);
+        let replication_channel = MeshChannel::over(dedicated_channel(transport.as_ref()), &links);
+        let relay = Arc::new(RelayChannel::new(channel.clone()));
+        let mesh_relay = MeshRelay {
+            remote_workers: relay.clone(),
+            direct: dedicated_channel(transport.as_ref()),
+            links: links.clone(),
+        };
+
         let address = transport
             .as_ref()
             .map(|transport| transport.address.clone());
@@ -213,8 +228,7 @@ impl NodeMetadata {
                 (database.store(), None, Some(database))
             }
         };
-        let relay = Arc::new(RelayChannel::new(channel));
-        router.set_relay(relay.clone());
+        router.set_relay(Arc::new(mesh_relay));
         Ok(Self {
             registry: MetadataRegistry::new(store.clone()),
             store,
@@ -223,6 +237,7 @@ impl NodeMetadata {
             router,
             channel: relay.clone(),
             relay,
+            links,
             replication_channel,
             address: address.map_or_else(OnceLock::new, OnceLock::from),
             http_port: OnceLock::new(),
@@ -249,6 +264,7 @@ impl NodeMetadata {
             router,
             channel: relay.clone(),
             relay,
+            links: Arc::default(),
             replication_channel: Arc::new(NoPeersChannel),
             address: OnceLock::new(),
             http_port: OnceLock::new(),

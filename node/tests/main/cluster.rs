@@ -14,6 +14,7 @@ mod lost_disks;
 mod next_owner;
 mod operator_state;
 mod recovery;
+mod replacement;
 mod streams;
 mod test_message;
 mod versions;

@@ -184,3 +184,19 @@ fn worker_connects_to_platform_over_tls() {
     node.wait_for_log("worker connected");
     drop(worker);
 }
+
+#[test]
+fn health_check_needs_no_certificate() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    issue_certificate(&create_ca(path, "ca.pem"), path, "node");
+    let node = start(path, &["--tls-client-ca=ca.pem"]);
+    assert!(
+        run(path, &["health", "--ready", "--wait=120"])
+            .status
+            .success()
+    );
+
+    node.stop();
+    assert_eq!(run(path, &["health"]).status.code(), Some(1));
+}

@@ -117,6 +117,10 @@ fn authorize(node: &RaftNode, call: &RpcRequest) -> Result<(), String> {
         }
         _ => call.cluster != ours || ours == 0,
     };
+    if is_foreign && ours == 0 {
+        // Members call a founding or joining node a moment before it learns the cluster's ID.
+        return Err("this node has not joined a cluster yet".to_owned());
+    }
     if is_foreign {
         tracing::warn!(from = call.from, cluster = call.cluster, ours, topic = ?call.topic,
             "rejected a call from another cluster");

@@ -10,6 +10,12 @@ export const cluster = {
     n === 0
       ? `No fault tolerance: if another of the ${grouped(voters)} voters fails, the cluster is read-only until it recovers.`
       : `Tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"} among ${grouped(voters)} voters.`,
+  limitedTolerance: (n: number, reason: string) =>
+    `${n === 0 ? "No fault tolerance" : `Tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"}`}: ${reason.replaceAll("`", "")}.`,
+  cutLink: (nodes: readonly string[]) =>
+    `${nodes.join(" and ")} cannot reach each other directly. Check the network between them.`,
+  unreplicated: (shown: readonly string[], more: number) =>
+    `Acknowledged messages are on only one disk for ${shown.join(", ")}${more > 0 ? ` and ${grouped(more)} more` : ""}. Replicating them takes the cluster buffer and more than one voter that runs workflows.`,
   quorumLost: (reachable: number, voters: number) =>
     `Quorum lost: this node reaches ${grouped(reachable)} of ${grouped(voters)} voters, but needs ${grouped(Math.floor(voters / 2) + 1)}. Start the missing voters or restore network connectivity.`,
   singleVoter: "No fault tolerance: there is only one voter, and no changes are possible while it is down.",

@@ -247,6 +247,8 @@ export const workflowText = {
     buffered: "Buffered",
     buffer: "Buffer",
     bufferGroup: (group: number) => `cluster, group ${group}`,
+    unreplicated: "One disk",
+    unreplicatedHint: "Acknowledged messages are lost if that disk fails before they are delivered.",
     migrate: "Move to cluster buffer",
     migrateStarted: "Moving the workflow to the cluster buffer, including its backlog and dead letters",
     deadLetters: "Open dead letters",

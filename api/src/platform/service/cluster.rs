@@ -9,8 +9,8 @@ use serde_json::Value;
 use crate::{
     LogRing,
     platform::{
-        BufferGroupStatus, ClusterOverview, DatabaseChange, EventHistoryResponse, EventQuery,
-        MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo, PlatformError,
+        BufferGroupStatus, ClusterOverview, ClusterStatus, DatabaseChange, EventHistoryResponse,
+        EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo, PlatformError,
         StoreConnectionSettings, StreamBacklog,
     },
 };
@@ -66,6 +66,13 @@ pub trait ClusterService: Send + Sync + 'static {
     /// Describes the groups of the cluster buffer. There are none until a workflow uses it.
     async fn buffer_groups(&self) -> Result<Vec<BufferGroupStatus>, PlatformError> {
         Ok(Vec::new())
+    }
+
+    /// Describes the cluster with everything that limits its fault tolerance.
+    async fn cluster_status(&self) -> Result<ClusterStatus, PlatformError> {
+        let overview = self.overview().await?;
+        let groups = self.buffer_groups().await?;
+        Ok(ClusterStatus::new(overview, &groups, Vec::new()))
     }
 
     /// Removes a node from the cluster.

@@ -60,6 +60,12 @@ pub trait WorkflowService: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether a workflow runs in a cluster, yet keeps its acknowledged messages on only
+    /// one disk.
+    async fn is_unreplicated(&self, _workflow: &str) -> bool {
+        false
+    }
+
     /// Returns whether a workflow's dead letters have yet to pass the backlogs of former owners.
     async fn is_passing_on_dead_letters(&self, _workflow: &str) -> bool {
         false

@@ -132,6 +132,9 @@ pub(crate) struct WorkflowBufferView {
     /// The number of the buffer group, for the cluster buffer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) group: Option<u32>,
+    /// Whether the workflow runs in a cluster, yet keeps its acknowledged messages on only one disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) unreplicated: bool,
 }
 
 /// All workflows, with the display names of the sources and sinks that their statuses refer to.

@@ -49,19 +49,40 @@ fn requested_type(document: &Map<String, Value>) -> Option<String> {
     Some(kind.trim_end_matches("_buffer").to_owned())
 }
 
-/// Returns the buffer that holds a workflow's data, given the buffer group that does, if any.
+/// Where the cluster keeps a workflow's data.
+#[derive(Clone, Copy, Default)]
+pub(super) struct BufferPlacement {
+    group: Option<u32>,
+    is_unreplicated: bool,
+}
+
+impl BufferPlacement {
+    pub(super) async fn read(context: &ApiContext, workflow: &str) -> Self {
+        let workflows = &context.platform.workflows;
+        Self {
+            group: workflows.buffer_group(workflow).await,
+            is_unreplicated: workflows.is_unreplicated(workflow).await,
+        }
+    }
+}
+
+/// Returns the buffer that holds a workflow's data.
 pub(super) fn in_use(
     document: &Map<String, Value>,
     status: &ExtendedWorkflowStatus,
-    group: Option<u32>,
+    placement: BufferPlacement,
 ) -> WorkflowBufferView {
     let has_run = status.source.is_some();
     let kind = match requested_type(document) {
-        _ if group.is_some() => CLUSTER.to_owned(),
+        _ if placement.group.is_some() => CLUSTER.to_owned(),
         Some(kind) if kind != CLUSTER || !has_run => kind,
         _ => FILE.to_owned(),
     };
-    WorkflowBufferView { kind, group }
+    WorkflowBufferView {
+        kind,
+        group: placement.group,
+        unreplicated: placement.is_unreplicated,
+    }
 }
 
 pub(crate) async fn migrate(

@@ -5,11 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use rustix::process::Signal;
 
 use super::{RoundRunner, Victim};
-use crate::cluster::{FaultKind, nemesis::RoundPlan};
+use crate::cluster::{FaultKind, nemesis::RoundPlan, network::PartitionKind};
 
 /// How long a fault lasts beyond the lease TTL, so that takeover has happened before the node
 /// returns.
@@ -28,7 +28,11 @@ const FULL_DISK_PADDING_BYTES: usize = 32 << 10;
 pub(super) fn interrupts_victim(fault: FaultKind) -> bool {
     matches!(
         fault,
-        FaultKind::Kill | FaultKind::Pause | FaultKind::Partition | FaultKind::Wipe
+        FaultKind::Kill
+            | FaultKind::Pause
+            | FaultKind::Partition
+            | FaultKind::Wipe
+            | FaultKind::CutLink
     )
 }
 
@@ -57,6 +61,7 @@ impl RoundRunner<'_> {
                 self.outlast_lease(round);
                 self.cluster.network.heal(node)
             }
+            FaultKind::CutLink => self.cut_link(round, node),
             FaultKind::SlowDisk => self.slow_down_disk(round, node),
             FaultKind::FullDisk => self.fill_disk(round, node),
             FaultKind::PowerLoss => self.cut_power(),
@@ -74,6 +79,47 @@ impl RoundRunner<'_> {
         sleep(round.extra_duration);
         self.pushes.retire_keys();
         Ok(())
+    }
+
+    /// Every node must go on serving, and must warn that losing the third node would be fatal.
+    /// Losing an end of the link instead leaves two connected nodes, which must take over.
+    fn cut_link(&mut self, round: RoundPlan, node: usize) -> anyhow::Result<()> {
+        let mut others = self.cluster.members.clone();
+        others.retain(|member| *member != node);
+        let other = others[round.extra_duration.as_millis() as usize % others.len()];
+        self.cluster
+            .network
+            .partition(node, PartitionKind::Link(other))?;
+
+        self.cluster
+            .retry("a node does not cope with a cut link", |cluster| {
+                for member in &cluster.members {
+                    let name = &cluster.nodes[*member].name;
+                    let mut client = cluster.node_client(*member);
+                    client.get("/readyz")?;
+                    let status = client.get("/api/cluster")?;
+                    ensure!(
+                        status["survives"] == 0 && status["cut_links"][0].is_array(),
+                        "`{name}` reports {status}"
+                    );
+
+                    // Only the owner can tell that the source does not accept this method.
+                    let response = client.call("GET", "/api/webhooks/chaos", "", "")?;
+                    ensure!(
+                        response.status == 405,
+                        "`{name}` responds with {}",
+                        response.status
+                    );
+                }
+                Ok(())
+            })?;
+        sleep(round.extra_duration);
+
+        // The node must also be able to start while the link is cut.
+        self.kill(round, node)?;
+        self.cluster.start_node(node)?;
+        self.cluster.nodes[node].wait_ready()?;
+        self.cluster.network.heal(node)
     }
 
     fn outlast_lease(&self, round: RoundPlan) {

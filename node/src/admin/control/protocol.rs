@@ -53,6 +53,11 @@ pub(crate) enum ControlRequest {
         #[serde(default)]
         recover: bool,
     },
+    /// Returns whether the node is alive.
+    Health {
+        /// Whether it must also be ready.
+        ready: bool,
+    },
     /// Issues a new setup link.
     RenewSetup,
     /// Describes the cluster.

@@ -180,7 +180,7 @@ fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
                 state,
                 cell(&status["node"]),
                 cell(&status["version"]),
-                cell(&status["buffer"]["type"]),
+                buffer_label(&status["buffer"]),
                 cell(&status["buffered"]),
                 cell(&status["dead_letters"]),
                 format_reason(status),
@@ -188,6 +188,15 @@ fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
         })
         .collect();
     output::table(HEADERS, &rows);
+}
+
+fn buffer_label(buffer: &Value) -> String {
+    let kind = cell(&buffer["type"]);
+    if buffer["unreplicated"] == true {
+        format!("{kind} (one disk)")
+    } else {
+        kind
+    }
 }
 
 /// Formats a workflow's state for a table.

@@ -75,6 +75,9 @@ pub(crate) async fn hand_over_local(context: &PlatformContext) {
 }
 
 async fn fetch(context: &PlatformContext, peer: &PeerNode) -> Option<NodeView> {
+    if context.metadata.links.unreachable_for(peer.id) > Some(RESPONSE_TIMEOUT) {
+        return None;
+    }
     let call = call_peer(context, peer, NodeRuntimeRequest::BufferGroups);
     Some(NodeView {
         groups: timeout(RESPONSE_TIMEOUT, call).await.ok()?.ok()?,

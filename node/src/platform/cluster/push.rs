@@ -165,6 +165,9 @@ impl PushForwarder {
 
     /// Returns whether a node is not suspect, or responds to a probe.
     async fn is_responsive(&self, peer: &PeerNode, workflow: &str) -> bool {
+        if self.context.metadata.links.is_isolated(peer.id) {
+            return false;
+        }
         if !self.suspects().contains(&peer.id) {
             return true;
         }

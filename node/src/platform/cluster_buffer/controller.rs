@@ -86,7 +86,7 @@ impl ClusterBuffer {
             .into_iter()
             .filter(|number| !groups.contains_key(number))
         {
-            let founders = topology.desired_replicas(number);
+            let founders = topology.founders(number);
             if founders.contains(&host.member()) {
                 records::found_group(&self.registry, number, founders, None).await?;
             }
@@ -124,7 +124,7 @@ impl ClusterBuffer {
             );
             group.recover_as_sole_voter();
         } else if is_beyond_quorum(&topology, group, record) && group.is_unknown_to(&hosts).await {
-            let founders = topology.desired_replicas(number);
+            let founders = topology.founders(number);
             records::found_group(&self.registry, number, founders, record.revision).await?;
             tracing::error!(
                 group = number,

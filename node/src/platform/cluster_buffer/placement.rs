@@ -1,8 +1,8 @@
 //! Decides which workflows use the cluster buffer.
 //!
 //! The store records each workflow that has data in it. A workflow without a `buffer` key keeps the
-//! buffer that it has, and a new one with a push source gets the cluster buffer if that can survive
-//! the loss of a node.
+//! buffer that it has, and a new one with a push source gets the cluster buffer on any node that
+//! has a cluster address.
 
 use std::collections::HashMap;
 
@@ -121,6 +121,29 @@ pub(crate) async fn is_placed(
         .get(&key(workflow), ReadConsistency::Local)
         .await?;
     Ok(record.is_some())
+}
+
+/// Returns whether a workflow has ever run outside the cluster buffer. Its first owner creates its
+/// checkpoint, after placing it if it starts in the cluster buffer.
+pub(crate) async fn has_run_unplaced(
+    registry: &MetadataRegistry,
+    workflow: &str,
+) -> Result<bool, RegistryError> {
+    let placed_ms = registry
+        .store()
+        .get(&key(workflow), ReadConsistency::Local)
+        .await?
+        .map_or(u64::MAX, |record| record.created_ms);
+    let checkpoints = registry
+        .list_by_prefix(
+            ObjectKind::Checkpoint,
+            &format!("{workflow}/"),
+            ReadConsistency::Local,
+        )
+        .await?;
+    Ok(checkpoints
+        .iter()
+        .any(|checkpoint| checkpoint.created_ms < placed_ms))
 }
 
 /// Records that a workflow is about to have data in the cluster buffer.

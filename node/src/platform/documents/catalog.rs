@@ -293,6 +293,14 @@ pub(crate) fn push_path(source: &Map<String, Value>) -> Option<(PushProtocol, St
     Some((protocol, protocol.clean_path(path).to_owned()))
 }
 
+/// Returns whether a source can be read again from a position.
+pub(crate) fn is_rereadable(source: &Map<String, Value>) -> bool {
+    let kind = source.get("type").and_then(Value::as_str);
+    SOURCES
+        .iter()
+        .any(|entry| Some(entry.spec.kind) == kind && entry.spec.rereadable && entry.push.is_none())
+}
+
 /// Returns the stream that a sink publishes to subscribers, if any.
 pub(crate) fn stream(sink: &Map<String, Value>) -> Option<String> {
     let is_sse = sink.get("type")?.as_str()? == "sse";

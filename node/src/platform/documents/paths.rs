@@ -53,6 +53,8 @@ struct EndpointRoutes {
     conflicts: HashMap<String, String>,
     /// The workflows that acknowledge pushed messages only once their sinks have them.
     awaiting_delivery: HashSet<String>,
+    /// The workflows that acknowledge messages once a file or cluster buffer has them.
+    durable: BTreeSet<String>,
 }
 
 impl EndpointRoutes {
@@ -106,6 +108,18 @@ impl EndpointDirectory {
     pub(crate) fn awaits_delivery(&self, workflow: &str) -> bool {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         routes.awaiting_delivery.contains(workflow)
+    }
+
+    /// Returns whether a workflow acknowledges messages once a file or cluster buffer has them.
+    pub(crate) fn is_durable(&self, workflow: &str) -> bool {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.durable.contains(workflow)
+    }
+
+    /// Returns all [such](Self::is_durable) workflows.
+    pub(crate) fn durable_workflows(&self) -> BTreeSet<String> {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.durable.clone()
     }
 
     /// Returns why a workflow cannot use its endpoint, if one with a lower ID owns it.
@@ -169,6 +183,9 @@ impl EndpointDirectory {
         index.refresh(registry).await?;
         let mut routes = EndpointRoutes::default();
         for (id, workflow) in &index.workflows {
+            if index.is_durable(workflow) {
+                routes.durable.insert(id.clone());
+            }
             if workflow.awaits_delivery {
                 routes.awaiting_delivery.insert(id.clone());
             }

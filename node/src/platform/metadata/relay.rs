@@ -87,12 +87,18 @@ struct RelayHandler(Arc<RpcTunnelClient>);
 #[async_trait]
 impl RpcHandler for RelayHandler {
     async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
-        match self.0.call(call, timeout).await {
-            Ok(body) => Ok(body),
-            // An error would claim that nothing was done. Not responding leaves the outcome unknown
-            // to the caller, as it is to this node.
-            Err(RpcError::Unknown { .. }) => std::future::pending().await,
-            Err(error) => Err(error.to_string()),
-        }
+        relayed_response(self.0.call(call, timeout).await).await
+    }
+}
+
+/// Converts the result of a relayed call to the relay's own response.
+pub(super) async fn relayed_response(result: Result<Bytes, RpcError>) -> Result<Bytes, String> {
+    match result {
+        Ok(body) => Ok(body),
+        // An error would claim that nothing was done. Not responding leaves the outcome unknown to
+        // the caller, as it is to this node.
+        Err(RpcError::Unknown { .. }) => std::future::pending().await,
+        Err(RpcError::Refused { reason, .. }) => Err(reason),
+        Err(error @ RpcError::Unreachable { .. }) => Err(error.to_string()),
     }
 }

@@ -5,9 +5,12 @@ use std::collections::HashMap;
 use hermod_storage::registry::RegistryError;
 
 use crate::platform::{
-    base::assignment::ShardingStrategy,
-    cluster_buffer::placement::{self, PlacementRecord, RequestedBuffer},
-    context::PlatformContext,
+    base::{assignment::ShardingStrategy, worker_record},
+    cluster_buffer::{
+        Topology,
+        placement::{self, PlacementRecord, RequestedBuffer},
+    },
+    context::{NodeMode, PlatformContext},
     documents::compatibility::CLUSTER_BUFFER,
 };
 
@@ -30,13 +33,13 @@ pub(super) struct BufferChooser {
 
 impl BufferChooser {
     pub(super) async fn read(context: &PlatformContext) -> Result<Self, RegistryError> {
-        let topology = context.cluster_buffer.topology().await;
+        let has_host = has_replica_host(context).await?;
         let compatibility = &context.compatibility;
         // Checked on both sides, because a member may join or report in between.
         let was_awaiting = compatibility.is_awaiting_report();
         let is_default = compatibility.all_support(CLUSTER_BUFFER)
             && context.sharding == ShardingStrategy::Live
-            && topology.is_highly_available();
+            && has_host;
         let is_known = !was_awaiting && !compatibility.is_awaiting_report();
         Ok(Self {
             placed: placement::records(context.registry()).await?,
@@ -63,4 +66,26 @@ impl BufferChooser {
             RequestedBuffer::Unspecified | RequestedBuffer::Other => Some(false),
         }
     }
+}
+
+/// Returns whether this is a cluster in which some node can host replicas. Their number does not
+/// matter: the choice of a buffer is permanent, and a group gains replicas as nodes join.
+async fn has_replica_host(context: &PlatformContext) -> Result<bool, RegistryError> {
+    let metadata = &context.metadata;
+    if !metadata.has_peers() || !metadata.has_raft_store() {
+        return Ok(false);
+    }
+    if !metadata.is_remote() {
+        return Ok(Topology::read(&context.cluster_buffer).await?.has_hosts());
+    }
+
+    // A remote worker does not know the membership, but must not claim a workflow that the members
+    // put in the cluster buffer. A standalone node with a cluster address is always a host.
+    let workers = context.registry().workers().await?;
+    Ok(workers.iter().any(|(_, worker)| {
+        let mode = worker.more.get("mode");
+        mode.is_some_and(|mode| mode == NodeMode::Standalone.as_str())
+            && worker.more.contains_key("address")
+            && !worker_record::is_remote(worker)
+    }))
 }

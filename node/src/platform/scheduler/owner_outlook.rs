@@ -63,8 +63,9 @@ impl OwnerOutlook {
         if let Some((_, is_expected)) = cached.filter(is_recent) {
             return is_expected;
         }
-        let is_expected =
-            !self.is_store_down(context) && is_starting(context, &workflow).await.unwrap_or(true);
+        let is_expected = !self.is_store_down(context)
+            && !has_isolated_owner(context, &workflow).await
+            && is_starting(context, &workflow).await.unwrap_or(true);
         let mut decisions = lock(&self.decisions);
         decisions.retain(|_, decision| is_recent(decision));
         decisions.insert(workflow, (Instant::now(), is_expected));
@@ -80,6 +81,15 @@ impl OwnerOutlook {
         *outage = (!is_writable).then_some((first, now));
         !is_writable && now - first > ELECTION_TIME_MAX
     }
+}
+
+/// Returns whether a workflow runs on a node that this one has no route to.
+async fn has_isolated_owner(context: &PlatformContext, workflow: &str) -> bool {
+    let lease = context.lease(workflow).await;
+    lease
+        .as_ref()
+        .and_then(|lease| lease.live_owner(context.store().now_ms()))
+        .is_some_and(|owner| context.metadata.links.is_isolated(owner.node))
 }
 
 /// Returns whether an active workflow is on its way to running, rather than stopping for good,

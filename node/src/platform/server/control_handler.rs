@@ -31,9 +31,10 @@ use crate::{
         dead_letters,
     },
     error::CommandError,
+    node::ServerBackend,
     platform::{
         base::{buffer_records, node_id::hex},
-        cluster::{buffer_groups, members, removal},
+        cluster::{buffer_groups, removal, status},
         context::PlatformContext,
         scheduler::worker::lost_marker_key,
     },
@@ -58,6 +59,7 @@ fn write_archive(archive: &StoreArchive, path: &Path) -> std::io::Result<()> {
 /// The node's control socket handler.
 pub(crate) struct PlatformControlHandler {
     context: Arc<PlatformContext>,
+    backend: Arc<ServerBackend>,
     /// The data directory.
     directory: PathBuf,
     /// Log files pinned for backups in progress.
@@ -91,6 +93,7 @@ impl ControlHandler for PlatformControlHandler {
                 let message = "this node has a metadata store; verify the workflow by its ID";
                 Err(CommandError::new(hermod_api::ErrorCode::Control, message))
             }
+            ControlRequest::Health { ready } => Ok(self.backend.health(ready).await),
             ControlRequest::RenewSetup => self.renew_setup().await,
             ControlRequest::Cluster => self.cluster().await,
             ControlRequest::BufferGroups => self.buffer_groups().await,
@@ -144,10 +147,15 @@ impl ControlHandler for PlatformControlHandler {
 }
 
 impl PlatformControlHandler {
-    pub(crate) fn new(context: Arc<PlatformContext>, directory: &Path) -> Self {
+    pub(crate) fn new(
+        context: Arc<PlatformContext>,
+        backend: Arc<ServerBackend>,
+        directory: &Path,
+    ) -> Self {
         let directory = directory.to_owned();
         Self {
             context,
+            backend,
             directory,
             holds: CopyHolds::default(),
         }
@@ -209,30 +217,35 @@ impl PlatformControlHandler {
         Ok(json!({"file": name, "revision": revision, "stale": is_stale, "replicated": replicated}))
     }
 
-    /// Describes the cluster.
+    /// Describes the cluster as the API does, and adds the state of this node's Raft log.
     async fn cluster(&self) -> Result<Value, CommandError> {
-        let status = self.raft()?.status();
-        let (cluster, groups) = tokio::join!(members::cluster(&self.context), self.buffer_groups());
-        let groups = groups?;
-        let members: Vec<_> = status
-            .members
-            .iter()
-            .map(|member| {
-                json!({
-                    "id": hex(member.id), "name": member.name, "address": member.address,
-                    "voter": member.voter, "leader": member.leader,
-                    "silent_ms": member.silent.map(|silent| silent.as_millis() as u64),
-                    "matched": member.matched,
-                })
+        let local = self.raft()?.status();
+        let (status, groups) = status::gather(&self.context)
+            .await
+            .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+
+        let members = status.overview.members.iter().map(|member| {
+            let known = local
+                .members
+                .iter()
+                .find(|known| hex(known.id) == member.id);
+            json!({
+                "id": member.id, "name": member.name, "address": member.address,
+                "voter": member.voter, "leader": member.role == "leader",
+                "silent_ms": member.heard_ms_ago,
+                "matched": known.and_then(|known| known.matched),
             })
-            .collect();
-        Ok(json!({
-            "cluster": hex(status.cluster), "node": self.context.name, "term": status.term,
-            "applied": status.applied, "last_log": status.last_log, "snapshot": status.snapshot,
-            "members": members, "survives": cluster.survives,
-            "outlook": cluster.fault_tolerance(), "advice": cluster.advice(), "quorum_lost": cluster.is_quorum_lost(),
-            "buffer_groups": groups["groups"],
-        }))
+        });
+
+        let mut response = json!(status);
+        response["members"] = members.collect();
+        response["advice"] = json!(status.advice);
+        response["buffer_groups"] = json!(groups);
+        response["cluster"] = json!(hex(local.cluster));
+        response["applied"] = json!(local.applied);
+        response["last_log"] = json!(local.last_log);
+        response["snapshot"] = json!(local.snapshot);
+        Ok(response)
     }
 
     /// Describes the buffer groups, and names this node.

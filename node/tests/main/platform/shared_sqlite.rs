@@ -1,13 +1,14 @@
 //! Nodes that share a SQLite file.
 
-use std::{fs, path::Path};
+use std::{fs, net::TcpListener, path::Path, process::Stdio};
 
 use serde_json::Value;
 
 use super::{TestPlatform, post};
 use crate::{
     documents::{lines, webhook_to_file},
-    process::{hermod, text, wait_for},
+    http::get,
+    process::{hermod, run, text, wait_for},
 };
 
 const KEY: &str = "0505050505050505050505050505050505050505050505050505050505050505";
@@ -76,4 +77,59 @@ fn rejects_duplicate_worker_id_while_first_worker_is_alive() {
     // the ID.
     TestPlatform::start_node(&node_dirs[1], &args_for("second")).stop();
     TestPlatform::start_node(&node_dirs[0], &args_for("first")).stop();
+}
+
+#[test]
+fn a_node_with_another_key_is_never_ready() {
+    let directory = tempfile::tempdir().unwrap();
+    let _first = TestPlatform::start_node(&node_dir(directory.path(), "first"), &STORE);
+    let second_dir = node_dir(directory.path(), "second");
+    let mut second = hermod(&second_dir)
+        .args(&STORE[..3])
+        .arg(KEY.replace('5', "6"))
+        .args(["--port=0", "--grpc-port=off"])
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+
+    let mut was_ready = false;
+    wait_for("the node to exit", || {
+        was_ready |= run(&second_dir, &["health", "--ready"]).status.success();
+        second.try_wait().unwrap()
+    });
+    assert!(!second.wait().unwrap().success());
+    assert!(!was_ready);
+}
+
+#[test]
+fn i13_requests_for_an_owner_without_a_route_are_rejected_without_being_held() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("secret"), "the secret of the cluster").unwrap();
+    let cluster = [
+        "--cluster-listen=127.0.0.1:0",
+        "--cluster-secret-file=../secret",
+        "--lease-ttl=8s",
+    ];
+    let arguments = [&STORE[..], &cluster, &["--mode=api", "--node-name=api"]].concat();
+    let platform = TestPlatform::start(&node_dir(directory.path(), "api"), &arguments);
+
+    // The worker reaches the store, but nothing responds at the address that it advertises.
+    let black_hole = TcpListener::bind("127.0.0.1:0").unwrap();
+    let advertised = format!("--cluster-address={}", black_hole.local_addr().unwrap());
+    let arguments = [&STORE[..], &cluster, &[&advertised, "--node-name=worker"]].concat();
+    let _worker = TestPlatform::start_node(&node_dir(directory.path(), "worker"), &arguments);
+    platform.run(&webhook_to_file());
+    wait_for("the cut link to be reported", || {
+        let status = platform.call("GET", "/api/cluster", &Value::Null).json();
+        (status["cut_links"][0][1] == "worker").then_some(())
+    });
+
+    let address = platform.node.address;
+    assert_eq!(post(address, "in", b"no route"), 503);
+    assert_eq!(get(address, "/readyz").status, 200);
+    let metrics = text(&get(address, "/metrics").body);
+    let mut held = metrics
+        .lines()
+        .filter(|line| line.starts_with("hermod_push_holds_total"));
+    assert!(held.all(|line| line.ends_with(" 0")), "{metrics}");
 }

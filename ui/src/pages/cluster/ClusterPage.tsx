@@ -21,7 +21,7 @@ import { Nodes } from "./Nodes";
 import { NodeHistory } from "./NodeHistory";
 import { useUnresponsive } from "./useUnresponsive";
 import { Workers } from "./Workers";
-import { describeQuorum } from "./status";
+import { clusterWarnings, describeQuorum } from "./status";
 
 /** Cluster nodes, their leases and backlogs, and the remaining fault tolerance. */
 export function ClusterPage() {
@@ -47,6 +47,11 @@ export function ClusterPage() {
           {(data) => (
             <>
               <Quorum cluster={data} />
+              {clusterWarnings(data).map((warning) => (
+                <Alert key={warning} color="yellow" icon={<IconAlertTriangle />} p="xs" role="note">
+                  {warning}
+                </Alert>
+              ))}
               <Section title={strings.nodes}>
                 <Nodes cluster={data} receivedAtMs={cluster.dataUpdatedAt} backlogs={backlogs.data?.data} />
               </Section>

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { without } from "../../app/searchParams";
 import type { Backlog, Cluster, Member } from "../../api/cluster";
 import { UNRESPONSIVE_MS, useUnresponsive } from "./useUnresponsive";
-import { byUrgency, totalMessages, describeQuorum, describeReplica } from "./status";
+import { byUrgency, clusterWarnings, totalMessages, describeQuorum, describeReplica } from "./status";
 
 const member = (name: string, voter = true): Member => ({
   name,
@@ -86,4 +86,15 @@ test("a replica that does not respond is not shown as in sync", () => {
   expect(describeReplica({ ...replica, lag: 1204, voter: false })).toBe(
     "a: 1,204 entries behind, not voting yet",
   );
+});
+
+test("names what limits the fault tolerance, cut links and workflows on one disk", () => {
+  const degraded = cluster({
+    limited_by: "the link between `a` and `b` is down",
+    cut_links: [["a", "b"]],
+    unreplicated_workflows: ["orders"],
+  });
+  expect(describeQuorum(degraded)).toBe("No fault tolerance: the link between a and b is down.");
+  expect(clusterWarnings(degraded).join(" ")).toMatch(/^a and b cannot reach.*one disk for orders\./);
+  expect(clusterWarnings(cluster({}))).toEqual([]);
 });

@@ -9,7 +9,19 @@ export function describeQuorum(cluster: Cluster): string {
   const voters = cluster.members.filter((member) => member.voter).length;
   const reachableVoters = cluster.members.filter((member) => member.voter && isReachable(member)).length;
   if (!cluster.writable && reachableVoters * 2 <= voters) return strings.quorumLost(reachableVoters, voters);
+  if (cluster.limited_by != null) return strings.limitedTolerance(cluster.survives, cluster.limited_by);
   return voters === 1 ? strings.singleVoter : strings.faultTolerance(cluster.survives, voters);
+}
+
+const LISTED_WORKFLOWS_MAX = 10;
+
+/** Describes the cut links, and the workflows that depend on a single disk. */
+export function clusterWarnings(cluster: Cluster): string[] {
+  const warnings = (cluster.cut_links ?? []).map(strings.cutLink);
+  const workflows = cluster.unreplicated_workflows ?? [];
+  const shown = workflows.slice(0, LISTED_WORKFLOWS_MAX);
+  if (shown.length > 0) warnings.push(strings.unreplicated(shown, workflows.length - shown.length));
+  return warnings;
 }
 
 /** Whether the nodes host the store themselves, which enables leadership transfer and removal. */

@@ -17,7 +17,7 @@ export interface Quorum {
 }
 
 /** Describes the cluster's fault tolerance as reported by the API. */
-export function summarizeQuorum({ members, survives, leader, writable }: Cluster): Quorum {
+export function summarizeQuorum({ members, survives, leader, writable, limited_by: limit }: Cluster): Quorum {
   const strings = dashboardText.cluster;
   const voters = members.filter((member) => member.voter);
   if (voters.length === 0) {
@@ -40,7 +40,7 @@ export function summarizeQuorum({ members, survives, leader, writable }: Cluster
     unreachable.length === 0 ? "" : `${strings.unreachable(unreachable.map(({ name }) => name))} `;
   const sentence = `${unreachableText}${parts.join(", ")}`;
   return {
-    needsAttention: !writable || unreachable.length > 0,
+    needsAttention: !writable || unreachable.length > 0 || (survives === 0 && limit != null),
     sentence: writable ? sentence : `${sentence}. ${strings.readOnly}`,
   };
 }

@@ -1,4 +1,4 @@
-import { Group } from "@mantine/core";
+import { Badge, Group } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { clusterQuery } from "../../api/cluster";
@@ -31,6 +31,11 @@ export function BufferFact({ loaded }: { loaded: LoadedWorkflow }) {
   return (
     <Group component="span" gap="xs">
       {buffer.group == null ? buffer.type : text.bufferGroup(buffer.group)}
+      {buffer.unreplicated === true && (
+        <Badge component="span" color="yellow" variant="light" tt="none" title={text.unreplicatedHint}>
+          {text.unreplicated}
+        </Badge>
+      )}
       {isMovable && voters > 1 && (
         <ActionButton
           operation="migrateWorkflow"

@@ -37,6 +37,8 @@ pub(super) struct IndexedConnector {
     pub(super) endpoint: Option<WorkflowEndpoint>,
     /// The member sinks that a sink writes through.
     pub(super) members: BTreeSet<ObjectKey>,
+    /// Whether it is a source that cannot provide its messages again.
+    is_read_once: bool,
 }
 
 impl IndexedConnector {
@@ -45,12 +47,14 @@ impl IndexedConnector {
             return Self {
                 endpoint: catalog::stream(document).map(WorkflowEndpoint::Stream),
                 members: registry::members_of(document),
+                is_read_once: false,
             };
         }
         let path = catalog::push_path(document);
         Self {
             endpoint: path.map(|(protocol, path)| WorkflowEndpoint::Path(protocol, path)),
             members: BTreeSet::new(),
+            is_read_once: !catalog::is_rereadable(document),
         }
     }
 }
@@ -60,6 +64,8 @@ pub(super) struct IndexedWorkflow {
     pub(super) is_active: bool,
     /// Whether it acknowledges pushed messages only once its sinks have them.
     pub(super) awaits_delivery: bool,
+    /// Whether it acknowledges from a file or cluster buffer; `None` if its sources decide.
+    is_durable: Option<bool>,
     pub(super) keys: Vec<ObjectKey>,
 }
 
@@ -70,10 +76,21 @@ impl IndexedWorkflow {
             text.is_some_and(|text| text.eq_ignore_ascii_case(name))
         };
         let buffer_type = document.get("buffer").and_then(|buffer| buffer.get("type"));
+        let level = document.get("acknowledge");
+        let awaits_delivery = is(level, "delivered") || is(buffer_type, "ring");
+        let is_elsewhere = ["ring_buffer", "nats", "kafka"]
+            .into_iter()
+            .any(|name| is(buffer_type, name));
+        let is_durable = if awaits_delivery || is_elsewhere {
+            Some(false)
+        } else {
+            (is(level, "durable") || is(level, "replicated")).then_some(true)
+        };
+
         Self {
             is_active: document.get("active") == Some(&Value::Bool(true)),
-            awaits_delivery: is(document.get("acknowledge"), "delivered")
-                || is(buffer_type, "ring"),
+            awaits_delivery,
+            is_durable,
             keys: ConnectorReferences::of(document).keys(),
         }
     }
@@ -104,6 +121,17 @@ pub(super) struct EndpointIndex {
 impl EndpointIndex {
     pub(super) fn connector(&self, key: &ObjectKey) -> Option<&IndexedConnector> {
         self.connectors.get(key)
+    }
+
+    /// Returns whether a workflow acknowledges messages once a file or cluster buffer has them.
+    pub(super) fn is_durable(&self, workflow: &IndexedWorkflow) -> bool {
+        workflow.is_durable.unwrap_or_else(|| {
+            workflow
+                .keys
+                .iter()
+                .filter_map(|key| self.connector(key))
+                .any(|connector| connector.is_read_once)
+        })
     }
 
     /// Updates the index from this node's replica of the store.

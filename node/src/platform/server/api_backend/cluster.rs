@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use hermod_api::{
     LogRing,
     platform::{
-        BufferGroupStatus, ClusterOverview, ClusterService, DatabaseChange, EventHistoryResponse,
-        EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo, PlatformError,
-        PlatformErrorKind, StoreConnectionSettings, StreamBacklog,
+        BufferGroupStatus, ClusterOverview, ClusterService, ClusterStatus, DatabaseChange,
+        EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo,
+        PlatformError, PlatformErrorKind, StoreConnectionSettings, StreamBacklog,
     },
 };
 use hermod_storage::{AuditEntryDraft, RaftStore};
@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::ApiBackend;
 use crate::platform::{
     base::error::from_store_error,
-    cluster::{buffer_groups, members, removal},
+    cluster::{buffer_groups, members, removal, status},
     scheduler::backlogs,
     services::history,
 };
@@ -73,6 +73,11 @@ impl ClusterService for ApiBackend {
 
     async fn buffer_groups(&self) -> Result<Vec<BufferGroupStatus>, PlatformError> {
         buffer_groups::all(&self.context).await
+    }
+
+    async fn cluster_status(&self) -> Result<ClusterStatus, PlatformError> {
+        let (status, _) = status::gather(&self.context).await?;
+        Ok(status)
     }
 
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError> {

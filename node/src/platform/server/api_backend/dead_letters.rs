@@ -5,14 +5,19 @@ use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_api::platform::{
     DeadLetterActionResult, DeadLetterJob, DeadLetterJobOptions, DeadLetterQuery,
-    DeadLetterSelection, DeadLetterService, PlatformError, PlatformErrorKind, extended,
+    DeadLetterSelection, DeadLetterService, NodeResponseStatus, PlatformError, PlatformErrorKind,
+    extended,
 };
 use hermod_storage::AuditEntryDraft;
+use serde::de::DeserializeOwned;
 
 use super::ApiBackend;
 use crate::{
     admin::dead_letters::{self, LocalDeadLetterRequest, NodeCauseGroups, NodeDeadLetterPage},
-    platform::cluster::rpc::{self, NodeRuntimeRequest},
+    platform::cluster::{
+        dead_letter_holders::dispensable_nodes,
+        rpc::{self, NodeRuntimeRequest},
+    },
 };
 
 #[async_trait]
@@ -29,8 +34,7 @@ impl DeadLetterService for ApiBackend {
             contains: contains.map(str::to_owned),
         };
         let (responses, nodes) = self
-            .handler
-            .broadcast::<NodeDeadLetterPage>(query.node.as_deref(), request)
+            .query_holders::<NodeDeadLetterPage>(Some(workflow), query.node.as_deref(), request)
             .await?;
         let mut page = extended::ExtendedDeadLetterPage {
             nodes,
@@ -74,8 +78,7 @@ impl DeadLetterService for ApiBackend {
             workflow: workflow.map(str::to_owned),
         };
         let (responses, nodes) = self
-            .handler
-            .broadcast::<NodeCauseGroups>(None, request)
+            .query_holders::<NodeCauseGroups>(workflow, None, request)
             .await?;
         let parts = responses.into_iter().map(|(_, groups)| groups);
         Ok(dead_letters::merge_node_groups(parts, nodes))
@@ -146,6 +149,21 @@ impl DeadLetterService for ApiBackend {
 }
 
 impl ApiBackend {
+    /// Asks the nodes for dead letters. One that does not respond is reported if it may hold any.
+    async fn query_holders<T: DeserializeOwned>(
+        &self,
+        workflow: Option<&str>,
+        only_node: Option<&str>,
+        request: LocalDeadLetterRequest,
+    ) -> Result<(Vec<(String, T)>, Vec<NodeResponseStatus>), PlatformError> {
+        let dispensable = dispensable_nodes(&self.context, workflow)
+            .await
+            .unwrap_or_default();
+        let (responses, mut nodes) = self.handler.broadcast(only_node, request).await?;
+        nodes.retain(|node| node.answered || !dispensable.contains(&node.node));
+        Ok((responses, nodes))
+    }
+
     async fn change_dead_letters(
         &self,
         selection: &DeadLetterSelection,

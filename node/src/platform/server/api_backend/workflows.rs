@@ -15,7 +15,10 @@ use serde_json::Value;
 use super::ApiBackend;
 use crate::platform::{
     base::error::from_registry_error,
-    cluster::rpc::{self, NodeRuntimeRequest},
+    cluster::{
+        rpc::{self, NodeRuntimeRequest},
+        status::is_unreplicated,
+    },
     cluster_buffer::{self, placement},
     documents::{catalog, trace},
     scheduler::{
@@ -93,6 +96,11 @@ impl WorkflowService for ApiBackend {
     async fn buffer_group(&self, workflow: &str) -> Option<u32> {
         let is_placed = placement::is_placed(self.context.registry(), workflow).await;
         (is_placed.ok()?).then(|| cluster_buffer::group_of(workflow) as u32)
+    }
+
+    async fn is_unreplicated(&self, workflow: &str) -> bool {
+        let groups = self.context.cluster_buffer.observed();
+        is_unreplicated(&self.context, workflow, &groups).await
     }
 
     async fn is_passing_on_dead_letters(&self, workflow: &str) -> bool {
