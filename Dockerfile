@@ -35,7 +35,7 @@ ENV HERMOD_MODE=standalone HERMOD_DATA_DIR=/var/lib/hermod HERMOD_LISTEN=0.0.0.0
 EXPOSE 8080 50051
 STOPSIGNAL SIGTERM
 # Checks liveness, not readiness: some orchestrators restart unhealthy containers, which does not help a node that is
-# waiting for its peers.
+# waiting for its peers. `hermod health` also works with TLS; plain HTTP covers a node started with `--data-dir`.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=5m --retries=6 CMD ["bash", "-c", \
-    "exec 3<>/dev/tcp/127.0.0.1/${HERMOD_PORT:-8080} && printf 'GET /livez HTTP/1.0\\r\\n\\r\\n' >&3 && head -n 1 <&3 | grep -q ' 200 '"]
+    "hermod health || { exec 3<>/dev/tcp/127.0.0.1/${HERMOD_PORT:-8080} && printf 'GET /livez HTTP/1.0\\r\\n\\r\\n' >&3 && head -n 1 <&3 | grep -q ' 200 '; }"]
 ENTRYPOINT ["hermod"]

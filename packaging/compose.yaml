@@ -25,11 +25,7 @@ x-node: &node
   # Must exceed `drain_timeout`, so that the node can hand over its buffer groups.
   stop_grace_period: 60s
   healthcheck:
-    test:
-      - CMD
-      - bash
-      - -c
-      - exec 3<>/dev/tcp/127.0.0.1/8080 && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && head -n 1 <&3 | grep -q ' 200 '
+    test: [CMD, hermod, health, --ready]
     interval: 5s
     timeout: 5s
     start_period: 5m
@@ -38,6 +34,8 @@ x-environment: &environment
   HERMOD_PEERS: n1=n1:7400,n2=n2:7400,n3=n3:7400
   HERMOD_CLUSTER_LISTEN: 0.0.0.0:7400
   HERMOD_CLUSTER_SECRET_FILE: /run/secrets/cluster
+  # The ranges of container networks. Only the load balancer publishes a port.
+  HERMOD_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
   HERMOD_WORKFLOWS: /etc/hermod/workflows
 
 services:

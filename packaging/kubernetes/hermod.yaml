@@ -48,6 +48,7 @@ metadata:
 spec:
   serviceName: hermod-nodes
   # To bootstrap with a different count, update HERMOD_PEERS. Add nodes later with HERMOD_JOIN.
+  # Before you lower it, run `hermod cluster remove` for each surplus pod.
   replicas: 3
   # With ordered startup, the first pod would wait forever for the second.
   podManagementPolicy: Parallel
@@ -100,16 +101,17 @@ spec:
             - { name: cluster, containerPort: 7400 }
           # A large write-ahead log can take a while to open.
           startupProbe:
-            httpGet: { path: /livez, port: http }
+            exec: { command: [hermod, health] }
             periodSeconds: 2
+            timeoutSeconds: 5
             failureThreshold: 300
           livenessProbe:
-            httpGet: { path: /livez, port: http }
+            exec: { command: [hermod, health] }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            exec: { command: [hermod, health, --ready] }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2

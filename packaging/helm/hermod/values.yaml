@@ -1,5 +1,7 @@
 # The number of nodes, at least 3. Each buffer group has three replicas, so one node may be down at a time.
 replicaCount: 3
+# To lower `replicaCount`, first run `hermod cluster remove NAME` for each surplus pod, and list those names here.
+removedMembers: []
 
 # Build the image from the repository's Dockerfile and push it to your registry.
 image:
@@ -91,18 +93,17 @@ resources:
   requests: { cpu: 250m, memory: 512Mi }
   limits: { memory: 2Gi }
 
+# The probes run `hermod health`, which works with any TLS settings. Set `httpGet` or `exec` to replace it.
 # A large write-ahead log can take a while to open.
 startupProbe:
-  httpGet: { path: /livez, port: http }
   periodSeconds: 2
+  timeoutSeconds: 5
   failureThreshold: 300
 livenessProbe:
-  httpGet: { path: /livez, port: http }
   periodSeconds: 10
   timeoutSeconds: 5
   failureThreshold: 6
 readinessProbe:
-  httpGet: { path: /readyz, port: http }
   periodSeconds: 2
   timeoutSeconds: 2
   failureThreshold: 2

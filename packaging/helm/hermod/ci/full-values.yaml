@@ -45,3 +45,5 @@ topologySpreadConstraints: [{ maxSkew: 1, topologyKey: kubernetes.io/hostname, w
 priorityClassName: high
 podAnnotations: { prometheus.io/scrape: "true" }
 podLabels: { team: data }
+removedMembers: [events-5]
+readinessProbe: { httpGet: { scheme: HTTPS } }

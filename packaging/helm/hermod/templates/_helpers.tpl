@@ -45,3 +45,40 @@ topologyKey: {{ .Values.antiAffinity.topologyKey }}
 labelSelector:
   matchLabels: {{- include "hermod.selectorLabels" . | nindent 4 }}
 {{- end -}}
+
+{{/* Completes a probe's settings with its check. */}}
+{{- define "hermod.probe" -}}
+{{- $defaults := dict -}}
+{{- if .probe.httpGet -}}
+{{- $defaults = dict "httpGet" (dict "port" "http" "path" (ternary "/readyz" "/livez" .ready)) -}}
+{{- else if not (or .probe.exec .probe.tcpSocket .probe.grpc) -}}
+{{- $defaults = dict "exec" (dict "command" (compact (list "hermod" "health" (ternary "--ready" "" .ready)))) -}}
+{{- end -}}
+{{- merge (deepCopy .probe) $defaults | toYaml -}}
+{{- end -}}
+
+{{/*
+Refuses to delete pods that are still members. Kubernetes deletes them all at once, which can cost buffer groups their
+quorum. A pod that is ready is certainly a member. One that is not may merely be down, so it must also be listed.
+*/}}
+{{- define "hermod.checkScaling" -}}
+{{- $name := include "hermod.fullname" . -}}
+{{- $wanted := int .Values.replicaCount -}}
+{{- $removed := .Values.removedMembers | default list -}}
+{{- range $index := until $wanted -}}
+{{- if has (printf "%s-%d" $name $index) $removed -}}
+{{- fail (printf "`removedMembers` lists `%s-%d`, which `replicaCount` includes; to add that node again, delete its volume and take it off the list" $name $index) -}}
+{{- end -}}
+{{- end -}}
+{{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int -}}
+{{- range $index := untilStep $wanted $current 1 -}}
+{{- $pod := printf "%s-%d" $name $index -}}
+{{- $isMember := not (has $pod $removed) -}}
+{{- range lookup "v1" "Pod" $.Release.Namespace $pod | dig "status" "conditions" list -}}
+{{- $isMember = or $isMember (and (eq .type "Ready") (eq .status "True")) -}}
+{{- end -}}
+{{- if $isMember -}}
+{{- fail (printf "cannot lower `replicaCount` to %d while `%s` is a member; run `kubectl -n %s exec %s-0 -- hermod cluster remove %s`, wait until that pod is no longer ready, and add it to `removedMembers`" $wanted $pod $.Release.Namespace $name $pod) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

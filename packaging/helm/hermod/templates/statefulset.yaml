@@ -1,4 +1,5 @@
 {{- $name := include "hermod.fullname" . }}
+{{- include "hermod.checkScaling" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -88,7 +89,10 @@ spec:
             preStop:
               exec:
                 command: [sleep, {{ int .Values.preStopSeconds | quote }}]
-          {{- pick .Values "startupProbe" "livenessProbe" "readinessProbe" "resources" "securityContext" | toYaml | nindent 10 }}
+          {{- range $field, $probe := pick .Values "startupProbe" "livenessProbe" "readinessProbe" }}
+          {{ $field }}: {{- include "hermod.probe" (dict "probe" $probe "ready" (eq $field "readinessProbe")) | nindent 12 }}
+          {{- end }}
+          {{- pick .Values "resources" "securityContext" | toYaml | nindent 10 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/hermod }
             - { name: cluster, mountPath: /run/secrets/hermod, readOnly: true }
