@@ -1,9 +1,7 @@
 . "$manual/tutorial.sh"
 start_postgres
-all_ready() { for port in 8081 8082 8083; do curl -sf --max-time 5 "localhost:$port/readyz" || return; done; }
 owner() { hermod workflow status events --output json | sed -n 's/^  "node": "\(n[123]\)".*/\1/p' | grep .; }
 
-before_2() { until_true all_ready; }
 before_5() {
     until_true owner
     name OWNER "$(owner)"
@@ -11,6 +9,5 @@ before_5() {
 # The page's `send` has returned while the old owner was dead, so another node has taken over.
 before_6() { until_true query_returns "SELECT count(*) FROM events WHERE (data->>'number')::int > 10" 10; }
 before_7() {
-    until_true all_ready
     until_true query_returns "SELECT string_agg(data->>'number', ',' ORDER BY (data->>'number')::int) FROM events" "$(seq -s , 20)"
 }
